@@ -10,7 +10,7 @@ export async function main(argv: string[]): Promise<number> {
   try {
     const daemon = await asDaemon(argv);
     if (daemon !== undefined) return daemon;
-    const { runCommand } = await import('./commands.js');
+    const { runCommand } = await import('./commands/commands.js');
     return await runCommand(argv);
   } catch (error) {
     return await report(error, argv);
@@ -21,18 +21,18 @@ export async function main(argv: string[]): Promise<number> {
 async function asDaemon(argv: string[]): Promise<number | undefined> {
   const [command, second, ...rest] = argv;
   const isFlag = second === undefined || second.startsWith('-');
-  if (command === 'broker') return (await import('./handover.js')).runBroker(argv.slice(1));
-  if (command === 'bridge') return (await import('./handover.js')).runBridge(argv.slice(1));
-  if (command === 'gateway' && isFlag) return (await import('./handover.js')).runGateway(argv.slice(1));
-  if (command === 'executor' && !isFlag) return (await import('./handover.js')).runExecutor(second, rest);
-  if (command === 'runtime') return (await import('./handover.js')).runRuntime(argv.slice(1));
-  if (command === 'conformance') return (await import('./handover.js')).runConformance(argv.slice(1));
-  if (command === 'argv' && second === 'check') return (await import('./handover.js')).runArgvCheck(rest);
+  if (command === 'broker') return (await import('./host/handover.js')).runBroker(argv.slice(1));
+  if (command === 'bridge') return (await import('./host/handover.js')).runBridge(argv.slice(1));
+  if (command === 'gateway' && isFlag) return (await import('./host/handover.js')).runGateway(argv.slice(1));
+  if (command === 'executor' && !isFlag) return (await import('./host/handover.js')).runExecutor(second, rest);
+  if (command === 'runtime') return (await import('./host/handover.js')).runRuntime(argv.slice(1));
+  if (command === 'conformance') return (await import('./host/handover.js')).runConformance(argv.slice(1));
+  if (command === 'argv' && second === 'check') return (await import('./host/handover.js')).runArgvCheck(rest);
   return undefined;
 }
 
 async function report(error: unknown, argv: readonly string[]): Promise<number> {
-  const { printJson, remark } = await import('./terminal.js');
+  const { printJson, remark } = await import('./terminal/terminal.js');
   const foreseen = error instanceof CommandError;
   const code = foreseen ? error.code : ExitCode.unexpected;
   const isNowhere = (error as NodeJS.ErrnoException | null)?.syscall === 'uv_cwd';

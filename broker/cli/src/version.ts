@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { print, printJson } from './terminal.js';
+import { print, printJson } from './terminal/terminal.js';
 
 /** The version of this command. */
 export const version = ownVersion(import.meta.url);

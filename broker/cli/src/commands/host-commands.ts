@@ -1,6 +1,6 @@
 /** The commands that start, watch and pause a host. */
 import { Option } from 'commander';
-import { parseCount, parseDurationMs, parsePast } from '../amounts.js';
+import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
 import type { CommandMaker, Places } from './command-maker.js';
 
 interface LogsFlags {
@@ -49,7 +49,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--now', 'do not finish the jobs in work')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { wait?: boolean; now?: boolean; json?: boolean }) => {
-      maker.end(await (await import('../stop.js')).stop(options));
+      maker.end(await (await import('../host/stop.js')).stop(options));
     });
 
   maker
@@ -91,13 +91,13 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--wait', 'return when nothing runs any more')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { note?: string; for?: number; wait?: boolean; json?: boolean }) => {
-      maker.end(await (await import('../pause.js')).pause(options));
+      maker.end(await (await import('../host/pause.js')).pause(options));
     });
 
   maker
     .hostCommand('resume', 'Take work again.')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { json?: boolean }) => {
-      maker.end(await (await import('../pause.js')).resume(options));
+      maker.end(await (await import('../host/pause.js')).resume(options));
     });
 }

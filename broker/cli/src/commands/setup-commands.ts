@@ -1,10 +1,10 @@
 /** The commands about this computer and its installation. */
 import { Argument } from 'commander';
-import type { Shell } from '../completion.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { SetupOptions } from '../setup/setup.js';
 import { printVersions } from '../version.js';
 import type { CommandMaker, Places } from './command-maker.js';
+import type { Shell } from './completion.js';
 
 /** Declares them. */
 export function declareSetupCommands(maker: CommandMaker): void {
@@ -41,7 +41,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .option('--out <file>', 'where the private key goes (device.pem beside the configuration)')
     .option('--json', 'one JSON document')
     .action(async (options: { out?: string; json?: boolean }) => {
-      maker.end(await (await import('../device-command.js')).deviceInit(options));
+      maker.end(await (await import('../host/device-command.js')).deviceInit(options));
     });
   device
     .command('show')
@@ -49,7 +49,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'one JSON document')
     .action(async (options: { config?: string; json?: boolean }) => {
-      maker.end(await (await import('../device-command.js')).deviceShow(options));
+      maker.end(await (await import('../host/device-command.js')).deviceShow(options));
     });
 
   const service = maker.command('service', 'Keep reelhost running as a service of systemd or launchd.');
@@ -75,7 +75,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .hostCommand('paths', 'Where configuration, state and socket lie.')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { json?: boolean }) => {
-      maker.end(await (await import('../paths-command.js')).paths(options));
+      maker.end(await (await import('../host/paths-command.js')).paths(options));
     });
 
   maker
@@ -93,7 +93,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
     .action(async (file: string, options: Places) => {
-      maker.end(await (await import('../metrics.js')).writeMetrics(file, options));
+      maker.end(await (await import('../status/metrics.js')).writeMetrics(file, options));
     });
 
   maker
@@ -104,7 +104,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     )
     .addArgument(new Argument('<shell>').choices(['bash', 'zsh', 'fish']))
     .action(async (shell: Shell) => {
-      process.stdout.write((await import('../completion.js')).completionScript(shell, maker.program));
+      process.stdout.write((await import('./completion.js')).completionScript(shell, maker.program));
     });
 
   // main.ts hands complete command lines of these two to their programs.

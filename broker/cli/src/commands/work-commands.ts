@@ -1,6 +1,6 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
-import { parseCount, parseDurationMs, parsePast } from '../amounts.js';
+import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
 import type { CommandMaker, Places } from './command-maker.js';
 
 interface JobsFlags {

@@ -4,13 +4,13 @@
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
-import { count } from '../amounts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { checkExecutors, EXECUTOR_NAMES } from '../handover.js';
-import { hostPaths, type PathOptions } from '../paths.js';
+import { checkExecutors, EXECUTOR_NAMES } from '../host/handover.js';
+import { hostPaths, type PathOptions } from '../host/paths.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
-import { colorsFor, folded, print, printJson } from '../terminal.js';
+import { count } from '../terminal/amounts.js';
+import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
 import { readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';

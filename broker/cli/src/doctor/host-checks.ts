@@ -2,12 +2,12 @@
 import { statfs } from 'node:fs/promises';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
-import { formatBytes } from '../amounts.js';
 import { COMMAND_FILE } from '../command-file.js';
-import { readDeviceKey } from '../device-key.js';
 import { CommandError } from '../exit-codes.js';
-import type { HostPaths } from '../paths.js';
+import { readDeviceKey } from '../host/device-key.js';
+import type { HostPaths } from '../host/paths.js';
 import { type Fields, fieldsOf } from '../status/json-fields.js';
+import { formatBytes } from '../terminal/amounts.js';
 import type { UpConfig } from '../up/config.js';
 import { askProgram } from '../up/part-check.js';
 import { sqliteVersion } from '../version.js';

@@ -1,8 +1,9 @@
 /** `reelhost gateway devices` and `revoke`: the computers that joined, and the end of one. */
-import { formatMoment } from '../amounts.js';
+
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { table } from '../table.js';
-import { type ColorFlag, colorsFor, print, printJson } from '../terminal.js';
+import { formatMoment } from '../terminal/amounts.js';
+import { table } from '../terminal/table.js';
+import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
 
 interface Device extends Readonly<Record<string, unknown>> {

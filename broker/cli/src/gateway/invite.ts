@@ -1,8 +1,8 @@
 /** `reelhost gateway invite`: a code that lets one other computer join, and the line to type there. */
 import { isLoopback } from '@reelhost/daemon/loopback';
-import { formatMoment } from '../amounts.js';
 import { ExitCode } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal.js';
+import { formatMoment } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
 
 interface Invitation extends Readonly<Record<string, unknown>> {

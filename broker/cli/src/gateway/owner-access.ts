@@ -7,7 +7,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { type GatewaySocket, gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/gateway-sockets';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { defaultStateDir, expandHome } from '../paths.js';
+import { defaultStateDir, expandHome } from '../host/paths.js';
 
 /** Which gateway. */
 export interface GatewayPlace {

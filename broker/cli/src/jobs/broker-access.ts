@@ -11,8 +11,8 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
 import { COMMAND_FILE } from '../command-file.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { PARENT_PIPE_VARIABLE } from '../parent-pipe.js';
-import { type PathOptions, type RunningHost, runningHost } from '../paths.js';
+import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
+import { type PathOptions, type RunningHost, runningHost } from '../host/paths.js';
 import { fieldsOf, numberOf } from '../status/json-fields.js';
 
 const CONNECT_WITHIN_MS = 2_000;

@@ -2,8 +2,8 @@
 import { dirname } from 'node:path';
 import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../paths.js';
-import { print, printJson } from '../terminal.js';
+import type { PathOptions } from '../host/paths.js';
+import { print, printJson } from '../terminal/terminal.js';
 import { withBroker } from './broker-access.js';
 import { one, shortId } from './jobs.js';
 

@@ -1,11 +1,11 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
 import type { BriefClient } from '@reelhost/sdk/brief-client';
-import { count, formatDuration, formatMoment } from '../amounts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../paths.js';
-import { progressText } from '../progress-text.js';
-import { cut, table } from '../table.js';
-import { type ColorFlag, type Colors, colorsFor, print, printJson } from '../terminal.js';
+import type { PathOptions } from '../host/paths.js';
+import { count, formatDuration, formatMoment } from '../terminal/amounts.js';
+import { progressText } from '../terminal/progress-text.js';
+import { cut, table } from '../terminal/table.js';
+import { type ColorFlag, type Colors, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { withBroker } from './broker-access.js';
 import { findEntries, type JobEntry, type JobState, type OpEntry, readHistory, readLog } from './history.js';
 

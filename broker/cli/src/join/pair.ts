@@ -6,8 +6,8 @@ import { isIP } from 'node:net';
 import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/pairing';
 import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/store-rule';
 import { z } from 'zod';
-import { type DevicePublicKey, signWithDeviceKey } from '../device-key.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { type DevicePublicKey, signWithDeviceKey } from '../host/device-key.js';
 import { callGateway } from './gateway-call.js';
 
 const text = z.string().min(1).max(1_000);

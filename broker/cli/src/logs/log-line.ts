@@ -1,7 +1,8 @@
 /** One line of the host's log: how it is stored, and how a person reads it. */
-import { formatDay } from '../amounts.js';
+
 import { type LoggedEvent, sentenceOf } from '../core/narration.js';
-import type { Colors } from '../terminal.js';
+import { formatDay } from '../terminal/amounts.js';
+import type { Colors } from '../terminal/terminal.js';
 
 /** The levels of a log line that matter here. */
 export const LEVELS = { info: 30, warn: 40, error: 50 } as const;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type PathOptions, runningHost } from '../paths.js';
-import { type ColorFlag, colorsFor, print, printJson } from '../terminal.js';
+import { type PathOptions, runningHost } from '../host/paths.js';
+import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { readHostLog } from './host-log.js';
 import { lineText, readLine } from './log-line.js';
 

@@ -2,7 +2,7 @@
 import { basename, dirname, extname, join } from 'node:path';
 import { nearest } from '@reelhost/daemon/nearest';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, printJson } from '../terminal.js';
+import { print, printJson } from '../terminal/terminal.js';
 
 /** One command with a name. */
 export interface Preset {

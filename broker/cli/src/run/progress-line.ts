@@ -1,6 +1,6 @@
 /** Shows how far a job is. */
-import { progressBar, progressText } from '../progress-text.js';
-import { canRedraw, printable, remark } from '../terminal.js';
+import { progressBar, progressText } from '../terminal/progress-text.js';
+import { canRedraw, printable, remark } from '../terminal/terminal.js';
 
 /** Without a terminal a line is written this often. */
 const TELL_EVERY_MS = 30_000;

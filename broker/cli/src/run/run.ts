@@ -5,11 +5,11 @@
 import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
-import { formatDuration, formatSize } from '../amounts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../paths.js';
+import type { PathOptions } from '../host/paths.js';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
-import { print, printJson, remark } from '../terminal.js';
+import { formatDuration, formatSize } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 import { openHost, untilLost } from './local-host.js';
 import { presetCommand } from './presets.js';
 import { ProgressLine } from './progress-line.js';

@@ -8,7 +8,7 @@ import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { stringify } from 'smol-toml';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { HostPaths } from '../paths.js';
+import type { HostPaths } from '../host/paths.js';
 import { LOCAL_HOST_CONFIG } from '../run/local-host.js';
 import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';

@@ -1,7 +1,7 @@
 /** `reelhost health`: the answer for probes is the exit code: 0 healthy, 3 not running, 4 not healthy. */
 import { ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../paths.js';
-import { print, printJson } from '../terminal.js';
+import type { PathOptions } from '../host/paths.js';
+import { print, printJson } from '../terminal/terminal.js';
 import { readHostStatus } from './host-status.js';
 
 /** The troubles that matter to `--live`: a daemon does not run or answer. */

@@ -5,8 +5,8 @@
 import type { GuestStatusFile } from '@reelhost/daemon/host-files';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
-import { formatBytes, formatDuration } from '../amounts.js';
-import { type PathOptions, runningHost } from '../paths.js';
+import { type PathOptions, runningHost } from '../host/paths.js';
+import { formatBytes, formatDuration } from '../terminal/amounts.js';
 import { readUpStatus, type UpStatus } from '../up/status-file.js';
 import { type BridgeStatus, readBridgeStatus } from './bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from './broker-status.js';

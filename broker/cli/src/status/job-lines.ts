@@ -1,8 +1,9 @@
 /** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
-import { count, formatBytes, formatMoment } from '../amounts.js';
+
 import type { JobEntry } from '../jobs/history.js';
-import { progressBar, progressText } from '../progress-text.js';
-import type { Colors } from '../terminal.js';
+import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
+import { progressBar, progressText } from '../terminal/progress-text.js';
+import type { Colors } from '../terminal/terminal.js';
 import type { HostStatus } from './host-status.js';
 import { fieldsOf, numberOf } from './json-fields.js';
 

@@ -1,12 +1,12 @@
 /** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { count, formatDuration } from '../amounts.js';
 import { ExitCode } from '../exit-codes.js';
-import { LiveScreen } from '../live-screen.js';
-import type { PathOptions } from '../paths.js';
-import { progressText } from '../progress-text.js';
+import type { PathOptions } from '../host/paths.js';
 import { LOCAL_HOST } from '../run/local-host.js';
-import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal.js';
+import { count, formatDuration } from '../terminal/amounts.js';
+import { LiveScreen } from '../terminal/live-screen.js';
+import { progressText } from '../terminal/progress-text.js';
+import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
 import type { BridgeStatus } from './bridge-status.js';
 import type { ExecutorStatus } from './broker-status.js';
 import { type HostStatus, readHostStatus } from './host-status.js';

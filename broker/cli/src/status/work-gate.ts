@@ -1,6 +1,6 @@
 /** Tells in one sentence whether this host may work now. */
 import type { WorkGate } from '@reelhost/daemon/work-gate';
-import { formatMoment } from '../amounts.js';
+import { formatMoment } from '../terminal/amounts.js';
 
 /** `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
 export function describeGate({ isOpen, code, note, until }: WorkGate): string {

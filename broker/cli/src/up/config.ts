@@ -13,8 +13,8 @@ import { z } from 'zod';
 import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { EXECUTOR_NAMES } from '../handover.js';
-import { expandHome, type HostPaths } from '../paths.js';
+import { EXECUTOR_NAMES } from '../host/handover.js';
+import { expandHome, type HostPaths } from '../host/paths.js';
 import { PRESETS } from '../run/presets.js';
 import { asMeant } from './typed-text.js';
 

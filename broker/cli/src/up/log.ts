@@ -7,7 +7,7 @@ import { createLog, stderrOutput } from '@reelhost/daemon';
 import type { LoggedEvent } from '../core/narration.js';
 import { HostLog } from '../logs/host-log.js';
 import { LEVELS, lineText, readLine } from '../logs/log-line.js';
-import { colorsFor, fitted } from '../terminal.js';
+import { colorsFor, fitted } from '../terminal/terminal.js';
 
 /** Writes one event with its fields. */
 export type UpLog = (level: 'info' | 'warn' | 'error', event: string, fields?: Record<string, unknown>) => void;

@@ -7,7 +7,7 @@
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
 import { COMMAND_FILE } from '../command-file.js';
-import { PARENT_PIPE_VARIABLE } from '../parent-pipe.js';
+import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
 import type { ExecutorConfig, UpConfig } from './config.js';
 
 /** The kinds of parts. See STOP_ORDER in supervisor.ts. */

@@ -1,8 +1,8 @@
 /** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
 import { basename, extname } from 'node:path';
-import { formatDuration, formatSize } from '../amounts.js';
 import { ProgressLine } from '../run/progress-line.js';
-import { print, printJson } from '../terminal.js';
+import { formatDuration, formatSize } from '../terminal/amounts.js';
+import { print, printJson } from '../terminal/terminal.js';
 
 /** Everything that can happen. */
 export type WatchEvent =

@@ -8,13 +8,13 @@ import { type BridgeControlFile, MAX_NOTE_CHARS, writeHostFile } from '@reelhost
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readGate } from '@reelhost/daemon/work-gate';
-import { count, formatMoment } from './amounts.js';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { readBridgeStatus } from '../status/bridge-status.js';
+import { readBrokerStatus } from '../status/broker-status.js';
+import { describeGate } from '../status/work-gate.js';
+import { count, formatMoment } from '../terminal/amounts.js';
+import { print, printJson } from '../terminal/terminal.js';
 import { type PathOptions, runningHost } from './paths.js';
-import { readBridgeStatus } from './status/bridge-status.js';
-import { readBrokerStatus } from './status/broker-status.js';
-import { describeGate } from './status/work-gate.js';
-import { print, printJson } from './terminal.js';
 import { untilNothingRuns, workLeft } from './work-left.js';
 
 const HEARD_WITHIN_MS = 5_000;

@@ -1,11 +1,11 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { count } from './amounts.js';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { ProgressLine } from '../run/progress-line.js';
+import { readBridgeStatus } from '../status/bridge-status.js';
+import { readBrokerStatus } from '../status/broker-status.js';
+import { count } from '../terminal/amounts.js';
 import { type PathOptions, runningHost } from './paths.js';
-import { ProgressLine } from './run/progress-line.js';
-import { readBridgeStatus } from './status/bridge-status.js';
-import { readBrokerStatus } from './status/broker-status.js';
 
 const LOOK_EVERY_MS = 500;
 /** A busy computer may need long for an answer. Without one nobody may say that nothing runs. */

@@ -1,13 +1,13 @@
 /** `reelhost stop`: ends `reelhost up` as Ctrl-C does. The jobs in work are finished first. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { processMark } from '@reelhost/daemon/processes';
-import { count, formatDuration } from './amounts.js';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { readBridgeStatus } from '../status/bridge-status.js';
+import { readBrokerStatus } from '../status/broker-status.js';
+import { count, formatDuration } from '../terminal/amounts.js';
+import { print, printJson } from '../terminal/terminal.js';
+import { readUpStatus, type UpStatus } from '../up/status-file.js';
 import { type PathOptions, runningHost } from './paths.js';
-import { readBridgeStatus } from './status/bridge-status.js';
-import { readBrokerStatus } from './status/broker-status.js';
-import { print, printJson } from './terminal.js';
-import { readUpStatus, type UpStatus } from './up/status-file.js';
 
 const LOOK_EVERY_MS = 100;
 /** Longest time until `up` shows that it stops. */

@@ -23,8 +23,8 @@ import {
   REGISTERED_EXECUTOR,
   reelhost,
   Up,
-} from '../tests/host.js';
-import type { HostStatus } from './status/host-status.js';
+} from '../../tests/host.js';
+import type { HostStatus } from '../status/host-status.js';
 
 describe('the command line', () => {
   it('helps with examples and the exit codes', () => {

@@ -7,7 +7,7 @@
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { ownershipFault } from '@reelhost/protocol';
-import { Refusal } from './refusal.js';
+import { Refusal } from '../process/refusal.js';
 
 /**
  * Opens an existing SQLite file with a busy timeout of 0, for instance with `better-sqlite3`. So packages that take no

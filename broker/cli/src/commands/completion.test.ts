@@ -3,8 +3,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { children, dir, REELHOST, reelhost } from '../tests/host.js';
-import { hasPython, WINDOW } from '../tests/window.js';
+import { children, dir, REELHOST, reelhost } from '../../tests/host.js';
+import { hasPython, WINDOW } from '../../tests/window.js';
 
 /** What each shell offers for a command line. Its last word is the one to complete. */
 const ASK: Readonly<Record<string, readonly string[]>> = {

@@ -8,7 +8,7 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { expandHome } from './paths.js';
 
 /** The public half, in the two forms gateways take. */

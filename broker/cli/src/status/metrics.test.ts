@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { config, dir, reelhost, Up } from '../tests/host.js';
+import { config, dir, reelhost, Up } from '../../tests/host.js';
 
 /** A line of the text format: a comment, or a name with at most one label and a number. */
 const LINE = /^(?:# (?:HELP|TYPE) reelhost_\w+ .+|reelhost_\w+(?:\{\w+="(?:[^"\\]|\\.)*"\})? \d+)$/;

@@ -3,13 +3,13 @@
  * it runs. A wrong command line ends with exit code 2 and names the nearest match.
  */
 import { Command, CommanderError } from 'commander';
-import { CommandMaker } from './commands/command-maker.js';
-import { declareGatewayCommands } from './commands/gateway-commands.js';
-import { declareHostCommands } from './commands/host-commands.js';
-import { declareSetupCommands } from './commands/setup-commands.js';
-import { declareWorkCommands } from './commands/work-commands.js';
-import { CommandError, ExitCode } from './exit-codes.js';
-import { version } from './version.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { version } from '../version.js';
+import { CommandMaker } from './command-maker.js';
+import { declareGatewayCommands } from './gateway-commands.js';
+import { declareHostCommands } from './host-commands.js';
+import { declareSetupCommands } from './setup-commands.js';
+import { declareWorkCommands } from './work-commands.js';
 
 const DAEMON_HELP = `
 Daemons (each runs in the foreground, logs to stderr and ends on SIGTERM):

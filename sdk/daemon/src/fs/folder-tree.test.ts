@@ -26,7 +26,7 @@ afterEach(() => rmSync(base, { recursive: true, force: true }));
 
 /** Runs the built module as an ordinary user: root may read folders of mode 000 anyway. */
 function asOrdinaryUser(call: string): void {
-  const module = new URL('../dist/folder-tree.js', import.meta.url).href;
+  const module = new URL('../../dist/fs/folder-tree.js', import.meta.url).href;
   const script = `const tree = await import(${JSON.stringify(module)}); await tree.${call};`;
   const node = [process.execPath, '--input-type=module', '-e', script];
   if (process.getuid?.() !== 0) execFileSync(node[0] ?? '', node.slice(1));

@@ -6,8 +6,9 @@
  * `guest.status.json` is what `reelhost up` concludes from the `[guest]` rules; it counts only while that process lives.
  * An unreadable file changes nothing.
  */
+
+import { isProcessAlive } from '../process/processes.js';
 import { type GuestCode, type GuestStatusFile, type HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
-import { isProcessAlive } from './processes.js';
 
 const POLL_MS = 500;
 

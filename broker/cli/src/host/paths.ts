@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
 import { resolveSocketPath } from '@reelhost/sdk';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** The places of one installation; all absolute. */
 export interface HostPaths {

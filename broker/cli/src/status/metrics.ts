@@ -5,11 +5,11 @@
  */
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { JOB_STATES } from '@reelhost/sdk';
-import { CommandError, ExitCode } from './exit-codes.js';
-import { expandHome, type PathOptions } from './paths.js';
-import { type HostStatus, readHostStatus } from './status/host-status.js';
-import { fieldsOf, numberOf } from './status/json-fields.js';
-import { version } from './version.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { expandHome, type PathOptions } from '../host/paths.js';
+import { version } from '../version.js';
+import { type HostStatus, readHostStatus } from './host-status.js';
+import { fieldsOf, numberOf } from './json-fields.js';
 
 /** The value of a series, and its label if it has one. */
 type Sample = readonly [value: number | null, label?: readonly [name: string, value: string]];

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { hasPython, WINDOW } from '../tests/window.js';
+import { hasPython, WINDOW } from '../../tests/window.js';
 
-const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
+const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 
 let dir: string;
 let window: ChildProcessWithoutNullStreams;

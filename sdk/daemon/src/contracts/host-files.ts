@@ -5,7 +5,7 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { redactLine } from '@reelhost/protocol';
-import { writeWhole } from './whole-file.js';
+import { writeWhole } from '../fs/whole-file.js';
 
 /** `broker.address.json`: where the broker listens, or listened last. A command of cron or su finds it here. */
 export interface BrokerAddressFile {

@@ -17,10 +17,10 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
-import { removeTree } from './folder-tree.js';
-import { readOwnedFile } from './owned-file.js';
-import { processMark } from './processes.js';
-import { writeWhole } from './whole-file.js';
+import { removeTree } from '../fs/folder-tree.js';
+import { readOwnedFile } from '../fs/owned-file.js';
+import { writeWhole } from '../fs/whole-file.js';
+import { processMark } from '../process/processes.js';
 
 /** The task of these jobs. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
 export const LOCAL_RUN_TASK = 'reelhost.run.v1';

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/native-module';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { CommandError, ExitCode } from './exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchParentPipe } from './parent-pipe.js';
 
 /** The module of a daemon. `run` resolves with the exit code. */

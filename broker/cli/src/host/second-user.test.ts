@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
+const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const OWNER = 4_321;
 const STRANGER = 65_534;
 

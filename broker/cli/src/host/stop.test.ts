@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { BrokerClient } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
-import { children, config, dir, PACKAGE, REELHOST, reelhost, Up } from '../tests/host.js';
+import { children, config, dir, PACKAGE, REELHOST, reelhost, Up } from '../../tests/host.js';
 
 /** Its job ends when a file appears. */
 const EXECUTOR = `import { createExecutor } from '@reelhost/sdk';

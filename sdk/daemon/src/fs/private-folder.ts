@@ -7,7 +7,7 @@
  */
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { Refusal } from './refusal.js';
+import { Refusal } from '../process/refusal.js';
 
 /** The files of our daemons in a state directory. */
 const OURS = /^(?:broker|bridge|gateway|up)\.|^space-reserve/;

@@ -3,7 +3,7 @@
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readFileSync } from 'node:fs';
 import { isForeign, ownershipFault, ownUser } from '@reelhost/protocol';
-import { Refusal } from './refusal.js';
+import { Refusal } from '../process/refusal.js';
 
 /**
  * Reads a text file after a look at the opened file. A link is followed where it belongs to this user or root, as tools
