@@ -135,7 +135,7 @@ export async function serveLocked(
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     endChores = keepHouse(chores);
-    // The heap of young objects gets its full size with the first load. An idle broker stays small. docs/performance.md
+    // The heap of young objects gets its full size with the first load. An idle broker stays small. docs/reference/performance.md
     setFlagsFromString('--semi-space-growth-factor=16');
     log.info({
       event: 'broker.ready',

@@ -1,4 +1,4 @@
-# Gateways, their database and workers on one computer. See docs/scaling.md.
+# Gateways, their database and workers on one computer. See docs/guides/deployment.md.
 name: reelhost
 
 x-ours: &ours

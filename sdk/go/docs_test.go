@@ -40,7 +40,7 @@ func TestTheCodeInTheDocumentationRunsInAModuleOfItsOwn(t *testing.T) {
 		}
 		return string(output)
 	}
-	pages, _ := filepath.Glob(filepath.Join(repository, "docs/sdk.md"))
+	pages, _ := filepath.Glob(filepath.Join(repository, "docs/guides/write-an-executor.md"))
 	for _, page := range append(pages, "README.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {

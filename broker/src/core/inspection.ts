@@ -1,4 +1,4 @@
-/** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/local-protocol.md */
+/** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/reference/local-protocol.md */
 import { type Inspect, JOB_STATES, SESSION_STATES } from '@reelhost/protocol';
 import { errorText, FIELD_LEVELS, fitsPlainClient, jobSummary, jobText, nestedErrorText } from './jobs/job-view.js';
 import { findSession, keptJob, resultOf } from './lookup.js';

@@ -37,8 +37,8 @@ test('every cell of the transition table: allowed moves are made, all others thr
   }
 });
 
-test('docs/local-protocol.md shows every move of a job, and no other', () => {
-  const page = readFileSync(new URL('../../../docs/local-protocol.md', import.meta.url), 'utf8');
+test('docs/reference/local-protocol.md shows every move of a job, and no other', () => {
+  const page = readFileSync(new URL('../../../docs/reference/local-protocol.md', import.meta.url), 'utf8');
   const rows = page.split('\n| from | to | when |\n')[1]?.split('\n\n')[0]?.split('\n').slice(1) ?? [];
   const states = (cell: string | undefined): string[] =>
     [...(cell ?? '').matchAll(/`(\w+)`/g)].map(([, state]) => state ?? '');

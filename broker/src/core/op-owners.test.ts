@@ -1,5 +1,5 @@
 /**
- * Which executor gets which op, decided by the core alone. docs/local-protocol.md, Ops have owners.
+ * Which executor gets which op, decided by the core alone. docs/reference/local-protocol.md, Ops have owners.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -1,5 +1,5 @@
 /**
- * Sessions, decided by the core alone: one job at a time, pinning, loss, closing, tombstones. docs/local-protocol.md,
+ * Sessions, decided by the core alone: one job at a time, pinning, loss, closing, tombstones. docs/reference/local-protocol.md,
  * Sessions.
  */
 import { expect, test } from 'vitest';

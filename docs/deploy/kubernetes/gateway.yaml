@@ -1,5 +1,5 @@
 # Gateways behind a Service. An Ingress before it brings TLS and must pass WebSockets and the Host header on.
-# See docs/scaling.md for the secret `reelhost`.
+# See docs/guides/deployment.md for the secret `reelhost`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

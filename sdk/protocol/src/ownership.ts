@@ -1,6 +1,6 @@
 /**
  * The one rule for sockets, folders, lock files and configuration files: they belong to this user or to root, and other
- * users cannot write there. Every process of a host checks it first. docs/local-protocol.md states the rule for other
+ * users cannot write there. Every process of a host checks it first. docs/reference/local-protocol.md states the rule for other
  * languages.
  */
 

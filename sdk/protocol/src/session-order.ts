@@ -1,5 +1,5 @@
 /**
- * The order of one op: the `args` of every job that a bridge enqueues for a session executor. docs/local-protocol.md,
+ * The order of one op: the `args` of every job that a bridge enqueues for a session executor. docs/reference/local-protocol.md,
  * Behind the gateway.
  *
  * The bridge writes it as text, so that the op's own arguments and the spec of the session arrive byte for byte.

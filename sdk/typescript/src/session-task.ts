@@ -1,6 +1,6 @@
 /**
  * Adds single ops to the media sessions of a gateway. Other executors serve the other ops of these sessions.
- * docs/local-protocol.md, Ops have owners and Behind the gateway.
+ * docs/reference/local-protocol.md, Ops have owners and Behind the gateway.
  */
 import { type JsonObject, readSessionOrder, type SessionOrder } from '@reelhost/protocol';
 import { TaskError } from './errors.js';

@@ -17,7 +17,7 @@ export interface ExecutorStatus {
   readonly tasks: Fields;
 }
 
-/** The broker's answer; `stats` is its own object, see docs/local-protocol.md. */
+/** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
 export interface BrokerStatus {
   readonly answers: boolean;
   /** Why it does not answer: a code that stays the same, and a sentence. */

@@ -44,7 +44,7 @@ const MAX_REASON = 300;
 
 /**
  * Tells why the program of a completed job failed, or null. An op that ran a program is completed whatever its exit code
- * was, and the result says so: `{exitCode, stderrTail}`. docs/local-protocol.md, Registry and inspection.
+ * was, and the result says so: `{exitCode, stderrTail}`. docs/reference/local-protocol.md, Registry and inspection.
  */
 export function programFailure(result: JsonText): string | null {
   if (result.length > MAX_SEARCHED || !FAILED.test(result)) return null;

@@ -1,5 +1,5 @@
 /**
- * The wire format of jobs and their errors. Tay's local executor protocol v1, section 3.2, and docs/local-protocol.md.
+ * The wire format of jobs and their errors. Tay's local executor protocol v1, section 3.2, and docs/reference/local-protocol.md.
  */
 import { isWithin, quote } from '@reelhost/protocol';
 import { resultOf } from '../lookup.js';

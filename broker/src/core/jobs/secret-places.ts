@@ -1,6 +1,6 @@
 /**
  * Where secrets go in a job's arguments: every JSON string that is exactly `reelhost-secret:<name>`, never a key.
- * docs/local-protocol.md, Secrets. The text is never parsed: everything else in it stays as it is, byte for byte.
+ * docs/reference/local-protocol.md, Secrets. The text is never parsed: everything else in it stays as it is, byte for byte.
  */
 /** SECRET_PREFIX of the protocol, written out: a pattern is never composed. */
 const PLACEHOLDER = /(?<!\\)"reelhost-secret:([^"\\]*)"(?!\s*:)/g;

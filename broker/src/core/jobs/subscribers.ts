@@ -1,4 +1,4 @@
-/** The connections that are sent a job's end and progress. docs/local-protocol.md, Outcomes and progress. */
+/** The connections that are sent a job's end and progress. docs/reference/local-protocol.md, Outcomes and progress. */
 import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';

@@ -75,7 +75,7 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
   };
 }
 
-/** The secrets of a job by name. docs/local-protocol.md, Secrets. */
+/** The secrets of a job by name. docs/reference/local-protocol.md, Secrets. */
 export interface Secrets {
   readonly values: Readonly<Record<string, string>>;
   /** UTF-16 units of all of them, used or not. */

@@ -1,4 +1,4 @@
-/** A session: a directory on this host that a sequence of jobs shares. See docs/local-protocol.md, Sessions. */
+/** A session: a directory on this host that a sequence of jobs shares. See docs/reference/local-protocol.md, Sessions. */
 import type { ErrorCode, SessionState } from '@reelhost/protocol';
 import { isFinal, type Job, type StoredExecution } from './job.js';
 import type { Timer } from './timers.js';

@@ -1,5 +1,5 @@
 /**
- * How a connection begins, and when the broker ends it. Tay v1, section 3.1; docs/local-protocol.md, Negotiation.
+ * How a connection begins, and when the broker ends it. Tay v1, section 3.1; docs/reference/local-protocol.md, Negotiation.
  *
  * When all places are taken, the oldest idle connection of the runtime that has the most must leave. So a program that
  * leaks connections makes room itself, and nobody else is locked out. Executors may not take the last places: those are

@@ -1,6 +1,6 @@
 /**
  * Which tasks executors offer, and the list of executors for subscribers. Each update has the whole list, and several
- * changes share one update. docs/local-protocol.md, Registration, Registry.
+ * changes share one update. docs/reference/local-protocol.md, Registration, Registry.
  */
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';

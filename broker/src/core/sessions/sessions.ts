@@ -1,5 +1,5 @@
 /**
- * The life of sessions. docs/local-protocol.md, Sessions.
+ * The life of sessions. docs/reference/local-protocol.md, Sessions.
  *
  * At its end a session first loses its job, then its directory; then the requests are answered that wait for this. A
  * pinned session lives in one process. That process may come back on another connection. Another process that uses its

@@ -1,4 +1,4 @@
-# The runtime image of workspace sessions. `reelhost runtime build` builds it; docs/containers.md explains it.
+# The runtime image of workspace sessions. `reelhost runtime build` builds it; docs/guides/remotion.md explains it.
 #
 # Remotion comes from the npm registry under its own license. A base that brings the browser, or the packages in
 # /opt/reelhost/node_modules, needs no network.

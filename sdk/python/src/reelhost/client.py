@@ -221,7 +221,7 @@ class _Requests(Generic[H]):
         limit: int | None = None,
         cursor: str | None = None,
     ) -> Future[tuple[Any, str | None]]:
-        """A page of the broker's state, and the cursor of the next page. docs/local-protocol.md has its members."""
+        """A page of the broker's state, and the cursor of the next page. docs/reference/local-protocol.md has its members."""
         fields = {"what": what, "id": id, "state": state, "limit": limit, "cursor": cursor}
         return self._ask(
             "inspect", fields, lambda reply: (reply.fields.get("data"), reply.fields.get("next_cursor")), extended=True

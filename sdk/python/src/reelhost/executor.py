@@ -44,7 +44,7 @@ class _Task:
 class Executor:
     """Runs tasks for the broker of this host. Nothing happens before `run` or `start`.
 
-    `socket` is the path of the broker's socket; without it, it is found as docs/local-protocol.md says. `name` is that
+    `socket` is the path of the broker's socket; without it, it is found as docs/reference/local-protocol.md says. `name` is that
     of this process at the broker. Two processes need two names. `software` is shown by `reelhost status`.
     """
 

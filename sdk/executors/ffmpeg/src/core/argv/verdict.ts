@@ -4,7 +4,7 @@
  */
 
 /**
- * The reason for a refusal. `rule` is a stable name (docs/argv-validator.md). `message` also tells the reader what to
+ * The reason for a refusal. `rule` is a stable name (docs/reference/argv-validator.md). `message` also tells the reader what to
  * do.
  */
 export type Problem = { rule: string; message: string };
