@@ -142,7 +142,7 @@ describe('the command line', () => {
     expect(JSON.parse(out)).toMatchObject({
       schema: 'reelhost.version/1',
       node: process.versions.node,
-      parts: { '@reelhost/broker': '0.1.0' },
+      parts: { '@reelhost/broker': '0.2.0' },
     });
   });
 });

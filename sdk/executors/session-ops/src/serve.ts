@@ -196,7 +196,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       socketPath: options.socket,
       runtimeId: options['runtime-id'],
       maxConcurrency: options.concurrency,
-      software: `reelhost-executor-${definition.name}/0.1.0`,
+      software: `reelhost-executor-${definition.name}/0.2.0`,
       onEvent: (event, fields) => log.debug({ event, ...fields }),
       tasks: defineAll(attributes),
     });
