@@ -430,9 +430,9 @@ test('the defaults are those of the language', () => {
   for (const { value, min, max } of Object.values(LIMITS)) expect(value >= min && value <= max).toBe(true);
 });
 
-test('docs/guides/run-a-host.md lists every limit as it is', () => {
-  const page = readFileSync(new URL('../../docs/guides/run-a-host.md', import.meta.url), 'utf8');
-  const section = page.split('## Limits\n')[1]?.split('\n## ')[0] ?? '';
+test('docs/reference/limits.md lists every limit as it is', () => {
+  const page = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
+  const section = page.split('## Broker\n')[1]?.split('\n## ')[0] ?? '';
   const rows = section.split('\n').filter((line) => line.startsWith('| `'));
   const number = (value: number): string => value.toLocaleString('en-US');
   expect(rows).toEqual(

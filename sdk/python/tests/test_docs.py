@@ -52,7 +52,7 @@ class Readme(BrokerCase):
 
 class WithoutAnSdk(BrokerCase):
     def test_its_60_lines_run_a_job_and_come_back_to_a_new_broker(self) -> None:
-        code = blocks(need(CHECKOUT / "docs/without-an-sdk.md"))["plain_executor.py"]
+        code = blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["plain_executor.py"]
         self.assertLessEqual(len([line for line in code.splitlines() if line]), 60)
         self.start(sys.executable, "-c", code, stdout=subprocess.DEVNULL)
         client = self.client()
@@ -67,7 +67,7 @@ class Conformance(BrokerCase):
     def test_the_sdk_passes_both_levels_and_the_executor_without_an_sdk_the_first(self) -> None:
         suite = str(need(CHECKOUT / "sdk/conformance/dist/main.js"))
         sdk = [sys.executable, str(README.parent / "examples/conformance.py")]
-        code = blocks(need(CHECKOUT / "docs/without-an-sdk.md"))["plain_executor.py"]
+        code = blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["plain_executor.py"]
         code = code.replace('if __name__ == "__main__":', CONFORMANCE_TASKS + 'if __name__ == "__main__":')
         # The checks mostly wait, so they run beside each other.
         runs = {"the SDK": sdk, "without an SDK": [sys.executable, "-c", code]}

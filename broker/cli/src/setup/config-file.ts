@@ -14,7 +14,7 @@ import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';
 
-const FIRST_LINE = '# The configuration of "reelhost up". docs/guides/run-a-host.md lists all keys.';
+const FIRST_LINE = '# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.';
 
 /** The connection to a gateway, with the keys of `[bridge]`. */
 export type GatewayEntry = Readonly<Record<string, string | boolean>>;
