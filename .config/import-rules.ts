@@ -34,31 +34,39 @@ const EXECUTORS = ['@reelhost/executor-ffmpeg', '@reelhost/executor-remotion'];
 /** The rules of the design. A package folder without a row here fails the test. */
 export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/protocol', ours: [], onlyExternal: ['zod'] },
+  { dir: 'sdk/media', ours: [], onlyExternal: [] },
   { dir: 'sdk/conformance', ours: [], onlyExternal: [] },
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
-  { dir: 'sdk/daemon', ours: ['@reelhost/protocol'], onlyExternal: ['pino'] },
+  { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['pino'] },
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
-  { dir: 'sdk/engine', ours: [], onlyExternal: [] },
+  { dir: 'sdk/engine', ours: ['@reelhost/media'], onlyExternal: [] },
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/daemon', '@reelhost/sdk'] },
-  { dir: 'sdk/executors/ffmpeg', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  {
+    dir: 'sdk/executors/ffmpeg',
+    ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
+  },
   { dir: 'sdk/executors/remotion', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
-  { dir: 'bridge', ours: ['@reelhost/reelbolt-protocol', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'] },
+  {
+    dir: 'bridge',
+    ours: ['@reelhost/media', '@reelhost/reelbolt-protocol', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'],
+  },
   {
     dir: 'bridge/gateway',
-    ours: ['@reelhost/reelbolt-protocol', '@reelhost/daemon'],
+    ours: ['@reelhost/media', '@reelhost/reelbolt-protocol', '@reelhost/daemon'],
     web: { folder: 'bridge/gateway/page/', packages: ['preact'] },
   },
   { dir: 'broker', ours: ['@reelhost/daemon', '@reelhost/protocol'] },
   {
     dir: 'broker/cli',
-    ours: ['@reelhost/daemon', '@reelhost/sdk'],
+    ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk'],
     starts: ['@reelhost/broker', '@reelhost/bridge', '@reelhost/gateway', '@reelhost/conformance', ...EXECUTORS],
   },
   {
     dir: 'fixtures',
     ours: [
+      '@reelhost/media',
       '@reelhost/conformance',
       '@reelhost/daemon',
       '@reelhost/engine',
