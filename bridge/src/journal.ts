@@ -3,8 +3,10 @@
  * 0600. It holds no URL, no result and no op arguments. It holds job tokens, because a restart within the lease needs
  * them.
  */
+
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Database from 'better-sqlite3';
 import { ConfigError } from './config-error.js';
 import { type JournalRow, RESTART_MARGIN_MS } from './core/upstream.js';
@@ -39,7 +41,7 @@ function journalOf(path: string, bootId: string) {
   const database = new Database(path, { timeout: 5_000 });
   try {
     database.pragma('journal_mode = WAL');
-    database.pragma('synchronous = FULL');
+    setSqliteFlush(database, 'FULL');
     const version = Number(database.pragma('user_version', { simple: true }));
     if (version > SCHEMA_VERSION)
       throw new ConfigError(`${path} was written by a newer reelhost: update, or give another --state-dir`);

@@ -6,7 +6,9 @@
  * The journal never decides anything. Every write transaction is IMMEDIATE, never an upgraded read. So SQLite's busy
  * handler works while another process reads or locks the file.
  */
+
 import { statSync } from 'node:fs';
+import { setSqliteFlush } from '@reelhost/daemon/platform';
 import { Refusal } from '@reelhost/daemon/refusal';
 import SQLite, { type Database } from 'better-sqlite3';
 import type {
@@ -65,7 +67,7 @@ export class Journal implements Archive {
     this.census = new Census(database);
     database.pragma('auto_vacuum = INCREMENTAL');
     database.pragma('journal_mode = WAL');
-    database.pragma(`synchronous = ${durability === 'full' ? 'FULL' : 'NORMAL'}`);
+    setSqliteFlush(database, durability === 'full' ? 'FULL' : 'NORMAL');
     database.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
     database.pragma(`journal_size_limit = ${WAL_LIMIT_BYTES}`);
     migrate(database);
@@ -258,7 +260,7 @@ export class Journal implements Archive {
   wal(): LogSync | null {
     if (this.durability === 'normal' || this.#log !== null) return this.#log;
     this.#log = new LogSync(this.database.name);
-    this.database.pragma('synchronous = NORMAL');
+    setSqliteFlush(this.database, 'NORMAL');
     return this.#log;
   }
 

@@ -20,7 +20,7 @@ import { isForeign } from '@reelhost/protocol';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
-import { processMark } from '../process/processes.js';
+import { processMark } from '../platform/processes.js';
 
 /** The task of these jobs. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
 export const LOCAL_RUN_TASK = 'reelhost.run.v1';

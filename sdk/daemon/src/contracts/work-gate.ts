@@ -7,7 +7,7 @@
  * An unreadable file changes nothing.
  */
 
-import { isProcessAlive } from '../process/processes.js';
+import { isProcessAlive } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, type HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 
 const POLL_MS = 500;

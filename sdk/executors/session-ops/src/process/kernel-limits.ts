@@ -29,6 +29,7 @@ export interface Command {
 export function limited<C extends Command>(command: C, fileBytes: number): C {
   if (PRLIMIT === undefined) return command;
   const size = Number.isSafeInteger(fileBytes) ? [`--fsize=${fileBytes}`] : [];
+  // `--data` counts reserved memory too, such as thread stacks, so a container's limit would be too tight for it.
   const limits = [...size, `--nofile=${OPEN_FILES}`, `--data=${totalmem()}`, '--core=0'];
   return { ...command, program: PRLIMIT, argv: [...limits, '--', command.program, ...command.argv] };
 }

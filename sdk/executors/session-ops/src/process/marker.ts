@@ -8,7 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { processMark } from '@reelhost/daemon/processes';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 
 /** The environment variable that carries the marker. */
 export const MARKER_VARIABLE = 'REELHOST_CHILD';
@@ -84,7 +84,7 @@ export function sweepOrphans(): number {
     const [owner, started, namespace] = marker.split(':');
     if (namespace !== here) continue;
     const ownerPid = Number(owner);
-    if (!Number.isInteger(ownerPid) || ownerPid <= 1 || processMark(ownerPid) === started) continue;
+    if (!Number.isInteger(ownerPid) || ownerPid <= 1 || !hasProcessEnded(ownerPid, started ?? null)) continue;
     if (kill(pid, 'SIGKILL')) killed += 1;
   }
   return killed;

@@ -7,7 +7,7 @@
  * would lose its parent and get away. This is repeated until two looks in a row find nothing, or GIVE_UP_MS have
  * passed. A process in an uninterruptible wait cannot be helped.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { type ProcessFacts, processTable } from '@reelhost/daemon/platform';
 import { kill, markedProcesses } from './marker.js';
 
 /**
@@ -28,47 +28,7 @@ export interface ProcessTree {
   seen?: Map<number, string>;
 }
 
-/** What the system knows of one process. */
-export interface ProcessFacts {
-  readonly parent: number;
-  readonly group: number;
-  readonly threads: number;
-  readonly start: string;
-  /** False for one that has ended and was not collected by its parent. It still occupies its number. */
-  readonly isAlive: boolean;
-}
-
-/** All processes. Empty where there is no /proc. */
-export function processTable(): Map<number, ProcessFacts> {
-  const table = new Map<number, ProcessFacts>();
-  for (const name of processFolders()) {
-    try {
-      const stat = readFileSync(`/proc/${name}/stat`, 'latin1');
-      const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-      const [state, parent, group] = fields;
-      const start = fields[19] ?? '';
-      const isAlive = state !== 'Z' && state !== 'X';
-      table.set(Number(name), {
-        parent: Number(parent),
-        group: Number(group),
-        threads: Math.max(1, Number(fields[17])),
-        start,
-        isAlive,
-      });
-    } catch {
-      // It has ended.
-    }
-  }
-  return table;
-}
-
-function processFolders(): string[] {
-  try {
-    return readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  } catch {
-    return [];
-  }
-}
+export { type ProcessFacts, processTable };
 
 /** The processes of a tree, and remembers them. Looks for markers only when `marked` is not given. */
 export function treeMembers(

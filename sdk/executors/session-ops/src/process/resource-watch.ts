@@ -1,13 +1,12 @@
 /**
  * Bounds the memory, the processes and the threads of the programs that ops run. The kernel's own limits count per
  * process, or per user; this watch counts per op, with all processes that a program started, and over all ops of the
- * host. It also keeps every new process at the priority of the host. Linux only.
+ * host. It also keeps every new process at the priority of the host. Threads are counted on Linux only.
  */
-import { readFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
+import { hostMemoryBytes, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { markedProcesses } from './marker.js';
-import { type ProcessTree, processTable, treeMembers } from './process-tree.js';
+import { type ProcessTree, treeMembers } from './process-tree.js';
 
 /** Bounds of one op, and of all ops of this executor together. */
 export interface ResourceBounds {
@@ -25,12 +24,12 @@ export interface ResourceBreach {
 }
 
 /** Half of the memory for one op, three quarters for all together. Another bound of one op may raise that of all. */
-export function resourceBounds(memoryBytes = Math.floor(totalmem() / 2), tasks = 1_024): ResourceBounds {
-  return { memoryBytes, tasks, allMemoryBytes: Math.max(memoryBytes, Math.floor(totalmem() * 0.75)) };
+export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), tasks = 1_024): ResourceBounds {
+  return { memoryBytes, tasks, allMemoryBytes: Math.max(memoryBytes, Math.floor(hostMemoryBytes() * 0.75)) };
 }
 
-const LOOK_MS = 250;
-const PAGE_BYTES = 4_096;
+/** Without /proc each look starts ps(1). */
+const LOOK_MS = process.platform === 'linux' ? 250 : 1_000;
 
 interface Watched {
   readonly tree: ProcessTree;
@@ -51,7 +50,7 @@ export class ResourceWatch {
   watch(tree: ProcessTree, onBreach: (breach: ResourceBreach) => void): () => void {
     const watched = { tree, onBreach };
     this.#watched.add(watched);
-    if (process.platform === 'linux') this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
+    this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
     return () => this.#end(watched);
   }
 
@@ -71,7 +70,7 @@ export class ResourceWatch {
     for (const watched of [...this.#watched]) {
       const members = treeMembers(watched.tree, table, marked);
       yieldSessions(members, this.priority);
-      const memory = members.reduce((sum, pid) => sum + privateMemory(pid), 0);
+      const memory = processMemoryBytes(members);
       const threads = members.reduce((sum, pid) => sum + (table.get(pid)?.threads ?? 0), 0);
       all += memory;
       if (memory > (largest?.memory ?? 0)) largest = { watched, memory };
@@ -86,19 +85,5 @@ export class ResourceWatch {
     if (!this.#watched.has(watched)) return;
     this.#end(watched);
     watched.onBreach(breach);
-  }
-}
-
-/** Without the pages of files, such as libraries: they are shared and can be dropped at any time. */
-function privateMemory(pid: number): number {
-  const [, resident = 0, shared = 0] = read(`/proc/${pid}/statm`).split(' ').map(Number);
-  return Math.max(0, resident - shared) * PAGE_BYTES;
-}
-
-function read(file: string): string {
-  try {
-    return readFileSync(file, 'latin1');
-  } catch {
-    return '';
   }
 }

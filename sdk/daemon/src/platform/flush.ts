@@ -1,0 +1,44 @@
+/**
+ * Makes writes survive a power cut. A new file takes three steps: flush the file, give it its name, flush the folder.
+ * Only then may it be reported as done. On macOS, Node's flush also empties the drive's cache; SQLite's must be told to.
+ */
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+
+/** A write-only drop folder cannot be opened. Some network and FUSE file systems cannot flush a folder. */
+const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF']);
+
+/** Flushes a file's content and attributes, but not its name. @throws the error of the file system */
+export async function flushFile(path: string): Promise<void> {
+  const file = await open(path, 'r');
+  await file.sync().finally(() => file.close());
+}
+
+/** Flushes the names in a folder, where its file system can. @throws other errors, such as EIO */
+export function flushFolder(path: string): Promise<void> {
+  return flushFile(path).catch(ignoreNotFlushable);
+}
+
+/** The blocking form of {@link flushFolder}. */
+export function flushFolderSync(path: string): void {
+  let folder: number | undefined;
+  try {
+    folder = openSync(path, 'r');
+    fsyncSync(folder);
+  } catch (error) {
+    ignoreNotFlushable(error);
+  } finally {
+    if (folder !== undefined) closeSync(folder);
+  }
+}
+
+function ignoreNotFlushable(error: unknown): void {
+  if (!FOLDER_NOT_FLUSHABLE.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
+}
+
+/** Sets when a connection in WAL mode flushes: at each commit (`FULL`), or only around checkpoints (`NORMAL`). */
+export function setSqliteFlush(database: { pragma(source: string): unknown }, level: 'FULL' | 'NORMAL'): void {
+  database.pragma('fullfsync = ON');
+  database.pragma('checkpoint_fullfsync = ON');
+  database.pragma(`synchronous = ${level}`);
+}

@@ -1,0 +1,12 @@
+/** What differs by operating system: process identity, memory and flushing. A port starts here. */
+export { flushFile, flushFolder, flushFolderSync, setSqliteFlush } from './flush.js';
+export { hostMemoryBytes, processMemoryBytes } from './memory.js';
+export {
+  hasProcessEnded,
+  isProcessAlive,
+  type ProcessFacts,
+  type ProcessIdentity,
+  processMark,
+  processTable,
+  readProcess,
+} from './processes.js';

@@ -1,0 +1,108 @@
+/**
+ * Checks whether a process of this host runs. Its mark distinguishes it from a later process with the same id. A
+ * process that has ended, but was not collected by its parent, does not run. A file that names a process should hold
+ * its mark too: compare both before you send a signal.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { ps } from './ps.js';
+
+export interface ProcessIdentity {
+  readonly pid: number;
+  readonly parent: number;
+  /** The beginning of its name. */
+  readonly name: string;
+  /** When it started, in a form of this system. */
+  readonly mark: string;
+}
+
+/** One row of the process table. */
+export interface ProcessFacts {
+  readonly parent: number;
+  readonly group: number;
+  /** Always 1 without /proc. */
+  readonly threads: number;
+  /** Its mark. */
+  readonly start: string;
+  /** False for one that has ended and was not collected by its parent. It still occupies its number. */
+  readonly isAlive: boolean;
+}
+
+type Row = ProcessFacts & { readonly pid: number; readonly name: string };
+
+/** Null when the process does not run. */
+export function readProcess(pid: number): ProcessIdentity | null {
+  const [row] = process.platform === 'linux' ? rowsOfProc([pid]) : rowsOfPs([pid]);
+  return row?.isAlive ? { pid, parent: row.parent, name: row.name, mark: row.start } : null;
+}
+
+/** When the process started; null when it does not run. */
+export function processMark(pid: number): string | null {
+  return readProcess(pid)?.mark ?? null;
+}
+
+/** Whether a process of any user runs. */
+export function isProcessAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+  return rowsOfProc([pid])[0]?.isAlive ?? true;
+}
+
+/** Whether the process with this mark is certainly gone, so that its files may be removed. False when in doubt. */
+export function hasProcessEnded(pid: number, mark: string | null): boolean {
+  const current = processMark(pid);
+  return current === null ? !isProcessAlive(pid) : mark !== null && current !== mark;
+}
+
+/** All processes, by pid. */
+export function processTable(): Map<number, ProcessFacts> {
+  const rows = process.platform === 'linux' ? rowsOfProc(pidsInProc()) : rowsOfPs();
+  return new Map(rows.map((row) => [row.pid, row]));
+}
+
+function pidsInProc(): number[] {
+  try {
+    return readdirSync('/proc').map(Number).filter(Number.isInteger);
+  } catch {
+    return [];
+  }
+}
+
+function rowsOfProc(pids: readonly number[]): Row[] {
+  return pids.flatMap((pid) => {
+    try {
+      const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+      // The name in parentheses may itself hold parentheses and blanks; the fields begin after the last one.
+      const end = stat.lastIndexOf(')');
+      const fields = stat.slice(end + 2).split(' ');
+      return {
+        pid,
+        name: stat.slice(stat.indexOf('(') + 1, end),
+        parent: Number(fields[1]),
+        group: Number(fields[2]),
+        threads: Math.max(1, Number(fields[17])),
+        start: fields[19] ?? '',
+        isAlive: fields[0] !== 'Z' && fields[0] !== 'X',
+      };
+    } catch {
+      return []; // It has ended.
+    }
+  });
+}
+
+function rowsOfPs(pids?: readonly number[]): Row[] {
+  // The command lines of all processes would be megabytes.
+  const columns = ['pid', 'ppid', 'pgid', 'state', 'lstart', ...(pids === undefined ? [] : ['command'])];
+  return ps(columns, pids).map(([pid, parent, group, state = '', ...words]) => ({
+    pid: Number(pid),
+    name: words.slice(5).join(' '),
+    parent: Number(parent),
+    group: Number(group),
+    threads: 1,
+    // "Fri Dec 25 03:53:05 2026", made safe for file names and lists.
+    start: words.slice(0, 5).join('_').replaceAll(':', '_'),
+    isAlive: !state.startsWith('Z'),
+  }));
+}
