@@ -6,7 +6,6 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
@@ -135,8 +134,6 @@ export async function serveLocked(
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     endChores = keepHouse(chores);
-    // The heap of young objects gets its full size with the first load. An idle broker stays small. docs/reference/performance.md
-    setFlagsFromString('--semi-space-growth-factor=16');
     log.info({
       event: 'broker.ready',
       socket: place.path,
