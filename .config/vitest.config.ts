@@ -23,6 +23,8 @@ export default defineConfig({
     // A build server shares its machine, so a test can fail because of a pause. It gets one more try, and the report
     // lists it.
     retry: process.env['CI'] ? 1 : 0,
+    // No test may reach the developer's own container engine.
+    env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
     pool: 'forks',
     maxWorkers: 2,
     sequence: { sequencer: SlowFirst },

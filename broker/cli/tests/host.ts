@@ -52,6 +52,7 @@ export function reelhost(...args: string[]): Answer {
     HOME: dir,
     REELHOST_HOME: join(dir, 'home'),
     NODE_OPTIONS: process.env['NODE_OPTIONS'],
+    DOCKER_HOST: process.env['DOCKER_HOST'],
     // A computer without ffmpeg on PATH must give the same answers.
     REELHOST_FFMPEG: process.env['REELHOST_FFMPEG'],
     REELHOST_FFPROBE: process.env['REELHOST_FFPROBE'],
