@@ -1,7 +1,7 @@
 /** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
 import { randomBytes } from 'node:crypto';
 import { basename, dirname } from 'node:path';
-import { type FoundFile, LOCAL_RUN_TASK, writeLocalOrder } from '@reelhost/daemon/local-run';
+import { type FoundFile, LOCAL_RUN_TASK, type PresetOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -15,17 +15,18 @@ export interface Command {
   readonly cwd: string;
   readonly unchecked?: boolean;
   readonly found?: FoundFile;
+  readonly preset?: PresetOrder | undefined;
 }
 
 /** Enqueues a job. The same id again makes no second job. @throws CommandError, BrokerError */
 export async function submit(
   client: BrokerClient,
-  { argv, cwd, unchecked = false, found }: Command,
+  { argv, cwd, unchecked = false, found, preset }: Command,
   id: string = randomBytes(16).toString('hex'),
 ): Promise<JobHandle> {
   const { sessionsDir } = client.terms;
   if (sessionsDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not one of reelhost');
-  const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, umask: process.umask() } as const;
+  const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, preset, umask: process.umask() } as const;
   writeLocalOrder(dirname(sessionsDir), id, found === undefined ? order : { ...order, found });
   const args = { title: titleOf(argv) };
   return client.enqueue({ id, task: LOCAL_RUN_TASK, args, timeoutMs: TIMEOUT_MS });

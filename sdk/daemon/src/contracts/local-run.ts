@@ -20,7 +20,7 @@ import { isForeign } from '@reelhost/protocol';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
-import { processMark } from '../platform/processes.js';
+import { hasProcessEnded, processMark } from '../platform/processes.js';
 
 /** The task of these jobs. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
 export const LOCAL_RUN_TASK = 'reelhost.run.v1';
@@ -38,6 +38,15 @@ export interface LocalRunOrder {
   readonly umask: number;
   /** `reelhost watch` found the file; nobody named it. */
   readonly found?: FoundFile;
+  /** The executor plans the command for this input. `argv` then only names the input and the output. */
+  readonly preset?: PresetOrder | undefined;
+}
+
+/** A preset, and how to apply it. */
+export interface PresetOrder {
+  readonly name: string;
+  readonly dryRun?: boolean;
+  readonly allowDamaged?: boolean;
 }
 
 /** A file of a watched folder. */
@@ -135,7 +144,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
   for (const name of existsSync(notes) ? readdirSync(notes) : []) {
     const note = join(notes, name);
     const work = readWorkFolder(note);
-    if (work?.mark != null && processMark(work.pid) === work.mark) continue;
+    if (work !== null && !hasProcessEnded(work.pid, work.mark)) continue;
     const isOurs = work !== null && basename(work.folder) === workFolderName(name);
     // Its disk may be read-only, or gone.
     if (isOurs && existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
