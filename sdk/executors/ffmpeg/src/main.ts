@@ -63,7 +63,8 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     log.warn({ event: 'sandbox.network_open', reason: `${sandbox.name} closes the files, but not the network` });
   const gpu = { for: options.gpu, device: options['gpu-device'] };
   const question = { ffmpeg: programs.ffmpeg, sandbox, environment, folder: home, nextMarker, gpu, memory };
-  const { hardwareEncoders, ...probed } = await probeCapabilities(question);
+  const capabilities = await probeCapabilities(question);
+  const { hardwareEncoders, encoders, filters } = capabilities;
   memory.save();
   if (gpu.for !== 'off') log.info({ event: 'gpu.tried', for: gpu.for, encoders: hardwareEncoders.join(' ') });
 
@@ -72,7 +73,8 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     fontsetVersion: fonts.version,
     sandbox: sandbox.name,
     sandboxNetwork: sandbox.network,
-    ...probed,
+    encoders,
+    filters,
     gpu: gpu.for,
     gpuEncoders: hardwareEncoders,
     // A gateway learns of those that it may use.
@@ -81,6 +83,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   let isLost = false;
   const services: MediaOwnServices = {
     programs,
+    capabilities,
     sandbox,
     environment,
     gpu,

@@ -17,7 +17,9 @@ import { createTransport } from '@reelhost/session-ops/transfer/transport';
 import { openFontSet } from './fonts.js';
 import { FFMPEG_EXECUTOR } from './main.js';
 import type { MediaServices } from './ops/services.js';
+import { probeCapabilities } from './probe/capabilities.js';
 import { findPrograms } from './probe/programs.js';
+import { noSandbox } from './sandbox/sandbox.js';
 import { selectSandbox } from './sandbox/select.js';
 
 export type Report = { stage: string; percent?: number; detail?: string };
@@ -91,6 +93,14 @@ export async function openMediaKit(
   const guardian = createGuardian(owner);
   const services: MediaServices = {
     programs,
+    capabilities: await probeCapabilities({
+      ffmpeg: programs.ffmpeg,
+      sandbox: noSandbox,
+      environment,
+      folder,
+      nextMarker,
+      gpu: { for: 'off', device: undefined },
+    }),
     sandbox: await selectSandbox(sandbox, {
       ffmpeg: programs.ffmpeg,
       readable,

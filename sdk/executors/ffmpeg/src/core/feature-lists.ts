@@ -1,4 +1,4 @@
-/** Reads the tables that `ffmpeg -encoders` and `ffmpeg -filters` print. */
+/** Reads the tables that `ffmpeg -encoders`, `-decoders` and `-filters` print. */
 
 /** Encoders that run on special hardware have one of these endings. */
 const HARDWARE = /_(nvenc|qsv|vaapi|videotoolbox|amf|v4l2m2m|vulkan|mf|omx|mediacodec|rkmpp|d3d12va)$/;
@@ -6,6 +6,11 @@ const HARDWARE = /_(nvenc|qsv|vaapi|videotoolbox|amf|v4l2m2m|vulkan|mf|omx|media
 /** Names of video, audio and subtitle encoders, in the order they are listed. */
 export function parseEncoders(output: string): string[] {
   return rows(output, /^ ([VAS])[F.][S.][X.][B.][D.] (\S+) /, 2);
+}
+
+/** Names of decoders and of their codecs: `libdav1d` and `av1`. ffprobe reports the latter. */
+export function parseDecoders(output: string): string[] {
+  return [...new Set([...parseEncoders(output), ...rows(output, /\(codec (\w{1,64})\)$/, 1)])];
 }
 
 /** Names of filters. */

@@ -120,7 +120,10 @@ async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<M
 }
 
 /** What a program may use besides its session. */
-export type Shown = Pick<SandboxCommand, 'files' | 'devices'>;
+export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices'> {
+  /** Laid over the environment; `undefined` removes a variable. Local jobs only. */
+  variables?: Readonly<Record<string, string | undefined>> | undefined;
+}
 
 /** Runs a program in the session, behind the sandbox. */
 export async function execute(
@@ -129,12 +132,14 @@ export async function execute(
   timeoutSec: number | null | undefined,
   op: OpRun<MediaServices>,
   { onStdout, onStderr }: Pick<ProgramRequest, 'onStdout' | 'onStderr'>,
-  shown: Shown = {},
+  { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
   const { sandbox, programs, environment, programLost } = op.services;
   const inner = programs[name];
   const sinks = { ...(onStdout && { onStdout }), ...(onStderr && { onStderr }) };
   const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
+  const merged = Object.entries({ ...wrapped.environment, ...variables });
+  wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   try {
     return await runProgram(op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
   } catch (error) {

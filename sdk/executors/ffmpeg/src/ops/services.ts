@@ -1,5 +1,6 @@
 /** What the ops `ffmpeg` and `ffprobe` need besides the services of every session executor. */
 import type { Services } from '@reelhost/session-ops/ops/op';
+import type { Capabilities } from '../probe/capabilities.js';
 import type { Programs } from '../probe/programs.js';
 import type { Sandbox } from '../sandbox/sandbox.js';
 
@@ -12,6 +13,8 @@ export interface GpuSettings {
 /** Shared by all ops of one ffmpeg executor. */
 export interface MediaOwnServices {
   programs: Programs;
+  /** A list is empty if ffmpeg did not answer. */
+  capabilities: Capabilities;
   sandbox: Sandbox;
   /** The whole environment of a child. */
   environment: Readonly<Record<string, string>>;

@@ -6,7 +6,7 @@
  * listed. Without the owner's leave none is tried.
  */
 
-import { hardwareEncoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
+import { hardwareEncoders, parseDecoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
 import { gpuKindOf, UPLOAD } from '../core/gpu.js';
 import type { GpuSettings } from '../ops/services.js';
 import type { Sandbox, ShownDevices } from '../sandbox/sandbox.js';
@@ -17,6 +17,8 @@ import { probeOutput } from './programs.js';
 /** What is advertised besides the version. */
 export interface Capabilities {
   encoders: string[];
+  /** Decoders and the codecs that they decode. */
+  decoders: string[];
   filters: string[];
   hardwareEncoders: string[];
 }
@@ -50,11 +52,16 @@ export async function probeCapabilities(question: CapabilityQuestion): Promise<C
     const run = () => answer(question, [list], question.timeoutMs);
     return (await (memory?.recall(`${list} in ${sandbox.name}`, [ffmpeg], run) ?? run())) ?? '';
   };
-  const [encoderTable, filterTable] = await Promise.all([ask('-encoders'), ask('-filters')]);
+  const [encoderTable, decoderTable, filterTable] = await Promise.all([
+    ask('-encoders'),
+    ask('-decoders'),
+    ask('-filters'),
+  ]);
   const encoders = parseEncoders(encoderTable);
   const candidates = hardwareEncoders(encoders).filter((name) => /^(h264|hevc|av1|vp9)_/.test(name));
   return {
     encoders,
+    decoders: parseDecoders(decoderTable),
     filters: parseFilters(filterTable),
     hardwareEncoders: question.gpu.for === 'off' ? [] : await tryEncoders(question, candidates),
   };

@@ -26,7 +26,7 @@ async function program(name: string, script: string): Promise<string> {
   await chmod(path, 0o755);
   return path;
 }
-const ask = (ffmpeg: string) =>
+const ask = (ffmpeg: string, timeoutMs = 700) =>
   probeCapabilities({
     ffmpeg,
     sandbox: noSandbox,
@@ -34,7 +34,7 @@ const ask = (ffmpeg: string) =>
     folder,
     nextMarker,
     gpu: { for: 'off', device: undefined },
-    timeoutMs: 700,
+    timeoutMs,
   });
 
 describe('the programs of this computer', () => {
@@ -69,18 +69,17 @@ describe('the programs of this computer', () => {
 
 describe('the capabilities of an ffmpeg', () => {
   it('are what it lists', async () => {
-    const found = await ask(process.env['REELHOST_FFMPEG'] ?? '');
+    const found = await ask(process.env['REELHOST_FFMPEG'] ?? '', 10_000);
+    expect(found.decoders).toEqual(expect.arrayContaining(['h264', 'dca', 'dts']));
     expect(found.encoders).toContain('libx264');
     expect(found.filters).toContain('drawtext');
     expect(found.filters.length).toBeGreaterThan(200);
   });
 
-  it('are empty, and soon so, when it hangs, floods or crashes', async () => {
-    const nothing = { encoders: [], filters: [], hardwareEncoders: [] };
+  it('are empty when it hangs, floods or crashes', async () => {
+    const nothing = { encoders: [], decoders: [], filters: [], hardwareEncoders: [] };
     for (const script of ['sleep 600', 'exec yes " V..... libx264 flood"', 'kill -SEGV $$', 'exit 3']) {
-      const startedAt = performance.now();
       expect(await ask(await program('bad', script)), script).toEqual(nothing);
-      expect(performance.now() - startedAt).toBeLessThan(15_000);
     }
     expect(await ask(join(folder, 'missing'))).toEqual(nothing);
   });

@@ -8,37 +8,20 @@
  * would lie in memory.
  */
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { PRLIMIT } from '@reelhost/session-ops/process/kernel-limits';
 import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
+import { socketFilter } from './seccomp.js';
+import { LIBRARY_FOLDERS, librariesOf, SYSTEM_DATA } from './system-paths.js';
 
 /** The session's directory as the child sees it. */
 export const SESSION_MOUNT = '/session';
 /** Room in the child's own /tmp, bytes. Nothing we run needs it; it is not part of the disk quota, so it is small. */
 const TMP_BYTES = 16 * 1024 * 1024;
 
-/** Folders a dynamically linked program may need; those that are links on the host become the same links inside. */
-const LIBRARY_FOLDERS = [
-  '/usr/lib',
-  '/usr/lib32',
-  '/usr/lib64',
-  '/usr/libexec',
-  '/lib',
-  '/lib32',
-  '/lib64',
-  '/usr/share/fonts',
-  '/usr/local/lib',
-];
-const LIBRARY_FILES = ['/etc/ld.so.cache', '/etc/ld.so.conf', '/etc/ld.so.conf.d', '/etc/alternatives'];
-/** Package managers that keep programs together with their libraries. */
-const PREFIXES = ['/nix/store', '/home/linuxbrew/.linuxbrew', '/opt', '/snap', '/gnu/store'];
-
 /** What the sandbox of this computer can do. */
 export interface BubblewrapOptions {
   /** Whether its version knows `--disable-userns` and `--size` (0.8). */
   disableUserns: boolean;
-  /** The call filter, where the calls of this architecture are known. */
-  filter: Uint8Array | undefined;
   /** Most processes and threads, where the kernel counts them per namespace. */
   processes: number | undefined;
 }
@@ -62,7 +45,6 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
     '--tmpfs',
     '/tmp',
     ...readable.paths.flatMap((path) => ['--ro-bind', path, path]),
-    ...(options.filter === undefined ? [] : ['--seccomp', '4']),
   ];
   const { processes } = options;
   const counted = processes !== undefined && PRLIMIT !== undefined ? [PRLIMIT, `--nproc=${processes}`, '--'] : [];
@@ -72,15 +54,24 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
     network: 'closed',
     showsFiles: true,
     wrap(command: SandboxCommand): WrappedCommand {
-      const { program, argv, sessionDir, files = [], devices } = command;
+      const { program, argv, sessionDir, files = [], reads = [], devices } = command;
+      const filter = socketFilter(process.arch, { gpu: devices !== undefined });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
       const session = ['--bind', sessionDir, SESSION_MOUNT, ...shown, '--chdir', SESSION_MOUNT];
       const closed = ['--remount-ro', '/dev', '--remount-ro', '/'];
-      const words = [...fixed, ...programMounts(program), ...deviceMounts(devices), ...session, ...closed];
+      const own = readOnly([...installationOf(program), ...reads]);
+      const words = [
+        ...fixed,
+        ...(filter ? ['--seccomp', '4'] : []),
+        ...own,
+        ...deviceMounts(devices),
+        ...session,
+        ...closed,
+      ];
       return {
         program: bwrap,
         argv: ['--args', '3', '--', ...counted, program, ...argv],
-        inputs: [Buffer.from(words.map((word) => `${word}\0`).join('')), ...(options.filter ? [options.filter] : [])],
+        inputs: [Buffer.from(words.map((word) => `${word}\0`).join('')), ...(filter ? [filter] : [])],
         // The environment passes through bubblewrap as it is: it was built from nothing, and the marker must reach the
         // child.
         environment: { ...command.environment, HOME: '/tmp', TMPDIR: '/tmp' },
@@ -102,6 +93,7 @@ function deviceMounts(devices: ShownDevices | undefined): string[] {
   ];
 }
 
+/** A library folder that is a link on the host becomes the same link inside. */
 function libraries(): string[] {
   const mounts: string[] = [];
   for (const path of LIBRARY_FOLDERS) {
@@ -115,20 +107,20 @@ function libraries(): string[] {
     }
     mounts.push(...(link === undefined ? ['--ro-bind', path, path] : ['--symlink', link, path]));
   }
-  for (const path of LIBRARY_FILES) mounts.push('--ro-bind-try', path, path);
+  for (const path of SYSTEM_DATA) mounts.push('--ro-bind-try', path, path);
   return mounts;
 }
 
-/** The program itself, and what was installed together with it. */
-function programMounts(program: string): string[] {
-  const prefix = PREFIXES.find((each) => program.startsWith(`${each}/`));
-  if (prefix === '/opt' || prefix === '/snap') {
-    // Only the package's own subfolder: /opt/<name>.
-    const folder = program.split('/').slice(0, 3).join('/');
-    return ['--ro-bind', folder, folder];
-  }
-  if (prefix !== undefined) return ['--ro-bind', prefix, prefix];
-  const beside = join(dirname(dirname(program)), 'lib');
-  const own = ['--ro-bind', program, program];
-  return program.startsWith('/usr/') || !existsSync(beside) ? own : [...own, '--ro-bind', beside, beside];
+/** Leaves out a path below another mount: it is visible already, and bubblewrap cannot mount onto a link there. */
+function readOnly(paths: readonly string[]): string[] {
+  const mounted = [...LIBRARY_FOLDERS, ...SYSTEM_DATA, ...paths];
+  return [...new Set(paths)]
+    .filter((path) => existsSync(path) && !mounted.some((folder) => path.startsWith(`${folder}/`)))
+    .flatMap((path) => ['--ro-bind', path, path]);
+}
+
+/** The program and what was installed with it. A package in /opt or /snap has a layout of its own. */
+function installationOf(program: string): string[] {
+  const bundle = /^\/(?:opt|snap)\/[^/]+/.exec(program)?.[0];
+  return bundle === undefined ? [program, ...librariesOf(program)] : [bundle];
 }

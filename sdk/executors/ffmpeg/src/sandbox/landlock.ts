@@ -7,31 +7,24 @@
  * show it.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
+import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from './system-paths.js';
 
-const LIBRARIES = [
-  '/usr/lib',
-  '/usr/lib32',
-  '/usr/lib64',
-  '/lib',
-  '/lib32',
-  '/lib64',
-  '/usr/local/lib',
-  '/nix/store',
-  '/gnu/store',
-  '/home/linuxbrew/.linuxbrew',
+/** The rights of Linux 5.13. They are named, because plain `fs` asks for all that setpriv knows, and an older kernel refuses. */
+const FIRST_RIGHTS = [
+  ...['execute', 'write-file', 'read-file', 'read-dir', 'remove-dir', 'remove-file'],
+  ...['make-char', 'make-dir', 'make-reg', 'make-sock', 'make-fifo', 'make-block', 'make-sym'],
 ];
-const FILES = [
-  '/etc/ld.so.cache',
-  '/etc/alternatives',
-  '/dev/urandom',
-  '/dev/random',
-  '/usr/share/fonts',
-  '/proc/cpuinfo',
-  '/proc/meminfo',
-  '/sys/devices/system/cpu',
-];
+/** Rights that the kernel or setpriv may not know: `refer` came with Linux 5.19, `truncate` with 6.2. */
+export const LATER_RIGHTS: readonly string[] = ['refer', 'truncate', 'ioctl-dev', 'resolve-unix'];
+
+const READ = ['read-file', 'read-dir'];
+const RUN = [...READ, 'execute'];
+const WRITE = [...READ, 'write-file', 'truncate'];
+const SESSION = [...WRITE, 'make-reg', 'make-dir', 'remove-file', 'remove-dir', 'refer'];
+
+/** setpriv opens these and then becomes ffmpeg, so `/proc/self` is ffmpeg's. libnuma reads its CPU mask there. */
+const KERNEL_FILES = ['/dev/urandom', '/dev/random', '/proc/cpuinfo', '/proc/meminfo', '/proc/self/status'];
 
 /**
  * For an executor that was started with privileges: its children get none. Without any there is nothing to drop, and
@@ -45,47 +38,71 @@ const CAP_SETPCAP = 8n;
  * path), or nothing.
  */
 export type NetworkGuard =
-  | { kind: 'filter'; file: string }
+  | { kind: 'filter'; file: string; gpuFile: string }
   | { kind: 'namespace'; unshare: string }
   | { kind: 'nothing' };
 
 /**
  * `setpriv` is the absolute path of a version that knows --landlock-access, and --seccomp-filter for a guard of that
- * kind.
+ * kind. `laterRights` are those of {@link LATER_RIGHTS} that work on this host.
  */
-export function landlock(setpriv: string, readable: ReadableParts, guard: NetworkGuard): Sandbox {
-  const fixed = ['--no-new-privs', ...(mayDropCapabilities() ? DROP_CAPABILITIES : []), '--landlock-access', 'fs'];
-  for (const path of LIBRARIES) if (existsSync(path)) fixed.push(rule('execute,read-file,read-dir', path));
-  for (const path of [...FILES, ...readable.paths])
-    if (existsSync(path)) fixed.push(rule(isFolder(path) ? 'read-file,read-dir' : 'read-file', path));
-  fixed.push(rule('read-file,write-file', '/dev/null'));
-  if (guard.kind === 'filter') fixed.push('--seccomp-filter', guard.file);
+export function landlock(
+  setpriv: string,
+  readable: ReadableParts,
+  guard: NetworkGuard,
+  laterRights: readonly string[],
+): Sandbox {
+  const handled = [...FIRST_RIGHTS, ...laterRights];
+  const allow = (rights: readonly string[], paths: readonly string[]): string[] =>
+    paths
+      .filter((path) => existsSync(path))
+      .map((path) =>
+        rule(
+          rights.filter((right) => handled.includes(right)),
+          path,
+        ),
+      );
+  const fixed = [
+    '--no-new-privs',
+    ...(mayDropCapabilities() ? DROP_CAPABILITIES : []),
+    '--landlock-access',
+    `fs:${handled.join(',')}`,
+  ];
   // The namespace is entered first: afterwards the rules are in force for unshare as well.
   const before = guard.kind === 'namespace' ? [guard.unshare, '--user', '--map-current-user', '--net', '--'] : [];
   return {
     name: 'landlock',
     network: guard.kind === 'nothing' ? 'open' : 'closed',
     showsFiles: false,
-    wrap({ program, argv, sessionDir, environment, files = [], devices }: SandboxCommand): WrappedCommand {
-      const own = [rule('execute,read-file', program)];
-      for (const path of [...files.map((file) => file.path), ...(devices?.reads ?? [])])
-        own.push(rule(isFolder(path) ? 'read-file,read-dir' : 'read-file', path));
-      for (const path of devices?.nodes ?? []) own.push(rule('read-file,write-file', path));
-      const beside = join(dirname(dirname(program)), 'lib');
-      if (!program.startsWith('/usr/') && existsSync(beside)) own.push(rule('execute,read-file,read-dir', beside));
-      const session = rule(
-        'read-file,read-dir,write-file,truncate,make-reg,make-dir,remove-file,remove-dir,refer',
-        sessionDir,
-      );
-      const [first = setpriv, ...rest] = [...before, setpriv, ...fixed, ...own, session, program, ...argv];
+    wrap({ program, argv, sessionDir, environment, files = [], reads = [], devices }: SandboxCommand): WrappedCommand {
+      const own = [
+        ...allow(RUN, [...LIBRARY_FOLDERS, ...STORES, program, ...librariesOf(program)]),
+        ...allow(READ, [
+          ...SYSTEM_DATA,
+          ...KERNEL_FILES,
+          ...readable.paths,
+          ...reads,
+          ...files.map(({ path }) => path),
+        ]),
+        ...allow(WRITE, ['/dev/null']),
+        ...allow(SESSION, [sessionDir]),
+      ];
+      if (devices !== undefined) {
+        own.push(...allow([...WRITE, 'ioctl-dev'], devices.nodes), ...allow(READ, [...devices.reads, '/proc/self']));
+        // CUDA names its threads through `task/<id>/comm`, and fails with error 304 if it cannot.
+        own.push(...allow(WRITE, ['/proc/self/task']));
+      }
+      if (guard.kind === 'filter') own.push('--seccomp-filter', devices === undefined ? guard.file : guard.gpuFile);
+      const [first = setpriv, ...rest] = [...before, setpriv, ...fixed, ...own, program, ...argv];
       return { program: first, argv: rest, environment };
     },
     roots: (sessionDir) => [sessionDir],
   };
 }
 
-function rule(access: string, path: string): string {
-  return `--landlock-rule=path-beneath:${access}:${path}`;
+function rule(rights: readonly string[], path: string): string {
+  const fitting = isFolder(path) ? rights : rights.filter((right) => right !== 'read-dir');
+  return `--landlock-rule=path-beneath:${fitting.join(',')}:${path}`;
 }
 
 function isFolder(path: string): boolean {

@@ -4,18 +4,45 @@
  *
  * Rules match resolved paths, so every path is resolved first. Hardware encoders need services of the system. The profile
  * opens them only for an argv that names such an encoder.
+ *
+ * This profile has never run on a Mac.
  */
 import { realpathSync } from 'node:fs';
-import { dirname } from 'node:path';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
+import { librariesOf } from './system-paths.js';
 
 /** Where the program lies on every macOS that has it. */
 export const SANDBOX_EXEC = '/usr/bin/sandbox-exec';
 
 /** What VideoToolbox talks to. */
 const ENCODER_SERVICES = `(allow iokit-open)
+(allow file-read* (subpath "/Library/GPUBundles"))
+(allow mach-lookup (xpc-service-name "com.apple.coremedia.videoencoder") (xpc-service-name "com.apple.coremedia.videodecoder"))
+(allow mach-lookup (global-name "com.apple.trustd.agent"))
 (allow mach-lookup (global-name-prefix "com.apple.coremedia.") (global-name-prefix "com.apple.videotoolbox."))
 `;
+
+/** Of Homebrew only the packages: its `etc` and `var` hold configuration and databases. */
+const SYSTEM_FOLDERS = [
+  '/usr/lib',
+  '/System/Library',
+  '/System/Cryptexes',
+  '/System/Volumes/Preboot/Cryptexes',
+  '/Library/Apple/usr',
+  '/Library/Fonts',
+  ...['/opt/homebrew', '/usr/local'].flatMap((prefix) => [`${prefix}/Cellar`, `${prefix}/opt`, `${prefix}/lib`]),
+];
+/** Facts about the hardware and the release. All sysctls would include the arguments and environment of other processes. */
+const SYSCTL_PREFIXES = ['hw.', 'machdep.cpu.', 'kern.os', 'sysctl.'];
+const SYSCTLS = [
+  'kern.version',
+  'kern.hostname',
+  'kern.argmax',
+  'kern.maxfilesperproc',
+  'kern.usrstack64',
+  'kern.secure_kernel',
+  'kern.hv_vmm_present',
+];
 
 /** The mechanism with its profile. */
 export function sandboxExec(readable: ReadableParts): Sandbox {
@@ -23,9 +50,9 @@ export function sandboxExec(readable: ReadableParts): Sandbox {
     name: 'sandbox-exec',
     network: 'closed',
     showsFiles: false,
-    wrap({ program, argv, sessionDir, environment, files = [], devices }: SandboxCommand): WrappedCommand {
+    wrap({ program, argv, sessionDir, environment, files = [], reads = [], devices }: SandboxCommand): WrappedCommand {
       const profile = seatbeltProfile(resolved(program), resolved(sessionDir), [
-        ...readable.paths.map(resolved),
+        ...[...readable.paths, ...reads].map(resolved),
         ...files.map(({ path }) => path),
       ]);
       const whole = devices === undefined ? profile : `${profile}${ENCODER_SERVICES}`;
@@ -42,17 +69,24 @@ export function seatbeltProfile(program: string, sessionDir: string, readable: r
     '(deny default)',
     '(allow process-fork)',
     `(allow process-exec (literal ${quoted(program)}))`,
-    '(allow sysctl-read)',
+    // `deny default` does not cover these two.
+    '(deny nvram*)',
+    '(deny process-info*)',
+    '(allow process-info* (target self))',
+    `(allow sysctl-read ${each('sysctl-name-prefix', SYSCTL_PREFIXES)} ${each('sysctl-name', SYSCTLS)})`,
     '(allow mach-lookup (global-name "com.apple.system.logger"))',
     '(allow file-read-metadata)',
-    '(allow file-read* (subpath "/usr/lib") (subpath "/System") (subpath "/Library/Fonts") (subpath "/opt/homebrew") (subpath "/usr/local")',
-    '  (literal "/") (literal "/dev/null") (literal "/dev/urandom") (literal "/dev/random")',
-    `  (literal ${quoted(program)}) (subpath ${quoted(dirname(program))})${readable.map((path) => ` (subpath ${quoted(path)})`).join('')})`,
+    `(allow file-read* ${each('literal', ['/', '/dev/null', '/dev/urandom', '/dev/random', program])})`,
+    `(allow file-read* ${each('subpath', [...SYSTEM_FOLDERS, ...librariesOf(program), ...readable])})`,
     `(allow file-read* file-write* (subpath ${quoted(sessionDir)}))`,
     '(allow file-write-data (literal "/dev/null"))',
     '(deny network*)',
     '',
   ].join('\n');
+}
+
+function each(filter: string, values: readonly string[]): string {
+  return values.map((value) => `(${filter} ${quoted(value)})`).join(' ');
 }
 
 function quoted(path: string): string {

@@ -3,19 +3,25 @@
  * family, also those that io_uring would make, access to other processes of the user, and changes of modes and owners.
  * It also refuses memory that belongs to no process, because no bound of an op counts it, and the keys of the user.
  *
- * A filter is classic BPF, eight bytes an instruction. It is made here, so no binary has to be shipped. It looks at the
- * architecture and at the number of the call only. A refused call returns EACCES. A call of a foreign architecture ends
- * the process, because its numbers mean other things.
+ * A filter is classic BPF, eight bytes an instruction. It is made here, so no binary has to be shipped. A refused call
+ * returns EACCES. A call of a foreign architecture ends the process, because its numbers mean other things.
  */
 
 const LOAD = 0x20;
 const JUMP_IF_EQUAL = 0x15;
 const JUMP_IF_AT_LEAST = 0x35;
+const AND = 0x54;
 const RETURN = 0x06;
 
 /** Places in the kernel's `struct seccomp_data`. */
 const NUMBER_AT = 0;
 const ARCHITECTURE_AT = 4;
+const ARGUMENTS_AT = 16;
+
+/** The same on all architectures below. */
+const O_ACCMODE = 3;
+const O_TRUNC = 0o1000;
+const OPENAT2 = 437;
 
 const ALLOW = 0x7fff_0000;
 const KILL_PROCESS = 0x8000_0000;
@@ -55,10 +61,21 @@ export type RefusedCall =
   | 'request_key'
   | 'keyctl';
 
+/** How a filter differs from the default. */
+export interface FilterOptions {
+  /** Allows `memfd_create`, without which CUDA is reported not to start. */
+  readonly gpu?: boolean;
+  /** Refuses to truncate a file that is not open for writing. Landlock does that itself only from Linux 6.2. */
+  readonly guardsTruncation?: boolean;
+}
+
 interface Architecture {
   /** The kernel's AUDIT_ARCH_* value. */
   audit: number;
   numbers: Partial<Record<RefusedCall, number>>;
+  truncate: number;
+  /** The calls that open a file, with the position of their flags. */
+  opens: readonly (readonly [number: number, flagsArgument: number])[];
 }
 
 /** The table most newer architectures share. */
@@ -89,6 +106,8 @@ const GENERIC: Architecture['numbers'] = {
   fchmodat2: 452,
 };
 
+const GENERIC_CALLS: Omit<Architecture, 'audit'> = { numbers: GENERIC, truncate: 45, opens: [[56, 2]] };
+
 /**
  * By Node's name of the architecture. Others get no filter: their numbers, or a call that multiplexes sockets, would
  * have to be known first.
@@ -96,6 +115,11 @@ const GENERIC: Architecture['numbers'] = {
 const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
   x64: {
     audit: 0xc000_003e,
+    truncate: 76,
+    opens: [
+      [2, 1],
+      [257, 2],
+    ],
     numbers: {
       shmget: 29,
       socket: 41,
@@ -126,16 +150,16 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
       fchmodat2: 452,
     },
   },
-  arm64: { audit: 0xc000_00b7, numbers: GENERIC },
-  riscv64: { audit: 0xc000_00f3, numbers: GENERIC },
-  loong64: { audit: 0xc000_0102, numbers: GENERIC },
+  arm64: { audit: 0xc000_00b7, ...GENERIC_CALLS },
+  riscv64: { audit: 0xc000_00f3, ...GENERIC_CALLS },
+  loong64: { audit: 0xc000_0102, ...GENERIC_CALLS },
 };
 
 /**
  * The bytes of the filter for `architecture` (Node's `process.arch`), little-endian as all of these are.
  * Undefined where the calls of the architecture are not known here.
  */
-export function socketFilter(architecture: string): Uint8Array | undefined {
+export function socketFilter(architecture: string, options: FilterOptions = {}): Uint8Array | undefined {
   const known = ARCHITECTURES[architecture];
   if (known === undefined) return undefined;
   const program: Instruction[] = [
@@ -145,11 +169,28 @@ export function socketFilter(architecture: string): Uint8Array | undefined {
     [LOAD, 0, 0, NUMBER_AT],
   ];
   if (architecture === 'x64') program.push([JUMP_IF_AT_LEAST, 0, 1, X32_FROM], [RETURN, 0, 0, REFUSE]);
-  for (const number of Object.values(known.numbers)) {
-    program.push([JUMP_IF_EQUAL, 0, 1, number], [RETURN, 0, 0, REFUSE]);
-  }
+  const refused = Object.values(known.numbers).filter(
+    (number) => !options.gpu || number !== known.numbers.memfd_create,
+  );
+  // The flags of openat2 lie behind a pointer, which a filter cannot follow.
+  if (options.guardsTruncation) refused.push(known.truncate, OPENAT2);
+  for (const number of refused) program.push([JUMP_IF_EQUAL, 0, 1, number], [RETURN, 0, 0, REFUSE]);
+  if (options.guardsTruncation) program.push(...known.opens.flatMap(truncatingOpen));
   program.push([RETURN, 0, 0, ALLOW]);
   return encoded(program);
+}
+
+/** Linux honours O_TRUNC in access modes 0 (read) and 3 (neither), for which Landlock asks for no right to write. */
+function truncatingOpen([number, flagsArgument]: Architecture['opens'][number]): Instruction[] {
+  return [
+    [JUMP_IF_EQUAL, 0, 6, number],
+    [LOAD, 0, 0, ARGUMENTS_AT + 8 * flagsArgument],
+    [AND, 0, 0, O_TRUNC | O_ACCMODE],
+    [JUMP_IF_EQUAL, 1, 0, O_TRUNC],
+    [JUMP_IF_EQUAL, 0, 1, O_TRUNC | O_ACCMODE],
+    [RETURN, 0, 0, REFUSE],
+    [RETURN, 0, 0, ALLOW],
+  ];
 }
 
 /** Operation, how many to skip when true, when false, operand: the kernel's `struct sock_filter`. */

@@ -10,7 +10,7 @@ import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import type { ProbeMemory } from '../probe/probe-memory.js';
 import { probeOutput } from '../probe/programs.js';
 import { bubblewrap } from './bubblewrap.js';
-import { landlock, type NetworkGuard } from './landlock.js';
+import { LATER_RIGHTS, landlock, type NetworkGuard } from './landlock.js';
 import { noSandbox, type ReadableParts, type Sandbox } from './sandbox.js';
 import { SANDBOX_EXEC, sandboxExec } from './sandbox-exec.js';
 import { socketFilter } from './seccomp.js';
@@ -124,7 +124,6 @@ async function makeBubblewrap(parts: SelectionParts): Promise<Sandbox | string> 
   const help = await helpOf(program, parts);
   return bubblewrap(program, parts.readable, {
     disableUserns: help.includes('--disable-userns'),
-    filter: socketFilter(process.arch),
     processes: countsPerNamespace() ? parts.processes : undefined,
   });
 }
@@ -140,23 +139,40 @@ async function makeLandlock(parts: SelectionParts, kind: NetworkGuard['kind']): 
   if (setpriv === undefined) return 'setpriv is not installed';
   const help = await helpOf(setpriv, parts);
   if (!help.includes('--landlock-access')) return 'setpriv is older than util-linux 2.41';
-  const guard = await networkGuard(kind, help, parts);
-  return typeof guard === 'string' ? guard : landlock(setpriv, parts.readable, guard);
+  const rights = await laterRights(setpriv, parts);
+  const guardsTruncation = !rights.includes('truncate');
+  if (guardsTruncation && kind !== 'filter') return 'without the seccomp filter it needs the Landlock of Linux 6.2';
+  const guard = await networkGuard(kind, help, guardsTruncation, parts);
+  return typeof guard === 'string' ? guard : landlock(setpriv, parts.readable, guard, rights);
+}
+
+/** Tries each right. The kernel's version would not tell: distributions backport them. */
+async function laterRights(setpriv: string, parts: SelectionParts): Promise<string[]> {
+  const answers = await Promise.all(
+    LATER_RIGHTS.map((right) => {
+      const argv = ['--no-new-privs', '--landlock-access', `fs:${right}`, setpriv, '--version'];
+      return probeOutput(setpriv, argv, { marker: parts.nextMarker() }).catch(() => undefined);
+    }),
+  );
+  return LATER_RIGHTS.filter((_, at) => answers[at] !== undefined);
 }
 
 async function networkGuard(
   kind: NetworkGuard['kind'],
   help: string,
+  guardsTruncation: boolean,
   parts: SelectionParts,
 ): Promise<NetworkGuard | string> {
   switch (kind) {
     case 'filter': {
       if (!help.includes('--seccomp-filter')) return 'setpriv was built without --seccomp-filter';
-      const bytes = socketFilter(process.arch);
-      if (bytes === undefined) return `the system calls of ${process.arch} are not known here`;
-      const file = join(parts.scratch, 'sockets.bpf');
-      await writeFile(file, bytes, { mode: 0o600 });
-      return { kind, file };
+      const guard = { kind, file: join(parts.scratch, 'sockets.bpf'), gpuFile: join(parts.scratch, 'gpu.bpf') };
+      for (const gpu of [false, true]) {
+        const bytes = socketFilter(process.arch, { gpu, guardsTruncation });
+        if (bytes === undefined) return `the system calls of ${process.arch} are not known here`;
+        await writeFile(gpu ? guard.gpuFile : guard.file, bytes, { mode: 0o600 });
+      }
+      return guard;
     }
     case 'namespace': {
       const unshare = await find('unshare');

@@ -1,0 +1,40 @@
+/** The parts of the system that ffmpeg may read. The sandboxes share these lists, so that it behaves alike in each. */
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+/** Linux: where shared libraries are. */
+export const LIBRARY_FOLDERS: readonly string[] = [
+  '/usr/lib',
+  '/usr/lib32',
+  '/usr/lib64',
+  '/usr/libexec',
+  '/lib',
+  '/lib32',
+  '/lib64',
+  '/usr/local/lib',
+  '/usr/local/lib64',
+];
+
+/** Linux: data that the loader and the libraries read. Any of it may be missing. */
+export const SYSTEM_DATA: readonly string[] = [
+  '/etc/ld.so.cache',
+  '/etc/ld.so.conf',
+  '/etc/ld.so.conf.d',
+  '/etc/alternatives',
+  '/usr/share/fonts',
+  // Encoders size their thread pools from the topology. x265 with libnuma makes no pool if it finds no NUMA node.
+  '/sys/devices/system/cpu',
+  '/sys/devices/system/node',
+  '/sys/kernel/mm/transparent_hugepage',
+];
+
+/** Package managers that keep programs together with their libraries, and nothing private. */
+export const STORES: readonly string[] = ['/nix/store', '/gnu/store', '/home/linuxbrew/.linuxbrew'];
+
+/** The package store that holds `program`, or else the library folders beside its `bin`. */
+export function librariesOf(program: string): string[] {
+  const store = STORES.find((each) => program.startsWith(`${each}/`));
+  if (store !== undefined) return [store];
+  const beside = ['lib', 'lib64'].map((name) => join(dirname(dirname(program)), name));
+  return beside.filter((path) => !LIBRARY_FOLDERS.includes(path) && existsSync(path));
+}
