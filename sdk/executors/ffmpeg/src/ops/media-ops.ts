@@ -131,12 +131,12 @@ export async function execute(
   argv: readonly string[],
   timeoutSec: number | null | undefined,
   op: OpRun<MediaServices>,
-  { onStdout, onStderr }: Pick<ProgramRequest, 'onStdout' | 'onStderr'>,
+  { onStdout, onStderr, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
   const { sandbox, programs, environment, programLost } = op.services;
   const inner = programs[name];
-  const sinks = { ...(onStdout && { onStdout }), ...(onStderr && { onStderr }) };
+  const sinks = { stdio, ...(onStdout && { onStdout }), ...(onStderr && { onStderr }) };
   const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
   const merged = Object.entries({ ...wrapped.environment, ...variables });
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));

@@ -9,13 +9,24 @@
  * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A broken bound sends SIGKILL at
  * once. The outcome comes when the tree is gone.
  */
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import type { Guardian } from './guardian.js';
 import { MARKER_VARIABLE } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
 const DRAIN_MS = 1_500;
+/** The descriptor of `onProgress`. 3 and 4 are for `inputs`. */
+export const PROGRESS_FD = 5;
+
+/** For a program in the user's pipeline. It gets the sockets themselves, so a slow reader slows it down. */
+export interface ChildStdio {
+  stdin?: Socket | undefined;
+  /** Replaces `onStdout`. */
+  stdout?: Socket | undefined;
+  onProgress?: ((chunk: Buffer) => void) | undefined;
+}
 
 /** What to run. Paths are absolute; `env` is the whole environment (the marker is added). */
 export interface ChildRequest {
@@ -29,6 +40,9 @@ export interface ChildRequest {
   inputs?: readonly Uint8Array[];
   onStdout?: (chunk: Buffer) => void;
   onStderr?: (chunk: Buffer) => void;
+  stdio?: ChildStdio | undefined;
+  /** Default: that of this process. */
+  umask?: number | undefined;
   /** Aborting it stops the tree; the outcome then has `stopped`. */
   signal?: AbortSignal;
   /** Own limit in ms, 0 or absent: none. */
@@ -81,10 +95,13 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   if (request.signal?.aborted) return endedEarly('aborted');
 
   let child: ReturnType<typeof launch>;
+  const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
   try {
     child = launch(request);
   } catch (error) {
     return notStarted(error);
+  } finally {
+    if (ownUmask !== undefined) process.umask(ownUmask);
   }
   const failure = new Promise<Error>((resolve) => child.once('error', resolve));
   const { pid } = child;
@@ -92,9 +109,13 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
   const tree: ProcessTree = { leader: pid, marker: request.marker };
   guardian?.watch(pid, request.marker);
-  child.stdout.on('data', (chunk: Buffer) => request.onStdout?.(chunk));
-  child.stderr.on('data', (chunk: Buffer) => request.onStderr?.(chunk));
-  const drained = Promise.all([ended(child.stdout), ended(child.stderr)]);
+  const onProgress = request.stdio?.onProgress;
+  const pipes = [
+    child.stdout?.on('data', (chunk: Buffer) => request.onStdout?.(chunk)),
+    child.stderr?.on('data', (chunk: Buffer) => request.onStderr?.(chunk)),
+    onProgress && (child.stdio.at(PROGRESS_FD) as Readable).on('data', onProgress),
+  ].filter((pipe) => pipe !== undefined);
+  const drained = Promise.all(pipes.map(ended));
 
   let stopped: StopReason | null = null;
   let exited = false;
@@ -127,18 +148,23 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const treeGone = await sweepTree(tree);
   guardian?.release(pid);
   await withDeadline(drained, DRAIN_MS);
-  child.stdout.destroy();
-  child.stderr.destroy();
+  for (const pipe of pipes) pipe.destroy();
   const exitCode = code ?? 128 + (SIGNAL_NUMBERS[signal ?? ''] ?? 0);
   return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone };
 }
 
-function launch(request: ChildRequest): ChildProcessByStdio<null, Readable, Readable> {
+function launch(request: ChildRequest): ChildProcess {
   const inputs = request.inputs ?? [];
+  const { stdin = 'ignore', stdout = 'pipe', onProgress } = request.stdio ?? {};
+  const stdio: (Socket | 'pipe' | 'ignore')[] = [stdin, stdout, 'pipe', ...inputs.map(() => 'pipe' as const)];
+  if (onProgress) {
+    while (stdio.length < PROGRESS_FD) stdio.push('ignore');
+    stdio[PROGRESS_FD] = 'pipe';
+  }
   const child = spawn(request.program, request.argv, {
     cwd: request.cwd,
     env: { ...request.env, [MARKER_VARIABLE]: request.marker },
-    stdio: ['ignore', 'pipe', 'pipe', ...inputs.map(() => 'pipe' as const)],
+    stdio,
     detached: true,
     shell: false,
     windowsHide: true,
@@ -148,7 +174,7 @@ function launch(request: ChildRequest): ChildProcessByStdio<null, Readable, Read
     // A program may end before it has read them. Its exit code shows that.
     pipe?.on('error', () => undefined).end(bytes);
   }
-  return child as unknown as ChildProcessByStdio<null, Readable, Readable>;
+  return child;
 }
 
 function notStarted(error: unknown): ChildOutcome {

@@ -19,7 +19,7 @@ import {
   type SessionBounds,
   watchSession,
 } from '../session/disk-usage.js';
-import { type ChildOutcome, runChild } from './child.js';
+import { type ChildOutcome, type ChildStdio, runChild } from './child.js';
 import { type Command, limited, yieldToOthers } from './kernel-limits.js';
 import type { ResourceBreach } from './resource-watch.js';
 
@@ -41,6 +41,7 @@ export interface ProgramRequest extends Command {
   readonly timeoutSec?: number | null | undefined;
   /** False for a program that writes nothing to the session: then its disk space is not watched. */
   readonly writes?: boolean;
+  readonly stdio?: ChildStdio | undefined;
   onStdout?(chunk: Buffer): void;
   onStderr?(chunk: Buffer): void;
 }
@@ -83,6 +84,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       cwd: sessionDir,
       marker: services.nextMarker(),
       signal: run.signal,
+      stdio: request.stdio,
       ...(request.inputs && { inputs: request.inputs }),
       timeoutMs: (request.timeoutSec ?? MAX_TIMEOUT_SEC) * 1_000,
       ...(request.onStdout && { onStdout: request.onStdout }),

@@ -8,6 +8,7 @@ import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 
 /** Makes the folder (0700). The caller removes it with `removeTree`. */
@@ -46,7 +47,7 @@ async function sweepScratch(base: string, executor: string): Promise<void> {
   if (process.platform !== 'linux') return;
   for (const name of await readdir(base)) {
     const [pid, started] = name.startsWith(`${executor}-`) ? name.slice(executor.length + 1).split('-') : [];
-    if (pid === undefined || started === undefined || processMark(Number(pid)) === started) continue;
+    if (pid === undefined || started === undefined || !hasProcessEnded(Number(pid), started)) continue;
     await removeTree(join(base, name)).catch(() => undefined);
   }
 }
