@@ -1,10 +1,10 @@
 /** `reelhost runtime build|show|remove`: the image in which workspace sessions run. */
 import { createInterface } from 'node:readline/promises';
-import { parseArgs } from 'node:util';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { TaskError } from '@reelhost/sdk';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
+import { Argument, Command, CommanderError } from 'commander';
 import { isInUse, isUseless, LABEL } from '../box/labels.js';
 import { boxOptions } from '../compose.js';
 import { refused, statusOf } from '../engine/engine.js';
@@ -12,17 +12,10 @@ import { engineSockets, type FoundEngine, findEngine } from '../engine/find.js';
 import { OPTIONS } from '../options.js';
 import { buildRuntime, readImageName } from './build.js';
 
-const USAGE = `usage: reelhost runtime build [options]    make the image for Remotion sessions
-       reelhost runtime show               which image there is
-       reelhost runtime remove             remove it, and what ended sessions left
-
-  --engine SOCKET       the socket of Docker or Podman (default: DOCKER_HOST, then the usual places)
-  --image NAME          the name of the image (default: REELHOST_IMAGE, then ${OPTIONS.image.initial})
-  --base IMAGE          build on another base than that of the recipe: Debian with Node
-  --from-folder FOLDER  build on a root file system in a folder, where no image registry can be reached
-  --remotion VERSION    the version of Remotion (default: the one this release was tried with)
-  --yes                 accept Remotion's license without being asked
-`;
+const ACTIONS = `
+  reelhost runtime build     make the image for Remotion sessions
+  reelhost runtime show      print the image's digest, size and date
+  reelhost runtime remove    remove the image, and what ended sessions left`;
 
 /** https://www.remotion.dev/license */
 const LICENSE = `The image will hold Remotion, which is not part of reelhost and has a license of its own:
@@ -33,26 +26,26 @@ It will also hold Debian's Chromium. All in all it takes about 1.5 GB of disk sp
 
 /** Runs the command. @returns the exit code */
 export async function runRuntime(argv: string[]): Promise<number> {
-  const text = { type: 'string' as const };
-  const yes = { type: 'boolean' as const };
-  const options = { engine: text, image: text, base: text, 'from-folder': text, remotion: text, yes, help: yes };
-  let given: ReturnType<typeof parseArgs<{ options: typeof options; allowPositionals: true }>>;
+  const actions = { build, show, remove };
+  const command = new Command('reelhost runtime')
+    .addArgument(new Argument('<action>').choices(Object.keys(actions)))
+    .option('--engine <socket>', OPTIONS.engine.help)
+    .option('--image <name>', `the name of the image (default: REELHOST_IMAGE, then ${OPTIONS.image.initial})`)
+    .option('--base <image>', 'build on another base image than Debian with Node')
+    .option('--from-folder <folder>', 'build on a root file system in a folder, without an image registry')
+    .option('--remotion <version>', 'the version of Remotion (default: the one this release was tested with)')
+    .option('--yes', "accept Remotion's license without being asked")
+    .addHelpText('after', ACTIONS)
+    .showHelpAfterError()
+    .exitOverride();
   try {
-    given = parseArgs({ args: argv, allowPositionals: true, options });
+    command.parse(argv, { from: 'user' });
   } catch (error) {
-    process.stderr.write(`${(error as Error).message}\n\n${USAGE}`);
-    return ExitCode.usage;
+    if (!(error instanceof CommanderError)) throw error;
+    return error.exitCode === 0 ? ExitCode.done : ExitCode.usage;
   }
-  const { values, positionals } = given;
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return ExitCode.done;
-  }
-  const work = { build, show, remove }[positionals.join(' ')];
-  if (work === undefined) {
-    process.stderr.write(USAGE);
-    return ExitCode.usage;
-  }
+  const values = command.opts<Values>();
+  const work = actions[command.args[0] as keyof typeof actions];
   const settings = ['engine', 'image'] as const;
   const passed = settings.flatMap((name) => (values[name] === undefined ? [] : [`--${name}`, values[name]]));
   const own = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, passed);
@@ -70,7 +63,9 @@ export async function runRuntime(argv: string[]): Promise<number> {
   }
 }
 
-type Values = { readonly [name in 'base' | 'from-folder' | 'remotion']?: string } & { readonly yes?: boolean };
+type Values = { readonly [name in 'engine' | 'image' | 'base' | 'fromFolder' | 'remotion']?: string } & {
+  readonly yes?: boolean;
+};
 type Settings = ReturnType<typeof boxOptions>;
 
 async function build(found: FoundEngine, values: Values, box: Settings): Promise<number> {
@@ -81,7 +76,7 @@ async function build(found: FoundEngine, values: Values, box: Settings): Promise
   }
   const order = {
     image: box.image,
-    folder: values['from-folder'],
+    folder: values.fromFolder,
     base: values.base,
     remotion: values.remotion,
     say: (line: string) => void process.stderr.write(`${line}\n`),
