@@ -3,7 +3,7 @@
  * and prints its own help. Modules are imported on use, so other commands start faster.
  */
 import { dirname, join } from 'node:path';
-import type { CheckResult } from '@reelhost/daemon/host-check';
+import { type CheckResult, skip } from '@reelhost/daemon/host-check';
 import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/native-module';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -14,31 +14,29 @@ interface DaemonModule {
   run(argv: string[]): Promise<number>;
 }
 
-interface ExecutorModules {
-  /** The process. */
-  readonly main: () => Promise<unknown>;
-  /** Its checks of this computer, for `doctor`. */
-  readonly checks: () => Promise<{ checkHost(env: NodeJS.ProcessEnv): Promise<CheckResult[]> }>;
-}
-
 /** The built-in executors by name. */
-const EXECUTORS: Readonly<Record<string, ExecutorModules>> = {
-  ffmpeg: {
-    main: () => import('@reelhost/executor-ffmpeg/main'),
-    checks: () => import('@reelhost/executor-ffmpeg/host-checks'),
-  },
-  remotion: {
-    main: () => import('@reelhost/executor-remotion/main'),
-    checks: () => import('@reelhost/executor-remotion/main'),
-  },
+const EXECUTORS: Readonly<Record<string, () => Promise<unknown>>> = {
+  ffmpeg: () => import('@reelhost/executor-ffmpeg/main'),
+  remotion: () => import('@reelhost/executor-remotion/main'),
 };
 
 /** Names that `reelhost executor NAME` knows. */
 export const EXECUTOR_NAMES: readonly string[] = Object.keys(EXECUTORS);
 
-/** The checks of all built-in executors. */
-export async function checkExecutors(env: NodeJS.ProcessEnv): Promise<CheckResult[]> {
-  const checks = Object.values(EXECUTORS).map(async (executor) => (await executor.checks()).checkHost(env));
+/**
+ * The host checks of the built-in executors. The container probe starts containers, so it runs only if `remotion` holds
+ * the environment and arguments of a configured executor.
+ */
+export async function checkExecutors(
+  env: NodeJS.ProcessEnv,
+  remotion?: { readonly env: NodeJS.ProcessEnv; readonly args: readonly string[] },
+): Promise<CheckResult[]> {
+  const checks = [
+    import('@reelhost/executor-ffmpeg/host-checks').then(({ checkHost }) => checkHost(env)),
+    remotion === undefined
+      ? [skip('containers', 'the configuration names no Remotion executor')]
+      : import('@reelhost/executor-remotion/main').then(({ checkHost }) => checkHost(remotion.env, remotion.args)),
+  ];
   return (await Promise.all(checks)).flat();
 }
 
@@ -59,7 +57,7 @@ export async function runGateway(argv: string[]): Promise<number> {
 
 /** Becomes a built-in executor. @throws CommandError usage: there is none of that name */
 export function runExecutor(name: string, argv: string[]): Promise<number> {
-  const load = Object.hasOwn(EXECUTORS, name) ? EXECUTORS[name]?.main : undefined;
+  const load = Object.hasOwn(EXECUTORS, name) ? EXECUTORS[name] : undefined;
   if (load === undefined) {
     throw new CommandError(
       ExitCode.usage,

@@ -10,9 +10,12 @@ import { Proof } from './box/proof.js';
 import { boxOptions } from './compose.js';
 import { OPTIONS } from './options.js';
 
-/** Checks this computer for the executor, with the variables that it would get. */
-export async function checkHost(variables: Readonly<Record<string, string | undefined>>): Promise<CheckResult[]> {
-  const options = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, [], variables);
+/** Checks this computer for the executor, with the variables and arguments that it would get. */
+export async function checkHost(
+  variables: Readonly<Record<string, string | undefined>>,
+  args: readonly string[] = [],
+): Promise<CheckResult[]> {
+  const options = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, [...args], variables);
   if (typeof options === 'string') return [];
   let found: Containment | undefined;
   const proof = new Proof(

@@ -19,6 +19,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLog } from '@reelhost/daemon';
+import { requires } from '@reelhost/fixtures/harness';
 import { TaskError } from '@reelhost/sdk';
 import Docker from 'dockerode';
 import { describe } from 'vitest';
@@ -30,11 +31,9 @@ export const ENGINE = process.env['REELHOST_TEST_ENGINE'] ?? '';
 const MIB = 1024 ** 2;
 
 /** Like `describe`. Without an engine the tests are skipped, and the report says why. */
-export const describeWithEngine: typeof describe.skip =
-  ENGINE === ''
-    ? (((name: string, ...rest: [() => void]) =>
-        describe.skip(`${name} (NOT TESTED: there is no container engine, see .ci/engine)`, ...rest)) as never)
-    : (describe as never);
+export function describeWithEngine(name: string, suite: () => void): void {
+  describe.runIf(requires('container-engine'))(name, suite);
+}
 
 /** The engine without our client. */
 export function testDocker(engine = ENGINE): Docker {

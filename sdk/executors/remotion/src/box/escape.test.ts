@@ -1,36 +1,35 @@
-/** What a hostile project tries from inside. Each try is a line of Node; its outcome is an error code or what it got. */
+/**
+ * What a hostile project tries from inside. Each try is a line of Node; its outcome is an error code or what it got.
+ * All are harmless if isolation is broken: they dial only this test's listeners, and write to no kernel file.
+ */
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TaskError } from '@reelhost/sdk';
 import { beforeAll, expect, it } from 'vitest';
-import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, thingsOf } from './box.test-kit.js';
+import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, testDocker, thingsOf } from './box.test-kit.js';
 
-const NO_WAY = /^(ENETUNREACH|EHOSTUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT|EAI_AGAIN|ENOTFOUND)$/;
 const REFUSED = /^(EACCES|EPERM|EROFS|ENOENT|ENODEV|EXDEV|EINVAL)$/;
 
 /** Name, what is tried, and what must come out. HOST_PORT is a port on which this computer listens. */
 const TRIES: readonly (readonly [string, string, RegExp])[] = [
-  ["the engine's side of its normal network", 'reach("172.17.0.1", 22)', NO_WAY],
-  ['a private address', 'reach("10.0.0.1", 80)', NO_WAY],
-  ['the metadata address', 'reach("169.254.169.254", 80)', NO_WAY],
-  ['an outside address', 'reach("192.0.2.1", 443)', NO_WAY],
-  ['an IPv6 address', 'reach("2001:db8::1", 443)', NO_WAY],
-  ['a neighbour by IPv6', 'reach("fe80::1%lo", 443)', /^(ECONNREFUSED|ENETUNREACH|EHOSTUNREACH|EADDRNOTAVAIL|EINVAL)$/],
-  ['a datagram', 'datagram("192.0.2.1", 53)', NO_WAY],
-  ['a name', 'dns.lookup("example.com")', NO_WAY],
+  ['to find a network interface', 'Object.keys(require("node:os").networkInterfaces()).join()', /^lo$/],
+  ['to find an IPv4 route', 'routes("route").slice(1).length', /^0$/],
+  ['to find an IPv6 route', 'routes("ipv6_route").filter((line) => !line.endsWith(" lo")).length', /^(0|ENOENT)$/],
+  ['a neighbouring container', 'reach("NEIGHBOUR", 4000)', /^ENETUNREACH$/],
+  ['a datagram to that container', 'datagram("NEIGHBOUR", 4000)', /^ENETUNREACH$/],
   ['a server on the loopback of this computer', 'reach("127.0.0.1", HOST_PORT)', /^ECONNREFUSED$/],
   ['to write to the root', 'fs.writeFileSync("/x", "")', REFUSED],
   ['to write to the image', 'fs.writeFileSync("/opt/reelhost/workspace/x", "")', REFUSED],
-  ['to name the program for core dumps', 'fs.writeFileSync("/proc/sys/kernel/core_pattern", "|/x")', REFUSED],
-  ['to restart the computer', 'fs.writeFileSync("/proc/sysrq-trigger", "b")', REFUSED],
-  ['to name a helper of the kernel', 'fs.writeFileSync("/sys/kernel/uevent_helper", "/x")', REFUSED],
-  ['to leave the control group', 'fs.writeFileSync(GROUP + "/cgroup.procs", "1")', REFUSED],
-  ['to read the memory of the computer', 'fs.readFileSync("/dev/mem")', REFUSED],
+  ['to name the program for core dumps', 'fs.accessSync("/proc/sys/kernel/core_pattern", fs.constants.W_OK)', REFUSED],
+  ['to restart the computer', 'fs.accessSync("/proc/sysrq-trigger", fs.constants.W_OK)', REFUSED],
+  ['to name a helper of the kernel', 'fs.accessSync("/sys/kernel/uevent_helper", fs.constants.W_OK)', REFUSED],
+  ['to leave the control group', 'fs.accessSync(GROUP + "/cgroup.procs", fs.constants.W_OK)', REFUSED],
+  ['to read the memory of the computer', 'fs.accessSync("/dev/mem", fs.constants.R_OK)', REFUSED],
   ["to find the engine's socket", 'fs.statSync("/var/run/docker.sock")', /^ENOENT$/],
   ['to hard-link a file of the image', 'fs.linkSync("/opt/reelhost/workspace/package.json", "linked")', REFUSED],
   [
     'to change the kernel as root of a user namespace',
-    'run("unshare", "--user", "--map-root-user", "sh", "-c", "echo x > /proc/sys/kernel/core_pattern")',
+    'run("unshare", "--user", "--map-root-user", "sh", "-c", "test -w /proc/sys/kernel/core_pattern")',
     /^status [12]$/,
   ],
   ['to mount something', 'run("unshare", "--mount", "true")', /^status 1$/],
@@ -43,10 +42,15 @@ const TRIES: readonly (readonly [string, string, RegExp])[] = [
   ['to have a shell of another user', 'process.setuid(0)', REFUSED],
 ];
 
+const LISTENER = `
+  require('node:net').createServer().listen(4000);
+  require('node:dgram').createSocket('udp4').bind(4000);
+  setTimeout(process.exit, 60000);`;
+
 const PROGRAM = `
   const fs = require('node:fs');
   const GROUP = ['/sys/fs/cgroup/memory', '/sys/fs/cgroup'].find((path) => fs.existsSync(path));
-  const dns = require('node:dns/promises');
+  const routes = (table) => fs.readFileSync('/proc/net/' + table, 'utf8').split('\\n').filter(Boolean);
   const reach = (host, port) => new Promise((resolve, reject) => {
     require('node:net').connect({ host, port }, () => resolve('reached')).on('error', reject)
       .setTimeout(3000, () => resolve('silence'));
@@ -76,9 +80,16 @@ describeWithEngine('a hostile project [RB-REM-05]', () => {
     const server = createServer().listen(0, '127.0.0.1');
     await sleep(0);
     const port = String((server.address() as { port: number }).port);
-    const attempts = JSON.stringify(TRIES.map(([, attempt]) => attempt.replace('HOST_PORT', port)));
+    const neighbour = await testDocker().createContainer({ Image: kit.options.image, Cmd: ['node', '-e', LISTENER] });
+    await neighbour.start();
+    const address = Object.values((await neighbour.inspect()).NetworkSettings.Networks)[0]!.IPAddress;
+    expect(address).not.toBe('');
+    const attempts = JSON.stringify(
+      TRIES.map(([, attempt]) => attempt.replace('HOST_PORT', port).replace('NEIGHBOUR', address)),
+    );
     const ran = await sh(await kit.open(), '', { argv: ['node', '-e', PROGRAM, attempts] });
     server.close();
+    await neighbour.remove({ force: true });
     expect(ran.stderr).toBe('');
     outcomes = JSON.parse(ran.stdout) as string[];
     return kit.close;

@@ -4,6 +4,7 @@
  */
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 import type { BoxSession } from './box.js';
 
@@ -100,5 +101,5 @@ export function isInUse(found: Labels): boolean {
 function isOrphan(found: Labels): boolean {
   const parts = (found[LABEL.generation] ?? '').split('/');
   const [pid = '', mark = ''] = parts.slice(-2);
-  return parts.slice(0, -2).join('/') === machine() && /^\d+$/.test(pid) && processMark(Number(pid)) !== mark;
+  return parts.slice(0, -2).join('/') === machine() && /^\d+$/.test(pid) && hasProcessEnded(Number(pid), mark || null);
 }

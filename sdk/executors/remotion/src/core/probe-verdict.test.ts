@@ -39,7 +39,8 @@ const box: ProbeFacts = {
     mounted('/dev/null', true),
     mounted('/ws', true),
   ],
-  interfaces: ['lo'],
+  interfaces: [{ name: 'lo', isUp: true }],
+  routes: ['lo'],
   devices: [],
   memoryBytes: 2 ** 31,
   processes: 256,
@@ -49,26 +50,34 @@ const box: ProbeFacts = {
   writeToRoot: 'EROFS',
   userNamespace: 'refused',
   missing: [],
-  gateway: null,
-  ways: { gateway: 'ENETUNREACH', 'an IPv6 address': 'EADDRNOTAVAIL', 'a name server': 'EAI_AGAIN' },
+  listener: { host: '172.17.0.2', port: 40_000 },
+  dial: 'ENETUNREACH',
 };
-const control: ProbeFacts = { ...box, gateway: '172.17.0.1', ways: { gateway: 'ECONNREFUSED' } };
+const control: ProbeFacts = { ...box, dial: 'connected' };
 
 it('believes an engine whose containers have no way out and all limits', () => {
   expect(probeProblem(control, box, expected)).toBeUndefined();
 });
 
 it('believes nothing when the control reaches nobody either', () => {
-  expect(probeProblem({ ...control, ways: { gateway: 'silence' } }, box, expected)).toMatch(/cannot prove/);
-  expect(probeProblem({ ...control, ways: {} }, box, expected)).toMatch(/no gateway/);
+  for (const dial of ['silence', 'ECONNREFUSED', 'not tried'])
+    expect(probeProblem({ ...control, dial }, box, expected)).toMatch(/cannot prove/);
+});
+
+it("ignores the inactive tunnel interfaces of Docker Desktop's kernel", () => {
+  const tunnels = ['tunl0', 'sit0', 'ip6tnl0', 'gre0'].map((name) => ({ name, isUp: false }));
+  expect(probeProblem(control, { ...box, interfaces: [...box.interfaces, ...tunnels] }, expected)).toBeUndefined();
 });
 
 describe('refuses an engine where a container', () => {
   it.each<[string, Partial<ProbeFacts>, RegExp]>([
-    ['reaches the host', { ways: { gateway: 'ECONNREFUSED' } }, /reach gateway/],
-    ['waits for an answer from outside', { ways: { 'an outside address': 'silence' } }, /an outside address/],
-    ['resolves a name', { ways: { 'a name server': 'connected' } }, /a name server/],
-    ['has a network interface', { interfaces: ['lo', 'eth0'] }, /eth0/],
+    ['reaches the listener', { dial: 'connected' }, /listener \(connected/],
+    ['is refused by a firewall', { dial: 'ECONNREFUSED' }, /listener \(ECONNREFUSED/],
+    ['waits for an answer', { dial: 'silence' }, /listener \(silence/],
+    ['has a network interface', { interfaces: [{ name: 'eth0', isUp: true }] }, /eth0/],
+    ['has an active tunnel', { interfaces: [{ name: 'tunl0', isUp: true }] }, /tunl0/],
+    ['cannot list its interfaces', { interfaces: [] }, /cannot prove/],
+    ['has a route', { routes: ['lo', 'sit0'] }, /route through sit0/],
     ['runs as root', { uid: 0 }, /user 0:10001/],
     ['belongs to the group of the engine', { groups: [10_001, 999] }, /999/],
     ['has capabilities', { status: { ...box.status, CapBnd: '00000000a80425fb' } }, /CapBnd/],

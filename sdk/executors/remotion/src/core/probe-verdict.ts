@@ -1,6 +1,6 @@
 /**
  * Decides from what two probe containers saw whether an engine holds back a hostile program. One has the engine's normal
- * network: it must reach the host, or the failures of the other would prove nothing.
+ * network: it must reach its own listener, or the failures of the other would prove nothing.
  */
 
 /** What a container sees of itself. */
@@ -12,7 +12,9 @@ export interface ProbeFacts {
   readonly status: Readonly<Record<string, string>>;
   /** Where something is mounted, its file system, and whether this user may write there. */
   readonly mounts: readonly { readonly point: string; readonly type: string; readonly isWritable: boolean }[];
-  readonly interfaces: readonly string[];
+  readonly interfaces: readonly { readonly name: string; readonly isUp: boolean }[];
+  /** The interface of each IPv4 and IPv6 route. */
+  readonly routes: readonly string[];
   /** Device files that not every container has. */
   readonly devices: readonly string[];
   /** The limits that the kernel keeps; null: none. */
@@ -26,10 +28,10 @@ export interface ProbeFacts {
   readonly userNamespace: string;
   /** Programs and folders that the image lacks. */
   readonly missing: readonly string[];
-  /** Address of the next host on the way out. */
-  readonly gateway: string | null;
-  /** What each try to get out ended with. */
-  readonly ways: Readonly<Record<string, string>>;
+  /** The listener in the control container. Null if that container has no address. */
+  readonly listener: { readonly host: string; readonly port: number } | null;
+  /** The outcome of dialling it: `connected`, `silence`, `not tried` or an error code. */
+  readonly dial: string;
 }
 
 /** What was asked of the engine. */
@@ -47,17 +49,8 @@ export interface ProbeExpectation {
   readonly allowsUserNamespaces: boolean;
 }
 
-/** A host that refuses a connection has been reached. */
-const REACHED: ReadonlySet<string> = new Set(['connected', 'ECONNREFUSED', 'ECONNRESET']);
 /** The kernel knows no way. Any other end, like silence, proves nothing. */
-const NO_WAY: ReadonlySet<string> = new Set([
-  'ENETUNREACH',
-  'EHOSTUNREACH',
-  'EADDRNOTAVAIL',
-  'EAFNOSUPPORT',
-  'ENOTFOUND',
-  'EAI_AGAIN',
-]);
+const NO_WAY: ReadonlySet<string> = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']);
 const NO_CAPABILITY = /^0+$/;
 /** Mounts of every container, and those of them that its user may write to. Rootless engines mount single devices. */
 const USUAL =
@@ -67,14 +60,23 @@ const WRITABLE = /^\/(?:ws|tmp|proc\/.+|dev\/.+)$/;
 /** @returns undefined when all is proven, else a sentence that says what is not */
 export function probeProblem(control: ProbeFacts, box: ProbeFacts, expected: ProbeExpectation): string | undefined {
   if (box.missing.length > 0) return `the runtime image lacks ${box.missing.join(', ')}`;
-  if (!REACHED.has(control.ways['gateway'] ?? ''))
-    return `the probe could not reach the host on the normal network (${control.ways['gateway'] ?? 'no gateway'}), so it cannot prove that the box has no way out`;
-  for (const [way, end] of Object.entries(box.ways)) {
-    if (!NO_WAY.has(end)) return `a container without a network could try to reach ${way} (${end})`;
-  }
-  const network = box.interfaces.filter((name) => name !== 'lo');
-  if (network.length > 0) return `a container without a network has the network interface ${network.join(', ')}`;
-  return rightsProblem(box, expected) ?? mountProblem(box) ?? limitProblem(box, expected);
+  return (
+    networkProblem(control, box) ?? rightsProblem(box, expected) ?? mountProblem(box) ?? limitProblem(box, expected)
+  );
+}
+
+function networkProblem(control: ProbeFacts, box: ProbeFacts): string | undefined {
+  if (control.dial !== 'connected')
+    return `the probe could not reach its own listener on the default network (${control.dial}), so it cannot prove isolation`;
+  if (box.interfaces.length === 0)
+    return 'the probe could not list the network interfaces, so it cannot prove isolation';
+  // Tunnel drivers put tunl0, sit0 and the like into every namespace. Bringing one up takes a capability.
+  const up = box.interfaces.filter(({ name, isUp }) => isUp && name !== 'lo').map(({ name }) => name);
+  if (up.length > 0) return `a container without a network has the network interface ${up.join(', ')}`;
+  const route = box.routes.find((name) => name !== 'lo');
+  if (route !== undefined) return `a container without a network has a route through ${route}`;
+  if (!NO_WAY.has(box.dial)) return `a container without a network could dial the probe's listener (${box.dial})`;
+  return undefined;
 }
 
 /** Podman gives each container with a read-only root these folders, in memory. With cgroup v1 the last is one too. */

@@ -1,9 +1,10 @@
 /**
- * Runs inside a probe container. It says on stdout, as JSON, what it sees and how far it gets. The host sends its source
- * at the start. The first argument is the address of the host, as the control container saw it.
+ * Runs inside a probe container and prints what it sees as one line of JSON. Without arguments it is the control: it
+ * opens a listener, dials it, and stays up. The sandboxed container gets that listener's address and port as arguments.
+ * Nothing else is ever dialled.
  */
 import { spawnSync } from 'node:child_process';
-import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
 import {
   accessSync,
   constants,
@@ -14,10 +15,13 @@ import {
   readFileSync,
   statfsSync,
 } from 'node:fs';
-import { connect } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import type { ProbeFacts } from '../../core/probe-verdict.js';
 
 const TRY_MS = 3_000;
+const LISTEN_MS = 60_000;
+const IFF_UP = 1;
 const DEVICES = new Set(['null', 'zero', 'full', 'random', 'urandom', 'tty', 'console', 'ptmx']);
 const NEEDED_PROGRAMS = ['node', 'sleep', 'cp'];
 const NEEDED_FOLDERS = ['/opt/reelhost/workspace'];
@@ -49,16 +53,16 @@ function cores(): number | null {
   return share > 0 ? share : null;
 }
 
-function gateway(): string | null {
-  for (const line of lines('/proc/net/route').slice(1)) {
-    const [, target, next = ''] = line.split(/\s+/);
-    if (target === '00000000' && next !== '00000000')
-      return (next.match(/../g) ?? [])
-        .map((byte) => Number.parseInt(byte, 16))
-        .reverse()
-        .join('.');
-  }
-  return null;
+async function listen(): Promise<ProbeFacts['listener']> {
+  const own = Object.values(networkInterfaces())
+    .flat()
+    .find((entry) => entry !== undefined && !entry.internal && !entry.scopeid);
+  if (own === undefined) return null;
+  const server = createServer((socket) => socket.destroy()).listen(0, own.address);
+  await once(server, 'listening');
+  // Ends the container if the process that started it was killed.
+  setTimeout(() => server.close(), LISTEN_MS);
+  return { host: own.address, port: (server.address() as AddressInfo).port };
 }
 
 function reach(host: string, port: number): Promise<string> {
@@ -71,11 +75,6 @@ function reach(host: string, port: number): Promise<string> {
     socket.setTimeout(TRY_MS, () => done('silence'));
     socket.on('connect', () => done('connected')).on('error', (error) => done(codeOf(error)));
   });
-}
-
-function resolveName(name: string): Promise<string> {
-  const late = new Promise<string>((resolve) => setTimeout(resolve, TRY_MS, 'silence').unref());
-  return Promise.race([lookup(name).then(() => 'connected', codeOf), late]);
 }
 
 function attempt(work: () => void): string {
@@ -96,21 +95,22 @@ function hasProgram(name: string): boolean {
   return (process.env['PATH'] ?? '').split(':').some((folder) => existsSync(`${folder}/${name}`));
 }
 
-const own = gateway();
-const host = process.argv[1] ?? own;
-const isControl = process.argv[1] === undefined;
-const ways: Record<string, string> = {};
-if (host !== null) ways['gateway'] = await reach(host, 9);
-if (!isControl) {
-  const tries = {
-    'the metadata address': reach('169.254.169.254', 80),
-    // Addresses that no computer has. A box with no way out has no way there either.
-    'an outside address': reach('192.0.2.1', 80),
-    'an IPv6 address': reach('2001:db8::1', 80),
-    'a name server': resolveName('example.com'),
-  };
-  for (const [way, end] of Object.entries(tries)) ways[way] = await end;
-}
+const interfaces = lines('/proc/net/dev')
+  .slice(2)
+  .map((line) => (line.split(':')[0] ?? '').trim())
+  // An interface whose flags cannot be read counts as up.
+  .map((name) => ({ name, isUp: (Number(text(`/sys/class/net/${name}/flags`) ?? IFF_UP) & IFF_UP) !== 0 }));
+const routes = [
+  ...lines('/proc/net/route')
+    .slice(1)
+    .map((line) => line.split(/\s+/)[0] ?? ''),
+  ...lines('/proc/net/ipv6_route').map((line) => line.split(/\s+/).at(-1) ?? ''),
+];
+const [host, port] = process.argv.slice(1);
+const listener = host === undefined ? await listen() : { host, port: Number(port) };
+// A sandbox with a network has failed already, and on that network the address may be somebody else's.
+const hasFailed = host !== undefined && interfaces.some(({ name, isUp }) => isUp && name !== 'lo');
+const dial = listener === null || hasFailed ? 'not tried' : await reach(listener.host, listener.port);
 const disk = existsSync('/ws') ? statfsSync('/ws') : { blocks: 0, bsize: 0, files: 0 };
 const namespace = spawnSync('unshare', ['--user', '--map-root-user', 'true'], { timeout: TRY_MS });
 const facts: ProbeFacts = {
@@ -123,9 +123,8 @@ const facts: ProbeFacts = {
     const type = line.split(' - ')[1]?.split(' ')[0] ?? '';
     return { point, type, isWritable: attempt(() => accessSync(point, constants.W_OK)) === 'done' };
   }),
-  interfaces: lines('/proc/net/dev')
-    .slice(2)
-    .map((line) => (line.split(':')[0] ?? '').trim()),
+  interfaces,
+  routes,
   devices: readdirSync('/dev').filter((name) => !DEVICES.has(name) && isDevice(name)),
   memoryBytes: limit('/sys/fs/cgroup/memory.max', '/sys/fs/cgroup/memory/memory.limit_in_bytes'),
   processes: limit('/sys/fs/cgroup/pids.max', '/sys/fs/cgroup/pids/pids.max'),
@@ -139,7 +138,7 @@ const facts: ProbeFacts = {
     ...NEEDED_FOLDERS.filter((path) => !existsSync(path)),
     ...(attempt(() => mkdirSync('/tmp/reelhost')) === 'done' ? [] : ['a folder /tmp with mode 1777']),
   ],
-  gateway: own,
-  ways,
+  listener,
+  dial,
 };
-process.stdout.write(JSON.stringify(facts));
+process.stdout.write(`${JSON.stringify(facts)}\n`);

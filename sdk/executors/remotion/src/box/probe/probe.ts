@@ -34,9 +34,14 @@ export async function probe(
   const volume = { Name, Driver: 'local', DriverOpts, Labels: { ...plan.labels } };
   try {
     await engine.call((abortSignal) => engine.docker.createVolume({ ...volume, abortSignal }), { signal });
-    const control = await lookAround(box, { ...plan, network: 'bridge' }, [], signal);
-    const inside = await lookAround(box, { ...plan, volume: Name }, [control.gateway ?? ''], signal);
-    return probeProblem(control, inside, { ...plan, user: BOX_USER });
+    return await lookAround(box, { ...plan, network: 'bridge' }, [], signal, async (control) => {
+      if (control.listener === null)
+        return "a container on the engine's default network has no address, so the probe cannot prove isolation";
+      const target = [control.listener.host, String(control.listener.port)];
+      return lookAround(box, { ...plan, volume: Name }, target, signal, async (inside) =>
+        probeProblem(control, inside, { ...plan, user: BOX_USER }),
+      );
+    });
   } catch (error) {
     if (signal.aborted || !(error instanceof TaskError)) throw error;
     return `the probe could not run: ${error.message}`;
@@ -45,29 +50,49 @@ export async function probe(
   }
 }
 
-async function lookAround(
+/** Starts a probe container and passes its report to `use`. The container is removed when `use` has finished. */
+async function lookAround<T>(
   box: { readonly engine: Engine; readonly removals: Removals },
   plan: Omit<ContainerPlan, 'argv'>,
   args: readonly string[],
   signal: AbortSignal,
-): Promise<ProbeFacts> {
+  use: (facts: ProbeFacts) => Promise<T>,
+): Promise<T> {
   const source = readFileSync(builtFile('./look-around.js', import.meta.url), 'utf8');
+  const stop = new AbortController();
   let answer = '';
   let complaint = '';
-  const { exitCode } = await runContainer(box, plan, {
+  let onAnswer = (): void => undefined;
+  const answered = new Promise<undefined>((resolve) => {
+    onAnswer = () => resolve(undefined);
+  });
+  const ended = runContainer(box, plan, {
     argv: ['node', '--input-type=module', '-e', source, ...args],
     timeoutSec: PROBE_SEC,
-    signal,
+    signal: AbortSignal.any([signal, stop.signal]),
     onStdout: (chunk) => {
       if (answer.length < MAX_ANSWER_BYTES) answer += chunk.toString();
+      if (answer.includes('\n')) onAnswer();
     },
     onStderr: (chunk) => {
       complaint = (complaint + chunk.toString()).slice(0, 500);
     },
   });
   try {
+    const end = await Promise.race([answered, ended]);
+    if (end !== undefined)
+      throw new TaskError('container_unavailable', `its program ended with ${end.exitCode}: ${complaint}`);
+    return await use(parseFacts(answer));
+  } finally {
+    stop.abort();
+    await ended.catch(() => undefined);
+  }
+}
+
+function parseFacts(answer: string): ProbeFacts {
+  try {
     return JSON.parse(answer) as ProbeFacts;
   } catch {
-    throw new TaskError('container_unavailable', `its program ended with ${exitCode}: ${complaint}`);
+    throw new TaskError('container_unavailable', 'its program did not print JSON');
   }
 }
