@@ -17,7 +17,7 @@ import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { gatewayHostOf } from '@reelhost/reelbolt-protocol';
 import Sqlite from 'better-sqlite3';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
-import { authorityKey, createAuthority } from './authority.js';
+import { authorityKey, createAuthority } from './auth/authority.js';
 import { DAY_MS } from './core/limits.js';
 import { bucketOptions, openBucket, openLocalFiles } from './files/index.js';
 import { type Gateway, startGateway } from './gateway.js';

@@ -2,10 +2,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import type { WebSocket } from 'ws';
-import type { Channel } from './channel.js';
 import type { Clock } from './clock.js';
 import type { GatewayLimits } from './core/limits.js';
 import type { FileStore } from './files/index.js';
+import type { Channel } from './runners/channel.js';
 import type { Database } from './store/database.js';
 
 /** Answers requests below a path of its own. It checks who asks. */

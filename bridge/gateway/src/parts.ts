@@ -1,23 +1,23 @@
 /** The parts of a running gateway that need each other. `gateway.ts` makes them once. */
 
 import type { EventLog } from '@reelhost/daemon/bounded-log';
-import type { Assigner } from './assigner.js';
-import type { Availability } from './availability.js';
-import type { AddressOf } from './client-address.js';
+import type { PoolCredentials } from './auth/pool-credentials.js';
+import type { JobTokens } from './auth/tokens.js';
 import type { GatewayClock } from './clock.js';
 import type { GatewayLimits } from './core/limits.js';
-import type { FailedOps } from './failed-ops.js';
-import type { FleetWatch } from './fleet-watch.js';
-import type { JobWatch } from './job-watch.js';
-import type { JobsInHand } from './jobs-in-hand.js';
-import type { Ops } from './ops.js';
-import type { Peers } from './peers.js';
-import type { PoolCredentials } from './pool-credentials.js';
-import type { Renewals } from './renewals.js';
-import type { Runners } from './runners.js';
+import type { FailedOps } from './fleet/failed-ops.js';
+import type { FleetWatch } from './fleet/fleet-watch.js';
+import type { Tally } from './fleet/tally.js';
+import type { AddressOf } from './http/client-address.js';
+import type { Peers } from './http/peers.js';
+import type { Assigner } from './jobs/assigner.js';
+import type { JobWatch } from './jobs/job-watch.js';
+import type { JobsInHand } from './jobs/jobs-in-hand.js';
+import type { Ops } from './jobs/ops.js';
+import type { Renewals } from './jobs/renewals.js';
+import type { Runners } from './runners/runners.js';
+import type { Availability } from './store/availability.js';
 import type { Store } from './store/store.js';
-import type { Tally } from './tally.js';
-import type { JobTokens } from './tokens.js';
 
 export interface Parts {
   readonly store: Store;

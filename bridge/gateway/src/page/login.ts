@@ -5,8 +5,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isSameSecret } from '../credentials.js';
-import { HttpError } from '../http-answer.js';
+import { isSameSecret } from '../auth/credentials.js';
+import { HttpError } from '../http/http-answer.js';
 import type { Parts } from '../parts.js';
 
 const SESSION_SEC = 12 * 3_600;

@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { gzipSync } from 'node:zlib';
-import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http-answer.js';
-import { internalRoute, questionOf } from '../internal-api.js';
+import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
+import { internalRoute, questionOf } from '../http/internal-api.js';
 import type { Mount } from '../options.js';
 import type { Parts } from '../parts.js';
 import { sendUpdates } from './live-updates.js';

@@ -2,10 +2,11 @@
  * The routes for paired computers, below `/internal/v1`: who they are, and the end of one. The caller has checked the
  * internal token.
  */
-import { type HttpAnswer, HttpError, json, textOfPath } from '../http-answer.js';
+
+import { time } from '../fleet/views.js';
+import { type HttpAnswer, HttpError, json, textOfPath } from '../http/http-answer.js';
 import type { Parts } from '../parts.js';
 import type { PairedDevice } from '../store/devices.js';
-import { time } from '../views.js';
 
 /** `GET /devices` */
 export async function listDevices({ store, clock }: Parts): Promise<HttpAnswer> {

@@ -5,12 +5,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/pairing';
 import { gatewayHostOf, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
-import { isSigned, publicKeyOf } from '../credentials.js';
+import { isSigned, publicKeyOf } from '../auth/credentials.js';
 import type { FileStore } from '../files/index.js';
-import { type HttpAnswer, HttpError, type HttpRequest, json, readRequest } from '../http-answer.js';
-import { textOf } from '../job-requests.js';
+import { time } from '../fleet/views.js';
+import { type HttpAnswer, HttpError, type HttpRequest, json, readRequest } from '../http/http-answer.js';
+import { textOf } from '../jobs/job-requests.js';
 import type { Parts } from '../parts.js';
-import { time } from '../views.js';
 import { deviceIdOf, hashOfCode, inGroups, newCode } from './codes.js';
 import { Tries } from './tries.js';
 

@@ -2,8 +2,8 @@
  * Limits how often strangers may try a code. A try counts until it succeeds. With 32^8 codes and 10 minutes for each,
  * the limits leave a guesser a chance of one in hundreds of millions.
  */
-import { ownerOf } from '../client-address.js';
-import { HttpError } from '../http-answer.js';
+import { ownerOf } from '../http/client-address.js';
+import { HttpError } from '../http/http-answer.js';
 
 const MINUTE_MS = 60_000;
 

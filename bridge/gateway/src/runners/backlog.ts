@@ -2,8 +2,9 @@
  * The memory that connections fill, all together. Each one has limits of its own, but somebody who knows the pool
  * credential can open any number of them. Strangers count, too.
  */
+
+import type { Parts } from '../parts.js';
 import type { Connection } from './connection.js';
-import type { Parts } from './parts.js';
 
 const LOOK_EVERY_MS = 1_000;
 /** The code for "try again later". Runners back off when they get it, and keep their results. */

@@ -3,8 +3,9 @@
  * database. It may be older than the database, so nothing here decides about a job: a write that no longer fits changes
  * nothing there, and the job leaves this list.
  */
+
+import type { Hold } from '../store/rows.js';
 import type { Connection } from './connection.js';
-import type { Hold } from './store/rows.js';
 
 /** A job in the hands of a connected runner. */
 export interface Held {

@@ -10,13 +10,13 @@ import type { Duplex } from 'node:stream';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { CLOSE_CODES, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
 import { type WebSocket, WebSocketServer } from 'ws';
+import type { Mount } from '../options.js';
+import type { Stranger } from '../runners/connection.js';
+import { DatabaseAway } from '../store/database.js';
 import { type AddressOf, ownerOf } from './client-address.js';
-import type { Stranger } from './connection.js';
 import { type HttpAnswer, HttpError, type HttpRequest, readRequest, requireToken, writeAnswer } from './http-answer.js';
 import { Newcomers } from './newcomers.js';
-import type { Mount } from './options.js';
 import { listenForOwner } from './owner-socket.js';
-import { DatabaseAway } from './store/database.js';
 
 /** The parts that the front needs. `open` routes need no token. */
 export interface FrontParts {

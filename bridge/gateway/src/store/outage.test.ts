@@ -1,8 +1,8 @@
 /** A gateway whose PostgreSQL server dies and returns. Everything is real: the server, its death, and the clock. */
 import { PostgresServer, postgresPrograms, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
-import { startGateway } from './gateway.js';
-import { openPostgres } from './store/postgres.js';
+import { startGateway } from '../gateway.js';
+import { openPostgres } from './postgres.js';
 
 const scope = new Scope();
 afterEach(() => scope.close());

@@ -5,16 +5,16 @@
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import { CLOSE_CODES, freeSlotsOfIdle, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
+import { short } from '../core/fleet.js';
+import { isTerminal, type JobEvent } from '../core/transitions.js';
+import type { EndReason } from '../fleet/tally.js';
+import { isOverdue } from '../jobs/jobs-in-hand.js';
+import type { Parts } from '../parts.js';
+import { DatabaseAway } from '../store/database.js';
+import type { Ending } from '../store/jobs.js';
+import type { Moved } from '../store/rows.js';
 import type { Connection, FromRunner } from './connection.js';
-import { short } from './core/fleet.js';
-import { isTerminal, type JobEvent } from './core/transitions.js';
-import { isOverdue } from './jobs-in-hand.js';
-import type { Parts } from './parts.js';
 import type { Held } from './runners.js';
-import { DatabaseAway } from './store/database.js';
-import type { Ending } from './store/jobs.js';
-import type { Moved } from './store/rows.js';
-import type { EndReason } from './tally.js';
 
 type Heartbeat = Extract<RunnerMessage, { readonly type: 'heartbeat' }>['payload'];
 

@@ -4,9 +4,9 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isSameSecret } from './credentials.js';
+import { isSameSecret } from '../auth/credentials.js';
+import type { Store } from '../store/store.js';
 import { type HttpAnswer, json } from './http-answer.js';
-import type { Store } from './store/store.js';
 
 /** Everybody may ask here. The question is the query. */
 export const PROOF_PATH = '/v1/proof';

@@ -2,10 +2,11 @@
  * Renews leases. The heartbeats of all runners are written together, a few times a second: one statement for hundreds
  * costs as much as a few single ones. A runner without jobs needs no write.
  */
-import type { Connection } from './connection.js';
-import type { Parts } from './parts.js';
-import type { Held } from './runners.js';
-import { DatabaseAway } from './store/database.js';
+
+import type { Parts } from '../parts.js';
+import type { Connection } from '../runners/connection.js';
+import type { Held } from '../runners/runners.js';
+import { DatabaseAway } from '../store/database.js';
 
 interface Request {
   readonly held: readonly Held[];

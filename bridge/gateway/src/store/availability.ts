@@ -5,10 +5,10 @@
  */
 
 import type { EventLog } from '@reelhost/daemon/bounded-log';
-import type { GatewayClock } from './clock.js';
-import type { GatewayLimits } from './core/limits.js';
-import { DatabaseAway } from './store/database.js';
-import type { SparedDatabase } from './store/spared.js';
+import type { GatewayClock } from '../clock.js';
+import type { GatewayLimits } from '../core/limits.js';
+import { DatabaseAway } from './database.js';
+import type { SparedDatabase } from './spared.js';
 
 /** The first question follows soon, because most often only one connection broke. */
 const [ASK_FIRST_MS, ASK_EVERY_MS] = [100, 1_000];

@@ -12,12 +12,12 @@ import {
   MAX_SESSION_SEC,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
-import type { Draft } from './connection.js';
-import type { GatewayLimits } from './core/limits.js';
-import type { Lane, Target } from './core/routing.js';
-import { HttpError, type HttpRequest } from './http-answer.js';
+import type { GatewayLimits } from '../core/limits.js';
+import type { Lane, Target } from '../core/routing.js';
+import { HttpError, type HttpRequest } from '../http/http-answer.js';
+import type { Draft } from '../runners/connection.js';
+import type { NewJob } from '../store/rows.js';
 import { assignOf } from './jobs-in-hand.js';
-import type { NewJob } from './store/rows.js';
 
 const GIB = 1024 ** 3;
 /** Default caps per job type. Unknown types get the largest. */

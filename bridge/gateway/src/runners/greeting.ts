@@ -13,15 +13,15 @@ import {
   PROTOCOL_VERSION,
   sameMajor,
 } from '@reelhost/reelbolt-protocol';
+import { checkCredential, type Dialled } from '../auth/credentials.js';
+import type { RunnerIdentity } from '../core/routing.js';
+import { UNSTORABLE } from '../jobs/job-requests.js';
+import type { Parts } from '../parts.js';
+import { DatabaseAway } from '../store/database.js';
+import type { Listed, Resumed } from '../store/links.js';
 import { TRY_LATER } from './backlog.js';
 import type { Connection, FromRunner } from './connection.js';
 import { SPARE_JOBS } from './conversation.js';
-import type { RunnerIdentity } from './core/routing.js';
-import { checkCredential, type Dialled } from './credentials.js';
-import { UNSTORABLE } from './job-requests.js';
-import type { Parts } from './parts.js';
-import { DatabaseAway } from './store/database.js';
-import type { Listed, Resumed } from './store/links.js';
 
 const MINUTE_MS = 60_000;
 /** A runner offers at most this many slots. */

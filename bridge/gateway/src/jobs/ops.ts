@@ -6,10 +6,10 @@
  * is back elsewhere, or the session is lost, those who wait hear it and look again.
  */
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
-import { routeOf } from './core/op-route.js';
+import { routeOf } from '../core/op-route.js';
+import type { Parts } from '../parts.js';
+import type { Held } from '../runners/runners.js';
 import { UNSTORABLE } from './job-requests.js';
-import type { Parts } from './parts.js';
-import type { Held } from './runners.js';
 
 /** An op as the engine asks for it. */
 export interface OpAsk {

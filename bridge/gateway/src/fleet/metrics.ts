@@ -3,9 +3,9 @@
  * signal). A label has few values: of the job types that engines invent, the busiest have their own.
  */
 import { JOB_TYPES } from '@reelhost/reelbolt-protocol';
-import { type Snapshot, viewOf } from './core/fleet.js';
-import type { FileStore, Usage } from './files/index.js';
-import type { Parts } from './parts.js';
+import { type Snapshot, viewOf } from '../core/fleet.js';
+import type { FileStore, Usage } from '../files/index.js';
+import type { Parts } from '../parts.js';
 
 const MOST_TYPES = 20;
 const OTHER = 'other';

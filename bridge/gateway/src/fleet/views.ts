@@ -3,12 +3,12 @@
  * from the job record; a runner's own figures are marked as claims.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
-import type { Connection } from './connection.js';
-import { type Lane, type RunnerIdentity, unmet } from './core/routing.js';
-import type { Ops } from './ops.js';
-import type { Parts } from './parts.js';
-import type { Held, Runners } from './runners.js';
-import type { Job } from './store/rows.js';
+import { type Lane, type RunnerIdentity, unmet } from '../core/routing.js';
+import type { Ops } from '../jobs/ops.js';
+import type { Parts } from '../parts.js';
+import type { Connection } from '../runners/connection.js';
+import type { Held, Runners } from '../runners/runners.js';
+import type { Job } from '../store/rows.js';
 
 /** A time as the APIs write it. */
 export const time = (at: number | null): string | null => (at === null ? null : new Date(at).toISOString());

@@ -17,11 +17,11 @@ import {
   readInbound,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
+import type { GatewayClock } from '../clock.js';
+import type { GatewayLimits } from '../core/limits.js';
+import type { RunnerIdentity } from '../core/routing.js';
+import { nextMessageId } from '../message-ids.js';
 import type { Channel, ChannelListener } from './channel.js';
-import type { GatewayClock } from './clock.js';
-import type { GatewayLimits } from './core/limits.js';
-import type { RunnerIdentity } from './core/routing.js';
-import { nextMessageId } from './message-ids.js';
 import type { Held } from './runners.js';
 import type { Speaker } from './silence.js';
 

@@ -1,5 +1,5 @@
 /** What has happened at this gateway since its start, as numbers for Prometheus. */
-import type { JobState } from './core/transitions.js';
+import type { JobState } from '../core/transitions.js';
 
 /** Why a job ended: `input`, `runner` and `platform` are failures, as the job itself has them. */
 export type EndReason = 'none' | 'input' | 'runner' | 'platform';

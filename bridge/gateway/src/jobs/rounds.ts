@@ -4,9 +4,9 @@
  * jobs of all. After an outage of the database nobody ends a lease for a while.
  */
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
-import type { Parts } from './parts.js';
-import { DatabaseAway } from './store/database.js';
-import { NONCE_KEPT_MS, type Standing } from './store/links.js';
+import type { Parts } from '../parts.js';
+import { DatabaseAway } from '../store/database.js';
+import { NONCE_KEPT_MS, type Standing } from '../store/links.js';
 
 const LOOK_EVERY_MS = 1_000;
 /** The removal of old jobs rests three times as long as it works, so that others have their turn. */

@@ -5,10 +5,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import type { Connection } from './connection.js';
-import { fitsLane, type Lane, shareOut, type Taker } from './core/routing.js';
-import type { Parts } from './parts.js';
-import { DatabaseAway } from './store/database.js';
+import { fitsLane, type Lane, shareOut, type Taker } from '../core/routing.js';
+import type { Parts } from '../parts.js';
+import type { Connection } from '../runners/connection.js';
+import { DatabaseAway } from '../store/database.js';
 
 /** Jobs of one claim. More of them would keep their rows locked for too long. */
 const MOST_AT_ONCE = 100;

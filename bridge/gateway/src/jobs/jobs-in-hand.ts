@@ -3,13 +3,13 @@
  * the next claim. The database has decided before; this file tells everybody concerned.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
-import type { Connection } from './connection.js';
-import { isTerminal } from './core/transitions.js';
-import type { Parts } from './parts.js';
-import type { Held } from './runners.js';
-import type { Listed, Resumed } from './store/links.js';
-import type { CancelReason, Job, Moved, Offered } from './store/rows.js';
-import type { EndReason } from './tally.js';
+import { isTerminal } from '../core/transitions.js';
+import type { EndReason } from '../fleet/tally.js';
+import type { Parts } from '../parts.js';
+import type { Connection } from '../runners/connection.js';
+import type { Held } from '../runners/runners.js';
+import type { Listed, Resumed } from '../store/links.js';
+import type { CancelReason, Job, Moved, Offered } from '../store/rows.js';
 
 /** The token may outlive the job's timeout by this much (Job token). */
 const TOKEN_SPARE_SEC = 300;

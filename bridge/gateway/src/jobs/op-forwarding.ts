@@ -3,10 +3,10 @@
  * gateway cannot be reached or does not have the runner, this one reads the session's row again: a runner is back
  * within seconds, and then the same opId goes to its new gateway.
  */
-import { routeOf } from './core/op-route.js';
-import { type HttpAnswer, HttpError, type HttpRequest } from './http-answer.js';
+import { routeOf } from '../core/op-route.js';
+import { type HttpAnswer, HttpError, type HttpRequest } from '../http/http-answer.js';
+import type { Parts } from '../parts.js';
 import type { OpAsk, OpOutcome } from './ops.js';
-import type { Parts } from './parts.js';
 
 /** Marks an op that another gateway forwarded. It is not forwarded again. */
 const FORWARDED_HEADER = 'x-reelbolt-forwarded';

@@ -8,10 +8,10 @@ import {
   type Snapshot,
   short,
   type Work,
-} from './core/fleet.js';
-import { fitsLane, type RunnerIdentity } from './core/routing.js';
+} from '../core/fleet.js';
+import { fitsLane, type RunnerIdentity } from '../core/routing.js';
+import type { FailedRow, FleetTable, HeldRow, LaneRow, MachineRow, NamedRow } from '../store/fleet.js';
 import type { FailedOp } from './failed-ops.js';
-import type { FailedRow, FleetTable, HeldRow, LaneRow, MachineRow, NamedRow } from './store/fleet.js';
 import type { JobNow, RunnerView } from './views.js';
 
 /** A gateway that is silent for this long has lost its runners. */

@@ -4,17 +4,17 @@
  */
 import { randomUUID } from 'node:crypto';
 import { isJsonObject, RawJson } from '@reelhost/reelbolt-protocol';
-import { MOST_ROWS, type Question, USUAL_ROWS, viewOf } from './core/fleet.js';
-import { isTerminal } from './core/transitions.js';
+import { MOST_ROWS, type Question, USUAL_ROWS, viewOf } from '../core/fleet.js';
+import { isTerminal } from '../core/transitions.js';
+import { jobView, runnersView, scalingView } from '../fleet/views.js';
+import { jobRequestOf, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
+import { runWhereItIs } from '../jobs/op-forwarding.js';
+import type { OpAsk, OpOutcome } from '../jobs/ops.js';
+import { listDevices, revokeDevice } from '../pairing/devices-api.js';
+import { invite } from '../pairing/pairing.js';
+import type { Parts } from '../parts.js';
+import type { Job } from '../store/rows.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from './http-answer.js';
-import { jobRequestOf, requireSendable, textOf, UNSTORABLE } from './job-requests.js';
-import { runWhereItIs } from './op-forwarding.js';
-import type { OpAsk, OpOutcome } from './ops.js';
-import { listDevices, revokeDevice } from './pairing/devices-api.js';
-import { invite } from './pairing/pairing.js';
-import type { Parts } from './parts.js';
-import type { Job } from './store/rows.js';
-import { jobView, runnersView, scalingView } from './views.js';
 
 const LONGEST_WAIT_MS = 60_000;
 

@@ -2,8 +2,8 @@
  * Requests that wait for the end of a job. They hear at once what happens here. Jobs that end through another gateway
  * are looked up together, once a second.
  */
-import type { GatewayClock } from './clock.js';
-import type { Store } from './store/store.js';
+import type { GatewayClock } from '../clock.js';
+import type { Store } from '../store/store.js';
 
 export class JobWatch {
   readonly #waiting = new Map<string, Set<() => void>>();

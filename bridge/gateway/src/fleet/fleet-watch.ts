@@ -3,11 +3,11 @@
  * looks. Each gateway knows best what its own runners do, so the others are asked. One that does not answer in time is
  * left out; the database has nearly the same about its runners.
  */
-import type { Snapshot } from './core/fleet.js';
+import type { Snapshot } from '../core/fleet.js';
+import type { Peer } from '../http/peers.js';
+import type { Parts } from '../parts.js';
 import type { FailedOp } from './failed-ops.js';
 import { GATEWAY_SILENT_MS, snapshotOf } from './fleet-snapshot.js';
-import type { Parts } from './parts.js';
-import type { Peer } from './peers.js';
 import { type RunnerView, runnersView } from './views.js';
 
 const KEPT_MS = 1_000;

@@ -4,7 +4,7 @@
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import type { RunnerMessage } from '@reelhost/reelbolt-protocol';
-import { short } from './core/fleet.js';
+import { short } from '../core/fleet.js';
 
 export interface FailedOp {
   readonly jobId: string;

@@ -5,9 +5,9 @@
  */
 import { createPublicKey, hash, timingSafeEqual, verify } from 'node:crypto';
 import { type Auth, CLOSE_CODES, HELLO_SKEW_SEC, helloSignatureText } from '@reelhost/reelbolt-protocol';
-import type { RunnerIdentity } from './core/routing.js';
+import type { RunnerIdentity } from '../core/routing.js';
+import type { LinkTable } from '../store/links.js';
 import type { PoolCredentials } from './pool-credentials.js';
-import type { LinkTable } from './store/links.js';
 
 /** The result for a credential. `why` is for the gateway's own log. */
 export type Verdict =

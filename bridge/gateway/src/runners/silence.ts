@@ -2,7 +2,7 @@
  * Ends connections that say nothing for too long. One timer serves all of them: a gateway has thousands, and most speak
  * again long before their time is over.
  */
-import type { GatewayClock } from './clock.js';
+import type { GatewayClock } from '../clock.js';
 
 /** A peer that must speak by this time. The time moves on with each word. */
 export interface Speaker {

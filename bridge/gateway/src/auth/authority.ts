@@ -17,7 +17,7 @@ import {
 } from 'node:crypto';
 import { isIP } from 'node:net';
 import { authorityFingerprint } from '@reelhost/daemon/pairing';
-import { DAY_MS } from './core/limits.js';
+import { DAY_MS } from '../core/limits.js';
 
 /** A certificate and its private key as PEM texts. */
 export type Certificate = { readonly cert: string; readonly key: string };
