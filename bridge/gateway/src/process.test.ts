@@ -52,11 +52,14 @@ test('without configuration: a queue, files and secrets of 0600, and a worker co
 
 test('other computers are let in with TLS only [RB-NET-04]', async () => {
   const dir = join(await scope.tempDir('gateway'), 'state');
-  const start = (...more: string[]) =>
-    spawnReelhost(scope, ['gateway', '--state-dir', dir, '--port', '0', '--host', '0.0.0.0', ...more]);
-  const plain = start();
-  expect((await plain.exited).code).toBe(78);
-  expect(plain.stderr.all.join('\n')).toContain('--tls-own');
-  const behindProxy = start('--public-url', 'https://gateway.example.com');
-  await behindProxy.event('gateway.ready', { timeoutMs: 20_000 });
+  // The database is missing, so neither gateway gets as far as listening.
+  const database = ['--database', `postgres://test@/none?host=${encodeURIComponent(dir)}`];
+  const refusal = async (...more: string[]) => {
+    const gateway = spawnReelhost(scope, ['gateway', '--state-dir', dir, '--host', '0.0.0.0', ...database, ...more]);
+    expect((await gateway.exited).code).toBe(78);
+    return gateway.stderr.all.join('\n');
+  };
+  expect(await refusal()).toContain('--tls-own');
+  // Behind a TLS proxy it passes the check and goes on to its database.
+  expect(await refusal('--public-url', 'https://gateway.example.com')).toContain('PostgreSQL: connect ENOENT');
 });
