@@ -1,51 +1,32 @@
 /**
- * A running gateway and its operations. It composes the parts and ends them. `close` sends its runners to another gateway
+ * A running gateway and its operations. It connects the components to its port. `close` sends its runners to another gateway
  * or the next start; their leases stay. `crash` ends without a word.
  */
-import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
-import { privateAuthorityIn } from './auth/authority.js';
 import { publicKeyOf } from './auth/credentials.js';
-import { PoolCredentials } from './auth/pool-credentials.js';
-import { JobTokens } from './auth/tokens.js';
-import { GatewayClock, systemClock } from './clock.js';
-import { DEFAULT_LIMITS } from './core/limits.js';
+import { type Components, compose } from './compose.js';
 import { answerFilesCall } from './files/index.js';
-import { FailedOps } from './fleet/failed-ops.js';
-import { FleetWatch } from './fleet/fleet-watch.js';
 import { metricsText } from './fleet/metrics.js';
-import { Tally } from './fleet/tally.js';
-import { addressReader } from './http/client-address.js';
 import { Front } from './http/front.js';
 import { type HttpAnswer, json } from './http/http-answer.js';
 import { internalRoute } from './http/internal-api.js';
-import { Peers, PROOF_PATH } from './http/peers.js';
-import { Assigner } from './jobs/assigner.js';
-import { JobWatch } from './jobs/job-watch.js';
-import { JobsInHand } from './jobs/jobs-in-hand.js';
-import { Ops } from './jobs/ops.js';
-import { Renewals } from './jobs/renewals.js';
+import { PROOF_PATH } from './http/peers.js';
 import { Rounds } from './jobs/rounds.js';
 import type { GatewayOptions } from './options.js';
 import { linkKey } from './page/login.js';
 import { pageOf } from './page/page.js';
 import { revoke } from './pairing/devices-api.js';
 import { Pairing } from './pairing/pairing.js';
-import type { Parts } from './parts.js';
 import { boundMemory } from './runners/backlog.js';
 import { SocketChannel } from './runners/channel.js';
 import { Connection, type Stranger, type Surroundings } from './runners/connection.js';
 import { Conversation } from './runners/conversation.js';
 import { Greeter } from './runners/greeting.js';
-import { Runners } from './runners/runners.js';
 import { Silence } from './runners/silence.js';
-import { Availability } from './store/availability.js';
-import { SparedDatabase } from './store/spared.js';
-import { Store } from './store/store.js';
 
 const OPEN_API = new URL('../openapi.json', import.meta.url);
 /** A stopping gateway sends its runners away over this time, so that they do not dial the next one all at once. */
@@ -80,7 +61,7 @@ export class Gateway {
   #isClosed = false;
 
   private constructor(
-    private readonly parts: Parts,
+    private readonly parts: Components,
     private readonly options: GatewayOptions,
   ) {
     const { clock, log, limits } = parts;
@@ -140,40 +121,8 @@ export class Gateway {
 
   /** Opens the store and listens. @throws if the database, the port or the TLS files cannot be used */
   static async start(options: GatewayOptions): Promise<Gateway> {
-    const clock = new GatewayClock(options.clock ?? systemClock);
-    const limits = { ...DEFAULT_LIMITS, ...options.limits };
-    const database = new SparedDatabase(options.database);
-    const databaseNow = await database.now();
-    if (databaseNow !== undefined) clock.follow(databaseNow);
-    const instance = options.instance ?? randomUUID();
-    const store = await Store.open(database, instance, limits.cloudPoolSlotsPerOrg, clock.now());
-    const log = options.log ?? (() => undefined);
-    const parts = {
-      store,
-      clock,
-      limits,
-      log,
-      tokens: new JobTokens(store.tokenKey),
-      runners: new Runners(),
-      tally: new Tally(),
-      failedOps: new FailedOps(),
-    } as {
-      -readonly [Name in keyof Parts]: Parts[Name];
-    };
-    const { poolCredential = '' } = options;
-    parts.pool = new PoolCredentials(typeof poolCredential === 'string' ? () => poolCredential : poolCredential);
-    parts.addressOf = addressReader(options.trustedProxies ?? []);
-    parts.fingerprint = privateAuthorityIn(options.tls?.cert ?? '') ?? '';
-    parts.availability = new Availability(database, clock, log, limits, (since) => parts.renewals.renewAll(since));
-    parts.assigner = new Assigner(parts);
-    parts.renewals = new Renewals(parts);
-    parts.ops = new Ops(parts);
-    parts.watch = new JobWatch(store, clock);
-    parts.jobsInHand = new JobsInHand(parts);
-    parts.publicUrl = () => gateway.publicUrl;
-    parts.fleet = new FleetWatch(parts);
-    parts.peers = new Peers(store, options.internalToken);
-    const gateway = new Gateway(parts, options);
+    const parts = await compose(options, () => gateway.publicUrl);
+    const gateway: Gateway = new Gateway(parts, options);
     try {
       await gateway.#front.listen();
       boundMemory(gateway.#connections, parts);

@@ -1,9 +1,6 @@
 /**
  * A certificate authority of our own, for a gateway in a network without one. The invitations carry the fingerprint of its
  * key, so nobody copies a file.
- *
- * It writes the few DER structures of an X.509 v3 certificate itself (P-256, SHA-256), because Node can sign but cannot
- * issue certificates.
  */
 import {
   createECDH,
@@ -16,6 +13,8 @@ import {
   X509Certificate,
 } from 'node:crypto';
 import { isIP } from 'node:net';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
 import { authorityFingerprint } from '@reelhost/daemon/pairing';
 import { DAY_MS } from '../core/limits.js';
 
@@ -29,65 +28,23 @@ export type Authority = {
   issue(hosts: readonly string[], validity?: { readonly fromMs: number; readonly untilMs: number }): Certificate;
 };
 
-function der(tag: number, ...parts: Uint8Array[]): Buffer {
-  const body = Buffer.concat(parts);
-  if (body.length < 0x80) return Buffer.concat([Buffer.from([tag, body.length]), body]);
-  const length: number[] = [];
-  for (let rest = body.length; rest > 0; rest = Math.floor(rest / 256)) length.unshift(rest % 256);
-  return Buffer.concat([Buffer.from([tag, 0x80 | length.length, ...length]), body]);
+const ECDSA_SHA256 = new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' });
+const COMMON_NAME = '2.5.4.3';
+
+/** Hosts find the CA that they saved by this name, so its encoding must not change. */
+function nameOf(commonName: string): x509.Name {
+  const value = new x509.AttributeValue({ utf8String: commonName });
+  const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value });
+  return new x509.Name([new x509.RelativeDistinguishedName([attribute])]);
 }
 
-const sequence = (...parts: Uint8Array[]): Buffer => der(0x30, ...parts);
-const octets = (body: Uint8Array): Buffer => der(0x04, body);
-const bits = (body: Uint8Array): Buffer => der(0x03, Buffer.from([0]), body);
-const boolean = der(0x01, Buffer.from([0xff]));
-
-function oid(text: string): Buffer {
-  const [first = 0, second = 0, ...rest] = text.split('.').map(Number);
-  const bytes = [first * 40 + second];
-  for (const arc of rest) {
-    const groups = [arc & 0x7f];
-    for (let left = arc >> 7; left > 0; left >>= 7) groups.unshift((left & 0x7f) | 0x80);
-    bytes.push(...groups);
-  }
-  return der(0x06, Buffer.from(bytes));
+function extension(extnID: string, critical: boolean, value: object): x509.Extension {
+  return new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 }
 
-const ECDSA_SHA256 = sequence(oid('1.2.840.10045.4.3.2'));
-
-function nameOf(commonName: string): Buffer {
-  return sequence(der(0x31, sequence(oid('2.5.4.3'), der(0x0c, Buffer.from(commonName)))));
-}
-
-function time(ms: number): Buffer {
-  const digits = new Date(ms).toISOString().replace(/[-:T]/g, '').slice(0, 14);
-  return der(0x18, Buffer.from(`${digits}Z`));
-}
-
-function extension(id: string, isCritical: boolean, value: Uint8Array): Buffer {
-  return sequence(oid(id), ...(isCritical ? [boolean] : []), octets(value));
-}
-
-function addressBytes(host: string): Buffer {
-  if (isIP(host) === 4) return Buffer.from(host.split('.').map(Number));
-  const [head = '', tail = ''] = host.split('::');
-  const groups = (text: string): string[] => (text === '' ? [] : text.split(':'));
-  const missing = 8 - groups(head).length - groups(tail).length;
-  const all = [...groups(head), ...Array<string>(host.includes('::') ? missing : 0).fill('0'), ...groups(tail)];
-  return Buffer.from(all.map((group) => group.padStart(4, '0')).join(''), 'hex');
-}
-
-function alternativeNames(hosts: readonly string[]): Buffer {
-  const names = hosts.map((host) => (isIP(host) === 0 ? der(0x82, Buffer.from(host)) : der(0x87, addressBytes(host))));
-  return extension('2.5.29.17', false, sequence(...names));
-}
-
-function pem(label: string, body: Uint8Array): string {
-  const lines =
-    Buffer.from(body)
-      .toString('base64')
-      .match(/.{1,64}/g) ?? [];
-  return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`;
+function alternativeNames(hosts: readonly string[]): x509.Extension {
+  const names = hosts.map((host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }));
+  return extension(x509.id_ce_subjectAltName, false, new x509.SubjectAlternativeName(names));
 }
 
 type Order = {
@@ -97,22 +54,27 @@ type Order = {
   issuerKey: KeyObject;
   fromMs: number;
   untilMs: number;
-  extensions: Buffer[];
+  extensions: x509.Extension[];
 };
 
 function certificate(order: Order): string {
-  const serial = der(0x02, Buffer.from([0x01, ...randomBytes(8)]));
-  const body = sequence(
-    der(0xa0, der(0x02, Buffer.from([2]))),
-    serial,
-    ECDSA_SHA256,
-    nameOf(order.issuer),
-    sequence(time(order.fromMs), time(order.untilMs)),
-    nameOf(order.subject),
-    order.subjectKey.export({ format: 'der', type: 'spki' }),
-    der(0xa3, sequence(...order.extensions)),
-  );
-  return pem('CERTIFICATE', sequence(body, ECDSA_SHA256, bits(sign('sha256', body, order.issuerKey))));
+  const spki = order.subjectKey.export({ format: 'der', type: 'spki' });
+  // RFC 5280 allows no fractions of a second.
+  const time = (ms: number): Date => new Date(ms - (ms % 1_000));
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: Uint8Array.of(0x01, ...randomBytes(8)).buffer,
+    signature: ECDSA_SHA256,
+    issuer: nameOf(order.issuer),
+    validity: new x509.Validity({ notBefore: time(order.fromMs), notAfter: time(order.untilMs) }),
+    subject: nameOf(order.subject),
+    subjectPublicKeyInfo: AsnConvert.parse(spki, x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(order.extensions),
+  });
+  const der = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
+  const signatureValue = Uint8Array.from(sign('sha256', der(tbsCertificate), order.issuerKey)).buffer;
+  const signed = new x509.Certificate({ tbsCertificate, signatureAlgorithm: ECDSA_SHA256, signatureValue });
+  return new X509Certificate(der(signed)).toString();
 }
 
 /** The key that belongs to a secret of 32 bytes. It is always the same. */
@@ -139,7 +101,7 @@ export function createAuthority(
 ): Authority {
   const fromMs = Date.now() - DAY_MS;
   const untilMs = Date.now() + days * DAY_MS;
-  const isAuthority = extension('2.5.29.19', true, sequence(boolean));
+  const isAuthority = extension(x509.id_ce_basicConstraints, true, new x509.BasicConstraints({ cA: true }));
   return {
     caPem: certificate({
       issuer: name,

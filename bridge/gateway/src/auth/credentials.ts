@@ -3,11 +3,14 @@
  * revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so a stranger cannot use
  * up the nonces of others. The log gets the exact reason; the peer gets only the close code.
  */
-import { createPublicKey, hash, timingSafeEqual, verify } from 'node:crypto';
+import { createPublicKey, verify } from 'node:crypto';
 import { type Auth, CLOSE_CODES, HELLO_SKEW_SEC, helloSignatureText } from '@reelhost/reelbolt-protocol';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { LinkTable } from '../store/links.js';
 import type { PoolCredentials } from './pool-credentials.js';
+import { isSameSecret } from './same-secret.js';
+
+export { isSameSecret };
 
 /** The result for a credential. `why` is for the gateway's own log. */
 export type Verdict =
@@ -33,12 +36,6 @@ export async function checkCredential(auth: Auth, links: LinkTable, dialled: Dia
 
 function refused(why: string): Verdict {
   return { ok: false, code: CLOSE_CODES.unauthenticated, why };
-}
-
-/** Compares two secrets in constant time. */
-export function isSameSecret(given: string, wanted: string): boolean {
-  const digest = (text: string): Buffer => hash('sha256', text, 'buffer');
-  return timingSafeEqual(digest(given), digest(wanted));
 }
 
 function checkPool(auth: Auth & { kind: 'pool' }, { pool }: Dialled): Verdict {

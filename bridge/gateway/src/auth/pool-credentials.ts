@@ -2,7 +2,7 @@
  * The credentials of pool workers, one a line. While they are replaced, the old one and the new one are both valid. Once
  * the old line is gone, it opens nothing any more, and the connections that it opened end.
  */
-import { isSameSecret } from './credentials.js';
+import { isSameSecret } from './same-secret.js';
 
 export class PoolCredentials {
   #valid: readonly string[] = [];

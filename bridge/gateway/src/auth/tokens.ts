@@ -2,8 +2,8 @@
  * Job tokens: HS256 JWTs with {jobId, sessionId?, epoch, orgId, exp} (Job token). Their key never leaves the gateways of
  * one database. A token is a secret: the gateway sends it in an assign and compares it later, but never writes it down.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
-import { isJsonObject } from '@reelhost/reelbolt-protocol';
+import { timingSafeEqual } from 'node:crypto';
+import { createSigner, createVerifier } from 'fast-jwt';
 
 /** Claims of a job token. `exp`: seconds since 1970. */
 export interface TokenClaims {
@@ -14,22 +14,25 @@ export interface TokenClaims {
   readonly exp: number;
 }
 
-const HEAD = encoded({ alg: 'HS256' });
-
-function encoded(value: unknown): string {
-  return Buffer.from(JSON.stringify(value)).toString('base64url');
-}
-
 /** Signs and checks tokens. */
 export class JobTokens {
-  constructor(private readonly key: Uint8Array) {}
+  readonly #sign: (claims: TokenClaims) => string;
+  readonly #verify: (token: string) => TokenClaims;
 
-  mint(claims: TokenClaims): string {
-    const signed = `${HEAD}.${encoded(claims)}`;
-    return `${signed}.${this.#signature(signed).toString('base64url')}`;
+  constructor(secret: Uint8Array) {
+    const key = Buffer.from(secret);
+    // No `typ`: in a rolling upgrade, 0.1.0 accepts only the header {"alg":"HS256"}.
+    const header: { alg: string; [name: string]: unknown } = { alg: 'HS256', typ: undefined };
+    this.#sign = createSigner({ key, algorithm: 'HS256', header, noTimestamp: true });
+    // Expiry follows the gateway's clock, not the system's.
+    this.#verify = createVerifier({ key, algorithms: ['HS256'], ignoreExpiration: true });
   }
 
-  /** Whether a token is one that this gateway has minted and kept. That takes a tenth of the time of a whole check. */
+  mint(claims: TokenClaims): string {
+    return this.#sign(claims);
+  }
+
+  /** Whether a token is one that this gateway has minted and kept. Cheaper than a whole check. */
   isSame(token: string, minted: string): boolean {
     const bytes = (text: string): Buffer => Buffer.from(text, 'utf16le');
     return token.length === minted.length && timingSafeEqual(bytes(token), bytes(minted));
@@ -37,20 +40,13 @@ export class JobTokens {
 
   /** Why a token does not speak for this job and epoch now, or undefined if it does. Holds nothing of the token. */
   flaw(token: string, { jobId, epoch, now }: { jobId: string; epoch: number; now: number }): string | undefined {
-    const [head, body = '', signature = '', ...more] = token.split('.');
-    const wanted = this.#signature(`${HEAD}.${body}`);
-    const given = Buffer.from(signature, 'base64url');
-    if (head !== HEAD || more.length > 0 || given.length !== wanted.length || !timingSafeEqual(given, wanted)) {
+    try {
+      const claims = this.#verify(token);
+      if (claims.exp * 1000 <= now) return 'the token has expired';
+      if (claims.jobId !== jobId) return 'the token is for another job';
+      return claims.epoch === epoch ? undefined : 'the token is for another epoch';
+    } catch {
       return 'the token is not valid';
     }
-    // Only this gateway can have signed the claims.
-    const claims: unknown = JSON.parse(Buffer.from(body, 'base64url').toString());
-    if (!isJsonObject(claims) || Number(claims['exp']) * 1000 <= now) return 'the token has expired';
-    if (claims['jobId'] !== jobId) return 'the token is for another job';
-    return claims['epoch'] === epoch ? undefined : 'the token is for another epoch';
-  }
-
-  #signature(text: string): Buffer {
-    return createHmac('sha256', this.key).update(text).digest();
   }
 }

@@ -2,6 +2,7 @@
  * The ops that failed here lately, for people who look for the reason. They stay in memory: what a program writes may
  * hold anything, so it gets into no database.
  */
+import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 import { safeLine } from '@reelhost/daemon/log-output';
 import type { RunnerMessage } from '@reelhost/reelbolt-protocol';
 import { short } from '../core/fleet.js';
@@ -44,5 +45,5 @@ function flawOf(answer: Answer): { readonly code: string; readonly message: stri
   const { exitCode, stderrTail, stderr } = answer.result;
   if (typeof exitCode !== 'number' || exitCode === 0) return undefined;
   const output = typeof stderrTail === 'string' ? stderrTail : typeof stderr === 'string' ? stderr : '';
-  return { code: `exit_${exitCode}`, message: output.slice(-2_000).trim().split('\n').at(-1) ?? '' };
+  return { code: `exit_${exitCode}`, message: lastErrorLine(output) ?? '' };
 }

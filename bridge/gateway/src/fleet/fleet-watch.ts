@@ -3,10 +3,13 @@
  * looks. Each gateway knows best what its own runners do, so the others are asked. One that does not answer in time is
  * left out; the database has nearly the same about its runners.
  */
+
+import type { Context } from '../context.js';
 import type { Snapshot } from '../core/fleet.js';
-import type { Peer } from '../http/peers.js';
-import type { Parts } from '../parts.js';
-import type { FailedOp } from './failed-ops.js';
+import type { Peer, Peers } from '../http/peers.js';
+import type { Ops } from '../jobs/ops.js';
+import type { Runners } from '../runners/runners.js';
+import type { FailedOp, FailedOps } from './failed-ops.js';
 import { GATEWAY_SILENT_MS, snapshotOf } from './fleet-snapshot.js';
 import { type RunnerView, runnersView } from './views.js';
 
@@ -15,10 +18,17 @@ const KEPT_MS = 1_000;
 const MOST_OF_TIME = 0.1;
 const ANSWER_WITHIN_MS = 800;
 
+interface FleetWatchParts extends Context {
+  readonly runners: Runners;
+  readonly ops: Ops;
+  readonly peers: Peers;
+  readonly failedOps: FailedOps;
+}
+
 export class FleetWatch {
   #latest: Promise<Snapshot> | undefined;
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: FleetWatchParts) {}
 
   /** The fleet, at most a second ago. @throws {DatabaseAway} */
   now(): Promise<Snapshot> {

@@ -3,9 +3,13 @@
  * signal). A label has few values: of the job types that engines invent, the busiest have their own.
  */
 import { JOB_TYPES } from '@reelhost/reelbolt-protocol';
+import type { Context } from '../context.js';
 import { type Snapshot, viewOf } from '../core/fleet.js';
 import type { FileStore, Usage } from '../files/index.js';
-import type { Parts } from '../parts.js';
+import type { Ops } from '../jobs/ops.js';
+import type { Runners } from '../runners/runners.js';
+import type { FleetWatch } from './fleet-watch.js';
+import type { Tally } from './tally.js';
 
 const MOST_TYPES = 20;
 const OTHER = 'other';
@@ -63,8 +67,18 @@ function storeSeries({ bytes, maxBytes, organisations }: Usage): string[] {
   ];
 }
 
+interface MetricsParts extends Pick<Context, 'clock'> {
+  readonly fleet: FleetWatch;
+  readonly runners: Runners;
+  readonly ops: Ops;
+  readonly tally: Tally;
+}
+
 /** All series. @throws {DatabaseAway} */
-export async function metricsText({ fleet, runners, ops, tally, clock }: Parts, files?: FileStore): Promise<string> {
+export async function metricsText(
+  { fleet, runners, ops, tally, clock }: MetricsParts,
+  files?: FileStore,
+): Promise<string> {
   const snapshot = await fleet.now();
   const queue = queueSamples(snapshot, clock.now());
   const { online, paused, draining, away } = viewOf(snapshot, { find: '', most: 0 }).counts;

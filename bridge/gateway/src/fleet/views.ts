@@ -5,7 +5,6 @@
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { type Lane, type RunnerIdentity, unmet } from '../core/routing.js';
 import type { Ops } from '../jobs/ops.js';
-import type { Parts } from '../parts.js';
 import type { Connection } from '../runners/connection.js';
 import type { Held, Runners } from '../runners/runners.js';
 import type { Job } from '../store/rows.js';
@@ -90,7 +89,7 @@ function jobNow({ hold, sessionId, progress }: Held, ops: Ops): JobNow {
  * offer.
  */
 export function runnersView(
-  { runners, ops }: Pick<Parts, 'runners' | 'ops'>,
+  { runners, ops }: { readonly runners: Runners; readonly ops: Ops },
   org: string | undefined,
   caps: readonly string[],
 ): RunnerView[] {

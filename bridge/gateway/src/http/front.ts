@@ -11,6 +11,7 @@ import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { CLOSE_CODES, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Mount } from '../options.js';
+import { meterBy } from '../runners/channel.js';
 import type { Stranger } from '../runners/connection.js';
 import { DatabaseAway } from '../store/database.js';
 import { type AddressOf, ownerOf } from './client-address.js';
@@ -152,6 +153,7 @@ export class Front {
     }
     this.#sockets.handleUpgrade(request, socket, head, (webSocket) => {
       socket.off('error', destroy);
+      meterBy(webSocket, request.socket);
       this.#strangers.set(address, (this.#strangers.get(address) ?? 0) + 1);
       const endMeter = closeIfLarge(webSocket, socket);
       let isKnown = false;

@@ -6,20 +6,32 @@ import { randomUUID } from 'node:crypto';
 import { isJsonObject, RawJson } from '@reelhost/reelbolt-protocol';
 import { MOST_ROWS, type Question, USUAL_ROWS, viewOf } from '../core/fleet.js';
 import { isTerminal } from '../core/transitions.js';
+import type { FailedOps } from '../fleet/failed-ops.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
 import { jobView, runnersView, scalingView } from '../fleet/views.js';
+import type { Assigner } from '../jobs/assigner.js';
 import { jobRequestOf, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
-import { runWhereItIs } from '../jobs/op-forwarding.js';
+import type { JobWatch } from '../jobs/job-watch.js';
+import type { JobsInHand } from '../jobs/jobs-in-hand.js';
+import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
 import type { OpAsk, OpOutcome } from '../jobs/ops.js';
 import { listDevices, revokeDevice } from '../pairing/devices-api.js';
-import { invite } from '../pairing/pairing.js';
-import type { Parts } from '../parts.js';
+import { type InviteParts, invite } from '../pairing/pairing.js';
 import type { Job } from '../store/rows.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from './http-answer.js';
 
 const LONGEST_WAIT_MS = 60_000;
 
+export interface ApiParts extends ForwardingParts, InviteParts {
+  readonly assigner: Assigner;
+  readonly watch: JobWatch;
+  readonly jobsInHand: JobsInHand;
+  readonly fleet: FleetWatch;
+  readonly failedOps: FailedOps;
+}
+
 /** Handles a request under `/internal/v1` whose token was checked. @throws {HttpError} */
-export async function internalRoute(parts: Parts, request: HttpRequest, path: string): Promise<HttpAnswer> {
+export async function internalRoute(parts: ApiParts, request: HttpRequest, path: string): Promise<HttpAnswer> {
   const { method } = request;
   const job = /^\/jobs\/([^/]+)$/.exec(path)?.[1];
   const session = /^\/sessions\/([^/]+)\/ops$/.exec(path)?.[1];
@@ -50,7 +62,7 @@ function notAllowed(allowed: string): never {
   throw new HttpError(405, 'method_not_allowed', `this route takes ${allowed}`);
 }
 
-async function create(parts: Parts, request: HttpRequest): Promise<HttpAnswer> {
+async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer> {
   const { store, assigner, limits, clock, runners, log } = parts;
   const wanted = jobRequestOf(request, limits, clock.now());
   await store.queue.addLane(wanted.lane);
@@ -71,7 +83,7 @@ function waitMsOf(text: string | null): number {
   return Math.min(LONGEST_WAIT_MS, Number(match[1]) * (match[2] === 'ms' ? 1 : 1000));
 }
 
-async function read(parts: Parts, jobId: string, { query, signal }: HttpRequest): Promise<HttpAnswer> {
+async function read(parts: ApiParts, jobId: string, { query, signal }: HttpRequest): Promise<HttpAnswer> {
   const { store, clock, watch, runners } = parts;
   const until = clock.now() + waitMsOf(query.get('wait'));
   for (;;) {
@@ -90,20 +102,20 @@ function known(job: Job | undefined): Job {
   return job;
 }
 
-async function cancel({ jobsInHand, runners }: Parts, jobId: string): Promise<HttpAnswer> {
+async function cancel({ jobsInHand, runners }: ApiParts, jobId: string): Promise<HttpAnswer> {
   const job = known(await jobsInHand.cancel(jobId, 'user', 'cancelled'));
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 
 /** The reaper's next round cancels the jobs of this execution, and those that still come in. */
-async function endExecution({ store, clock }: Parts, name: string): Promise<HttpAnswer> {
+async function endExecution({ store, clock }: ApiParts, name: string): Promise<HttpAnswer> {
   const executionId = textOf({ executionId: textOfPath(name) }, 'executionId');
   await store.jobs.endExecution(executionId, clock.now());
   return json(202, { executionId });
 }
 
 /** Pauses a runner at all gateways, or lets it work again. Its jobs go on to their end. */
-async function pause(parts: Parts, name: string, isPaused: boolean): Promise<HttpAnswer> {
+async function pause(parts: ApiParts, name: string, isPaused: boolean): Promise<HttpAnswer> {
   const { store, clock, runners, assigner, fleet: watch } = parts;
   const runner = textOfPath(name);
   if (!(await store.fleet.pause(runner, isPaused ? clock.now() : null))) {
@@ -115,7 +127,7 @@ async function pause(parts: Parts, name: string, isPaused: boolean): Promise<Htt
   return json(200, { runner, paused: isPaused });
 }
 
-async function fleet(parts: Parts, query: URLSearchParams): Promise<HttpAnswer> {
+async function fleet(parts: ApiParts, query: URLSearchParams): Promise<HttpAnswer> {
   const snapshot = await parts.fleet.now();
   return json(200, { at: new Date(parts.clock.now()).toISOString(), ...viewOf(snapshot, questionOf(query)) });
 }
@@ -129,18 +141,18 @@ export function questionOf(query: URLSearchParams): Question {
   return { find: (query.get('find') ?? '').slice(0, 200), most };
 }
 
-function runners(parts: Parts, query: URLSearchParams): HttpAnswer {
+function runners(parts: ApiParts, query: URLSearchParams): HttpAnswer {
   const caps = (query.get('caps') ?? '').split(',').filter((cap) => cap !== '');
   const org = query.get('org') ?? '';
   const found = runnersView(parts, org === '' ? undefined : org, caps);
   return json(200, { gatewayInstance: parts.store.instance, runners: found, failedOps: parts.failedOps.latest });
 }
 
-async function scaling({ store, runners, limits }: Parts): Promise<HttpAnswer> {
+async function scaling({ store, runners, limits }: ApiParts): Promise<HttpAnswer> {
   return json(200, scalingView(await store.queue.depth(), runners, limits.scalingBuffer));
 }
 
-async function runOp(parts: Parts, sessionId: string, request: HttpRequest): Promise<HttpAnswer> {
+async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): Promise<HttpAnswer> {
   const { opId = randomUUID(), op, args = {}, timeoutSec } = request.body ?? {};
   const isDuration = timeoutSec === undefined || (Number.isSafeInteger(timeoutSec) && Number(timeoutSec) >= 1);
   if (!isDuration) throw new HttpError(400, 'bad_request', 'timeoutSec must be a whole number of 1 or more');

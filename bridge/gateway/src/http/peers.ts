@@ -4,7 +4,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isSameSecret } from '../auth/credentials.js';
+import { isSameSecret } from '../auth/same-secret.js';
 import type { Store } from '../store/store.js';
 import { type HttpAnswer, json } from './http-answer.js';
 

@@ -5,10 +5,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import type { Context } from '../context.js';
 import { fitsLane, type Lane, shareOut, type Taker } from '../core/routing.js';
-import type { Parts } from '../parts.js';
 import type { Connection } from '../runners/connection.js';
+import type { Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
+import type { Offered } from '../store/rows.js';
 
 /** Jobs of one claim. More of them would keep their rows locked for too long. */
 const MOST_AT_ONCE = 100;
@@ -23,6 +26,12 @@ interface Free extends Taker {
   readonly link: number;
 }
 
+interface AssignerParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly jobsInHand: { offer(connection: Connection, job: Offered, link: number): void };
+}
+
 export class Assigner {
   /** Lanes in which jobs may wait. */
   readonly #waiting = new Set<string>();
@@ -31,7 +40,7 @@ export class Assigner {
   /** Not the gateway's clock: this is about the load of this moment. */
   #notBefore = 0;
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: AssignerParts) {}
 
   /** Jobs may wait in this lane from now on. */
   waits(lane: string): void {

@@ -16,6 +16,7 @@ import type { GatewayLimits } from '../core/limits.js';
 import type { Lane, Target } from '../core/routing.js';
 import { HttpError, type HttpRequest } from '../http/http-answer.js';
 import type { Draft } from '../runners/connection.js';
+import { UNSTORABLE } from '../store/database.js';
 import type { NewJob } from '../store/rows.js';
 import { assignOf } from './jobs-in-hand.js';
 
@@ -26,8 +27,9 @@ const OUTPUT_CAPS: Readonly<Record<string, number>> = {
   'video.compile': 4 * GIB,
   'video.analyze.extract': GIB / 2,
 };
-/** What PostgreSQL cannot keep in a text: NUL, and half a pair of surrogates. */
-export const UNSTORABLE = /[\0\p{Cs}]/u;
+
+export { UNSTORABLE };
+
 const SMALL_SPEC = 100_000;
 /** As long as the longest token: its claims hold an organisation of 256 characters. */
 const LONGEST_TOKEN = 'x'.repeat(2_048);

@@ -3,22 +3,37 @@
  * the next claim. The database has decided before; this file tells everybody concerned.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
+import type { JobTokens } from '../auth/tokens.js';
+import type { Context } from '../context.js';
 import { isTerminal } from '../core/transitions.js';
-import type { EndReason } from '../fleet/tally.js';
-import type { Parts } from '../parts.js';
+import type { EndReason, Tally } from '../fleet/tally.js';
 import type { Connection } from '../runners/connection.js';
-import type { Held } from '../runners/runners.js';
+import type { Held, Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
 import type { Listed, Resumed } from '../store/links.js';
 import type { CancelReason, Job, Moved, Offered } from '../store/rows.js';
+import type { Assigner } from './assigner.js';
+import type { JobWatch } from './job-watch.js';
+import type { Ops } from './ops.js';
 
 /** The token may outlive the job's timeout by this much (Job token). */
 const TOKEN_SPARE_SEC = 300;
+
+interface JobsInHandParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly assigner: Assigner;
+  readonly ops: Ops;
+  readonly watch: JobWatch;
+  readonly tokens: JobTokens;
+  readonly tally: Tally;
+}
 
 export class JobsInHand {
   /** Offers by the time of their answer. Nearly all are answered long before, so one timer serves them. */
   #offers: { readonly held: Held; readonly answerBy: number }[] = [];
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: JobsInHandParts) {}
 
   /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when its time is over. */
   offer(connection: Connection, job: Offered, link: number): void {

@@ -3,10 +3,14 @@
  * gateway cannot be reached or does not have the runner, this one reads the session's row again: a runner is back
  * within seconds, and then the same opId goes to its new gateway.
  */
+
+import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
 import { type HttpAnswer, HttpError, type HttpRequest } from '../http/http-answer.js';
-import type { Parts } from '../parts.js';
-import type { OpAsk, OpOutcome } from './ops.js';
+import type { Peers } from '../http/peers.js';
+import type { Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
+import type { OpAsk, OpOutcome, Ops } from './ops.js';
 
 /** Marks an op that another gateway forwarded. It is not forwarded again. */
 const FORWARDED_HEADER = 'x-reelbolt-forwarded';
@@ -14,9 +18,16 @@ const FORWARDED_HEADER = 'x-reelbolt-forwarded';
 const NOT_MINE = 421;
 const LOOK_AGAIN_MS = 500;
 
+export interface ForwardingParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly ops: Ops;
+  readonly peers: Peers;
+}
+
 /** Runs an op here or elsewhere. @throws {HttpError} 404, 421 or 502 */
 export async function runWhereItIs(
-  parts: Parts,
+  parts: ForwardingParts,
   ask: OpAsk,
   request: HttpRequest,
 ): Promise<Exclude<OpOutcome, { kind: 'moved' }> | HttpAnswer> {
@@ -58,7 +69,7 @@ export async function runWhereItIs(
   }
 }
 
-async function pause({ clock }: Parts, signal: AbortSignal): Promise<void> {
+async function pause({ clock }: ForwardingParts, signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve) => {
     clock.at(clock.now() + LOOK_AGAIN_MS, resolve);
     signal.addEventListener('abort', () => resolve(), { once: true });
@@ -67,7 +78,7 @@ async function pause({ clock }: Parts, signal: AbortSignal): Promise<void> {
 
 /** The unchanged answer of another gateway, or undefined if the op must be brought elsewhere. */
 async function forwarded(
-  parts: Parts,
+  parts: ForwardingParts,
   { instance, address }: { readonly instance: string; readonly address: string | null },
   ask: OpAsk,
   request: HttpRequest,

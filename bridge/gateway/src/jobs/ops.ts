@@ -6,10 +6,12 @@
  * is back elsewhere, or the session is lost, those who wait hear it and look again.
  */
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
+import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
-import type { Parts } from '../parts.js';
-import type { Held } from '../runners/runners.js';
-import { UNSTORABLE } from './job-requests.js';
+import type { FailedOps } from '../fleet/failed-ops.js';
+import type { Held, Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
+import { UNSTORABLE } from '../store/database.js';
 
 /** An op as the engine asks for it. */
 export interface OpAsk {
@@ -43,11 +45,18 @@ interface Pending {
   readonly waiters: Set<(outcome: OpOutcome) => void>;
 }
 
+interface OpsParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly failedOps: FailedOps;
+  readonly jobsInHand: { completeIsDue(at: number): void };
+}
+
 export class Ops {
   /** By session. */
   readonly #pending = new Map<string, Pending>();
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: OpsParts) {}
 
   /** Runs an op, or waits for the one that runs under this id. `jobTimeoutSec` is the longest time for it. */
   ask(ask: OpAsk, jobTimeoutSec: number): Promise<OpOutcome> {

@@ -3,14 +3,22 @@
  * costs as much as a few single ones. A runner without jobs needs no write.
  */
 
-import type { Parts } from '../parts.js';
+import type { Context } from '../context.js';
 import type { Connection } from '../runners/connection.js';
-import type { Held } from '../runners/runners.js';
+import type { Held, Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
+import type { JobsInHand } from './jobs-in-hand.js';
 
 interface Request {
   readonly held: readonly Held[];
   readonly written: (renewed: ReadonlySet<string>) => void;
+}
+
+interface RenewalsParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly jobsInHand: JobsInHand;
 }
 
 export class Renewals {
@@ -19,7 +27,7 @@ export class Renewals {
   #isWriting = false;
   #wroteAt = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: RenewalsParts) {}
 
   /** Calls `reply` when the leases are written, after the replies to all earlier heartbeats of this runner. */
   answer(connection: Connection, held: readonly Held[], reply: (isRenewed: (held: Held) => boolean) => void): void {

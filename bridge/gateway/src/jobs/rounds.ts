@@ -4,20 +4,37 @@
  * jobs of all. After an outage of the database nobody ends a lease for a while.
  */
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
-import type { Parts } from '../parts.js';
+import type { PoolCredentials } from '../auth/pool-credentials.js';
+import type { Context } from '../context.js';
+import type { Runners } from '../runners/runners.js';
+import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 import { NONCE_KEPT_MS, type Standing } from '../store/links.js';
+import type { Assigner } from './assigner.js';
+import type { JobWatch } from './job-watch.js';
+import type { JobsInHand } from './jobs-in-hand.js';
+import type { Ops } from './ops.js';
 
 const LOOK_EVERY_MS = 1_000;
 /** The removal of old jobs rests three times as long as it works, so that others have their turn. */
 const REST = 3;
 const SHORTEST_REST_MS = 5;
 
+interface RoundsParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly assigner: Assigner;
+  readonly ops: Ops;
+  readonly watch: JobWatch;
+  readonly jobsInHand: JobsInHand;
+  readonly pool: PoolCredentials;
+}
+
 export class Rounds {
   #isRemoving = false;
 
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: RoundsParts,
     /** Where other gateways reach this one. */
     private readonly address: () => string,
     private readonly tidy: () => void,

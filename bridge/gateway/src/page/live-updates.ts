@@ -3,8 +3,9 @@
  * A viewer that does not read gets nothing new until it does.
  */
 import type { ServerResponse } from 'node:http';
+import type { Context } from '../context.js';
 import { type Question, viewOf } from '../core/fleet.js';
-import type { Parts } from '../parts.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
 import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
@@ -15,7 +16,7 @@ const CHECK_EVERY_MS = 30_000;
 
 /** Sends updates until the viewer leaves or `isAllowed` says no. */
 export function sendUpdates(
-  { fleet, clock, log }: Parts,
+  { fleet, clock, log }: Context & { readonly fleet: FleetWatch },
   response: ServerResponse,
   question: Question,
   isAllowed: () => Promise<boolean>,

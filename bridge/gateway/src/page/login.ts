@@ -5,9 +5,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isSameSecret } from '../auth/credentials.js';
+import { isSameSecret } from '../auth/same-secret.js';
+import type { Context } from '../context.js';
+import type { AddressOf } from '../http/client-address.js';
 import { HttpError } from '../http/http-answer.js';
-import type { Parts } from '../parts.js';
 
 const SESSION_SEC = 12 * 3_600;
 /** A token of fewer characters could be guessed. */
@@ -18,7 +19,7 @@ const LINK = 'link ';
 const LINK_MS = 10 * 60_000;
 
 /** The part of a link that logs somebody in once, at any gateway of the database. */
-export async function linkKey({ store, clock }: Pick<Parts, 'store' | 'clock'>): Promise<string> {
+export async function linkKey({ store, clock }: Pick<Context, 'store' | 'clock'>): Promise<string> {
   const key = randomBytes(32).toString('base64url');
   await store.pageSessions.begin(LINK + key, clock.now() + LINK_MS, clock.now());
   return key;
@@ -26,7 +27,7 @@ export async function linkKey({ store, clock }: Pick<Parts, 'store' | 'clock'>):
 
 export class Login {
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: Context & { readonly addressOf: AddressOf },
     private readonly token: string,
   ) {}
 

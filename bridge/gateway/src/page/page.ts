@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { gzipSync } from 'node:zlib';
+import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
-import { internalRoute, questionOf } from '../http/internal-api.js';
+import { type ApiParts, internalRoute, questionOf } from '../http/internal-api.js';
 import type { Mount } from '../options.js';
-import type { Parts } from '../parts.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
 
@@ -32,8 +32,12 @@ const API = '/page/api';
 const MOST_VIEWERS = 100;
 const LOGIN_BYTES = 4_096;
 
+interface PageParts extends ApiParts {
+  readonly addressOf: AddressOf;
+}
+
 /** Answers `/` and everything below `/page/`. @throws {Error} if the token is too short */
-export function pageOf(parts: Parts, token: string): Mount {
+export function pageOf(parts: PageParts, token: string): Mount {
   if (token.length < SHORTEST_TOKEN) {
     throw new Error(`the token of the page needs at least ${SHORTEST_TOKEN} characters: openssl rand -hex 32`);
   }

@@ -3,18 +3,23 @@
  * internal token.
  */
 
+import type { Context } from '../context.js';
 import { time } from '../fleet/views.js';
 import { type HttpAnswer, HttpError, json, textOfPath } from '../http/http-answer.js';
-import type { Parts } from '../parts.js';
+import type { JobsInHand } from '../jobs/jobs-in-hand.js';
 import type { PairedDevice } from '../store/devices.js';
 
+interface DevicesParts extends Context {
+  readonly jobsInHand: JobsInHand;
+}
+
 /** `GET /devices` */
-export async function listDevices({ store, clock }: Parts): Promise<HttpAnswer> {
+export async function listDevices({ store, clock }: DevicesParts): Promise<HttpAnswer> {
   return json(200, { devices: (await store.devices.list(clock.now())).map(deviceView) });
 }
 
 /** `DELETE /devices/{id}`. The device stays in the list, and its key opens nothing any more. */
-export async function revokeDevice(parts: Parts, encodedId: string): Promise<HttpAnswer> {
+export async function revokeDevice(parts: DevicesParts, encodedId: string): Promise<HttpAnswer> {
   const id = textOfPath(encodedId);
   if (!(await revoke(parts, id))) throw new HttpError(404, 'device_not_found', 'there is no such device');
   const [device] = await parts.store.devices.list(parts.clock.now(), id);
@@ -22,7 +27,7 @@ export async function revokeDevice(parts: Parts, encodedId: string): Promise<Htt
 }
 
 /** Revokes a device: cancels, bye, 4401. Other gateways do the same within seconds. False if it is unknown. */
-export async function revoke({ store, clock, jobsInHand }: Parts, id: string): Promise<boolean> {
+export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: string): Promise<boolean> {
   const isKnown = await store.devices.revoke(id, clock.now());
   if (isKnown) await jobsInHand.revoke(`device:${id}`);
   return isKnown;

@@ -6,11 +6,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/pairing';
 import { gatewayHostOf, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { isSigned, publicKeyOf } from '../auth/credentials.js';
+import type { Context } from '../context.js';
 import type { FileStore } from '../files/index.js';
 import { time } from '../fleet/views.js';
+import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, readRequest } from '../http/http-answer.js';
 import { textOf } from '../jobs/job-requests.js';
-import type { Parts } from '../parts.js';
 import { deviceIdOf, hashOfCode, inGroups, newCode } from './codes.js';
 import { Tries } from './tries.js';
 
@@ -24,9 +25,15 @@ export interface Self {
   readonly files: FileStore | undefined;
 }
 
+export interface InviteParts extends Context {
+  readonly publicUrl: () => string;
+  /** Of the private CA that signed the gateway's certificate, or empty. */
+  readonly fingerprint: string;
+}
+
 /** `POST /invitations` of the internal API. */
 export async function invite(
-  { store, clock, limits, publicUrl, fingerprint }: Parts,
+  { store, clock, limits, publicUrl, fingerprint }: InviteParts,
   { body = {} }: HttpRequest,
 ): Promise<HttpAnswer> {
   const orgId = body['orgId'] === undefined ? ONLY_ORG : textOf(body, 'orgId');
@@ -43,7 +50,7 @@ export class Pairing {
   readonly #tries: Tries;
 
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: Context & { readonly addressOf: AddressOf },
     private readonly self: Self,
   ) {
     this.#tries = new Tries(parts.limits.maxPairingTriesPerAddress, parts.limits.maxPairingTries);

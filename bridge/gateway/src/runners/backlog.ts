@@ -3,7 +3,7 @@
  * credential can open any number of them. Strangers count, too.
  */
 
-import type { Parts } from '../parts.js';
+import type { Context } from '../context.js';
 import type { Connection } from './connection.js';
 
 const LOOK_EVERY_MS = 1_000;
@@ -13,7 +13,7 @@ export const TRY_LATER = 1013;
 /** Looks once a second, until the clock stops. */
 export function boundMemory(
   connections: ReadonlySet<Connection>,
-  parts: Pick<Parts, 'clock' | 'limits' | 'log'>,
+  parts: Pick<Context, 'clock' | 'limits' | 'log'>,
 ): void {
   const { clock, limits, log } = parts;
   // Nearly all are idle: nothing has come in after their last message, so they have not even asked for an answer to a

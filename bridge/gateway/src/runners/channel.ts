@@ -29,9 +29,23 @@ export interface Channel {
   resume(): void;
 }
 
-/** What a WebSocket has received. ws knows only whole messages; its types do not know the socket below. */
+const meters = new WeakMap<WebSocket, Pick<Socket, 'bytesRead'>>();
+
+/** Names the socket of the upgrade request. ws reports only whole messages, but partial ones take memory too. */
+export function meterBy(webSocket: WebSocket, socket: Socket): void {
+  meters.set(webSocket, socket);
+}
+
+/** What a WebSocket has received. Without {@link meterBy}: its whole messages since the first call. */
 export function bytesReceived(socket: WebSocket): number {
-  return (socket as unknown as { readonly _socket?: Socket })._socket?.bytesRead ?? 0;
+  const known = meters.get(socket);
+  if (known !== undefined) return known.bytesRead;
+  const meter = { bytesRead: 0 };
+  meters.set(socket, meter);
+  socket.prependListener('message', (data: Buffer) => {
+    meter.bytesRead += data.byteLength;
+  });
+  return 0;
 }
 
 /** Where a socket keeps its listener. One function for all sockets then hears them: a gateway has thousands. */

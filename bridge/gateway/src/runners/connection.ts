@@ -6,6 +6,7 @@
  * This file decides about frames, order and silence. `greeting.ts` decides about hellos, `conversation.ts` about
  * everything later.
  */
+import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import {
@@ -13,16 +14,14 @@ import {
   CLOSE_CODES,
   type GatewayDraft,
   type Inbound,
-  idleHeartbeatAnswer,
   readInbound,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
 import type { GatewayClock } from '../clock.js';
 import type { GatewayLimits } from '../core/limits.js';
 import type { RunnerIdentity } from '../core/routing.js';
-import { nextMessageId } from '../message-ids.js';
+import type { Hold } from '../store/rows.js';
 import type { Channel, ChannelListener } from './channel.js';
-import type { Held } from './runners.js';
 import type { Speaker } from './silence.js';
 
 /** What was read from a runner. */
@@ -66,6 +65,22 @@ export interface Welcomed {
   readonly isOutdated: boolean;
   /** What a pool worker came in with. */
   readonly poolCredential: string | undefined;
+}
+
+/** A job in the hands of a connected runner. */
+export interface Held {
+  readonly hold: Hold;
+  readonly sessionId: string | undefined;
+  readonly timeoutSec: number;
+  /** The token of its offer, until `endsAt`. Undefined if the offer came from another gateway, or an earlier connection. */
+  readonly token: { readonly text: string; readonly endsAt: number } | undefined;
+  /** An offer becomes `running` when the runner accepts it. */
+  state: 'offered' | 'running';
+  leaseEndsAt: number;
+  /** The runner was told to stop. */
+  isCancelled: boolean;
+  /** The latest progress as JSON text. The next renewal takes it along. */
+  progress: string | undefined;
 }
 
 /** Frames that wait for their turn. At the first number the gateway stops reading, at the second it goes on. */
@@ -229,23 +244,20 @@ export class Connection implements ChannelListener, Speaker {
   /** Sends a message. Returns false if it cannot be written or the connection is over. */
   send(draft: Draft): boolean {
     if (this.isOver) return false;
-    const written = writeOutbound({ ...draft, id: draft.id ?? nextMessageId() } as GatewayDraft, 'gatewayToRunner');
+    const written = writeOutbound({ ...draft, id: draft.id ?? randomUUID() } as GatewayDraft, 'gatewayToRunner');
     if (!written.ok) {
       this.around.log('error', 'message.unwritable', { connection: this.id, type: draft.type, reason: written.detail });
       return false;
     }
-    this.#write(written.text);
+    this.channel.send(written.text);
+    this.cutIfSlow();
     return true;
   }
 
-  /** Answers a heartbeat without jobs. */
+  /** @deprecated Use {@link send}. */
   answerIdle(): void {
-    if (!this.isOver) this.#write(idleHeartbeatAnswer(nextMessageId(), new Date(this.around.clock.now())));
-  }
-
-  #write(text: string): void {
-    this.channel.send(text);
-    this.cutIfSlow();
+    const serverTime = new Date(this.around.clock.now()).toISOString();
+    this.send({ type: 'heartbeat', payload: { serverTime, leases: [] } });
   }
 
   /** Ends the connection if too much waits for a runner that does not read: our messages, and answers to its pings. */

@@ -4,17 +4,22 @@
  * to stop (Fencing). The database has the last word, under the guard of every write.
  */
 import { safeLine } from '@reelhost/daemon/log-output';
-import { CLOSE_CODES, freeSlotsOfIdle, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
+import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
+import type { JobTokens } from '../auth/tokens.js';
+import type { Context } from '../context.js';
 import { short } from '../core/fleet.js';
 import { isTerminal, type JobEvent } from '../core/transitions.js';
 import type { EndReason } from '../fleet/tally.js';
-import { isOverdue } from '../jobs/jobs-in-hand.js';
-import type { Parts } from '../parts.js';
+import type { Assigner } from '../jobs/assigner.js';
+import { isOverdue, type JobsInHand } from '../jobs/jobs-in-hand.js';
+import type { Ops } from '../jobs/ops.js';
+import type { Renewals } from '../jobs/renewals.js';
+import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 import type { Ending } from '../store/jobs.js';
 import type { Moved } from '../store/rows.js';
 import type { Connection, FromRunner } from './connection.js';
-import type { Held } from './runners.js';
+import type { Held, Runners } from './runners.js';
 
 type Heartbeat = Extract<RunnerMessage, { readonly type: 'heartbeat' }>['payload'];
 
@@ -31,19 +36,21 @@ const LONGEST_REASON = 4_096;
 /** Messages about jobs that wait for the database, and as many heartbeats. Beyond them the gateway does not read on. */
 const MOST_LATE = 64;
 
+interface ConversationParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly assigner: Assigner;
+  readonly ops: Ops;
+  readonly jobsInHand: JobsInHand;
+  readonly renewals: Renewals;
+  readonly tokens: JobTokens;
+}
+
 export class Conversation {
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: ConversationParts) {}
 
   /** Handles one message. Returns nothing if that is done, otherwise a promise that resolves when it is committed. */
   hear(connection: Connection, text: Buffer): Promise<void> | undefined {
-    // Nothing that this runner has said waits, so the answer to a heartbeat has nothing to wait for.
-    const owesNothing = connection.lateEnds.length + connection.lateAnswers === 0;
-    const idleSlots = owesNothing && !connection.saidBye ? freeSlotsOfIdle(text) : undefined;
-    if (idleSlots !== undefined) {
-      connection.answerIdle();
-      this.#declare(connection, idleSlots);
-      return undefined;
-    }
     const inbound = readInbound(text, 'runnerToGateway');
     if (inbound.kind === 'ignored') return undefined;
     if (inbound.kind === 'malformed') {

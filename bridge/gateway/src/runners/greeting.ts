@@ -14,14 +14,17 @@ import {
   sameMajor,
 } from '@reelhost/reelbolt-protocol';
 import { checkCredential, type Dialled } from '../auth/credentials.js';
+import type { PoolCredentials } from '../auth/pool-credentials.js';
+import type { Context } from '../context.js';
 import type { RunnerIdentity } from '../core/routing.js';
-import { UNSTORABLE } from '../jobs/job-requests.js';
-import type { Parts } from '../parts.js';
-import { DatabaseAway } from '../store/database.js';
+import type { JobsInHand } from '../jobs/jobs-in-hand.js';
+import type { Availability } from '../store/availability.js';
+import { DatabaseAway, UNSTORABLE } from '../store/database.js';
 import type { Listed, Resumed } from '../store/links.js';
 import { TRY_LATER } from './backlog.js';
 import type { Connection, FromRunner } from './connection.js';
 import { SPARE_JOBS } from './conversation.js';
+import type { Runners } from './runners.js';
 
 const MINUTE_MS = 60_000;
 /** A runner offers at most this many slots. */
@@ -29,6 +32,13 @@ const MOST_SLOTS = 1_000;
 const MOST_OFFERS = 256;
 /** Who looks at the fleet reads the capabilities of thousands of runners. Usual ones have 500 characters. */
 const LONGEST_CAPABILITIES = 8_192;
+
+interface GreeterParts extends Context {
+  readonly runners: Runners;
+  readonly availability: Availability;
+  readonly jobsInHand: JobsInHand;
+  readonly pool: PoolCredentials;
+}
 
 /** Greets the runners of one gateway. */
 export class Greeter {
@@ -38,7 +48,7 @@ export class Greeter {
   readonly #dials = new Map<string, number[]>();
 
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: GreeterParts,
     private readonly dialled: Omit<Dialled, 'now' | 'host'>,
     private readonly beforeWelcome: () => Promise<void>,
   ) {}

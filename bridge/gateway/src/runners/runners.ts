@@ -4,24 +4,9 @@
  * nothing there, and the job leaves this list.
  */
 
-import type { Hold } from '../store/rows.js';
-import type { Connection } from './connection.js';
+import type { Connection, Held } from './connection.js';
 
-/** A job in the hands of a connected runner. */
-export interface Held {
-  readonly hold: Hold;
-  readonly sessionId: string | undefined;
-  readonly timeoutSec: number;
-  /** The token of its offer, until `endsAt`. Undefined if the offer came from another gateway, or an earlier connection. */
-  readonly token: { readonly text: string; readonly endsAt: number } | undefined;
-  /** An offer becomes `running` when the runner accepts it. */
-  state: 'offered' | 'running';
-  leaseEndsAt: number;
-  /** The runner was told to stop. */
-  isCancelled: boolean;
-  /** The latest progress as JSON text. The next renewal takes it along. */
-  progress: string | undefined;
-}
+export type { Held };
 
 /** A held job with the connection that holds it. */
 export interface InHand {

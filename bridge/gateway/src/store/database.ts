@@ -7,6 +7,9 @@
 /** A value of a parameter. Lists travel as JSON text. */
 export type Value = string | number | null | Uint8Array;
 
+/** What PostgreSQL cannot keep in a text: NUL, and half a pair of surrogates. */
+export const UNSTORABLE = /[\0\p{Cs}]/u;
+
 /** The text of a statement and the values of its `:names`. */
 export type Statement = readonly [text: string, values?: Readonly<Record<string, Value>>];
 

@@ -1,0 +1,12 @@
+/** What nearly every component needs. Each declares its other dependencies itself, and `compose.ts` passes them. */
+import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { GatewayClock } from './clock.js';
+import type { GatewayLimits } from './core/limits.js';
+import type { Store } from './store/store.js';
+
+export interface Context {
+  readonly store: Store;
+  readonly clock: GatewayClock;
+  readonly limits: GatewayLimits;
+  readonly log: EventLog;
+}

@@ -1,0 +1,9 @@
+/** Released names that the gateway no longer uses: the export paths `./parts` and `./message-ids`. */
+import { randomUUID } from 'node:crypto';
+import type { Components } from './compose.js';
+
+/** @deprecated Each component declares what it needs. This type satisfies them all. */
+export type Parts = Components;
+
+/** @deprecated Use `randomUUID` of `node:crypto`. */
+export const nextMessageId = (): ReturnType<typeof randomUUID> => randomUUID();
