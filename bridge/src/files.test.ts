@@ -1,4 +1,5 @@
 /** What the bridge writes and reads on this computer: log, journal, lock, status file. */
+
 import {
   mkdtempSync,
   readdirSync,
@@ -12,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LockedError } from '@reelhost/daemon/life-lock';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import Database from 'better-sqlite3';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { JournalRow } from './core/upstream.js';
@@ -21,6 +23,7 @@ import { openStatusFile } from './status-file.js';
 import { type Assignment, readAssignment, statusOf, writeAssignment } from './upstreams/reelbolt/core/index.js';
 import { JOB, Rig } from './upstreams/reelbolt/core/rig.test-kit.js';
 
+const refusing = await refusingPort();
 let dir: string;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'rh-bridge-'));
@@ -117,7 +120,7 @@ describe('lock', () => {
     symlinkSync(precious, join(dir, 'bridge.lock'));
     writeFileSync(join(dir, 'credential'), 'FIXTURE-credential', { mode: 0o600 });
     const identity = ['--worker-name', 'w', '--pool-credential-file', join(dir, 'credential')];
-    const places = ['--socket', join(dir, 's'), '--state-dir', dir, '--gateway', 'wss://runner.example'];
+    const places = ['--socket', join(dir, 's'), '--state-dir', dir, '--gateway', `wss://127.0.0.1:${refusing}`];
     expect(await run([...places, ...identity])).toBe(78);
     expect(readFileSync(precious, 'utf8')).toBe('precious');
   });

@@ -218,13 +218,13 @@ describe('socket', () => {
       proxy.close();
     });
     const proxyUrl = `http://user:s3cret@127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    const { link: made, inputs, got } = link('wss://gateway.invalid/', { HTTPS_PROXY: proxyUrl });
+    const { link: made, inputs, got } = link(`wss://127.0.0.1:${port}/`, { HTTPS_PROXY: proxyUrl });
     made.dial(1);
     const refused = await got('linkFailed');
     expect(refused).toMatchObject({ message: expect.stringContaining('407') });
     expect(JSON.stringify(refused)).toContain('proxy 127.0.0.1');
     expect(requests).toEqual([
-      { target: 'gateway.invalid:443', authorization: `Basic ${Buffer.from('user:s3cret').toString('base64')}` },
+      { target: `127.0.0.1:${port}`, authorization: `Basic ${Buffer.from('user:s3cret').toString('base64')}` },
     ]);
     // This test has no TLS behind the proxy, and the error names that.
     answer = 200;

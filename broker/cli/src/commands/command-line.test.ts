@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import { describe, expect, it, vi } from 'vitest';
 import {
   type Answer,
@@ -26,6 +27,7 @@ import {
 } from '../../tests/host.js';
 import type { HostStatus } from '../status/host-status.js';
 
+const refusing = await refusingPort();
 describe('the command line', () => {
   it('helps with examples and the exit codes', () => {
     const { code, out } = reelhost('--help');
@@ -93,7 +95,7 @@ describe('the command line', () => {
   it('has a `reason` in the line of every daemon that does not start', () => {
     for (const [event, reason, ...args] of [
       ['broker.refused', 'no folder can be made', 'broker', '--state-dir', '/proc/x'],
-      ['config.invalid', 'ws:// is not encrypted', 'bridge', '--gateway', 'ws://127.0.0.1:1'],
+      ['config.invalid', 'ws:// is not encrypted', 'bridge', '--gateway', `ws://127.0.0.1:${refusing}`],
       ['executor.unusable', '/nowhere/ffmpeg', 'executor', 'ffmpeg', '--ffmpeg', '/nowhere/ffmpeg'],
     ] as const) {
       const { code, err } = reelhost(...args);
@@ -105,7 +107,7 @@ describe('the command line', () => {
   it('names at once the place where no folder can be made', () => {
     const key = join(dir, 'key.pem');
     reelhost('device', 'init', '--out', key);
-    const device = ['--device-id', 'd', '--device-key', key, '--gateway', 'wss://127.0.0.1:1'];
+    const device = ['--device-id', 'd', '--device-key', key, '--gateway', `wss://127.0.0.1:${refusing}`];
     writeFileSync(join(dir, 'state.toml'), 'state_dir = "/proc/x"\n');
     writeFileSync(join(dir, 'socket.toml'), 'socket = "/proc/x/b.sock"\n');
     const reason = "no folder can be made in /proc, mkdir '/proc/x'";
@@ -353,7 +355,7 @@ describe('up', () => {
   });
 
   it('ends with the exit code of a part that cannot work with this configuration', async () => {
-    config('[bridge]\ngateway = "wss://127.0.0.1:1"\ndevice_id = "d"\ndevice_key = "missing.pem"\n');
+    config(`[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\ndevice_id = "d"\ndevice_key = "missing.pem"\n`);
     const up = new Up();
     expect(await up.ended).toBe(78);
     expect(await up.event('up.part_given_up')).toMatchObject({ part: 'bridge' });
@@ -404,7 +406,7 @@ describe('up', () => {
   });
 
   it('checks the files that a configuration names, and names the cure', () => {
-    config('[bridge]\ngateway = "wss://127.0.0.1:1"\ndevice_id = "d"\ndevice_key = "d.pem"\n');
+    config(`[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\ndevice_id = "d"\ndevice_key = "d.pem"\n`);
     const check = (): Answer => reelhost('up', '--check', '--config', join(dir, 'up.toml'));
     expect(check()).toMatchObject({ code: 78, err: expect.stringContaining('reelhost device init --out') });
     writeFileSync(join(dir, 'd.pem'), 'no key', { mode: 0o600 });

@@ -1,10 +1,13 @@
 /** `doctor` and `up --check` apply the rules of the parts themselves. */
+
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CheckResult } from '@reelhost/daemon/host-check';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import { describe, expect, it } from 'vitest';
 import { config, dir, reelhost } from '../../tests/host.js';
 
+const refusing = await refusingPort();
 /** Runs `doctor`; the checks by their code. */
 function doctor(...args: string[]): { checks: Map<string, CheckResult>; next: string | null; code: number | null } {
   const { out, code } = reelhost('doctor', '--json', ...args);
@@ -12,8 +15,8 @@ function doctor(...args: string[]): { checks: Map<string, CheckResult>; next: st
   return { checks: new Map(checks.map((check) => [check.code, check])), next, code };
 }
 
-const BRIDGE = '[bridge]\ndevice_id = "d"\ndevice_key = "d.pem"\ngateway = "wss://127.0.0.1:1"\n';
-const POOL = '[bridge]\ngateway = "wss://127.0.0.1:1"\nworker_name = "w"\npool_credential_file = "pool"\n';
+const BRIDGE = `[bridge]\ndevice_id = "d"\ndevice_key = "d.pem"\ngateway = "wss://127.0.0.1:${refusing}"\n`;
+const POOL = `[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\nworker_name = "w"\npool_credential_file = "pool"\n`;
 
 describe('up --check', () => {
   it.each([

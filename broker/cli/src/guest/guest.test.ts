@@ -2,9 +2,11 @@
  * A considerate guest, with real processes. The programs that a desktop would have are stand-ins here: they answer as the
  * real ones do.
  */
+
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { config, dir, isGone, REELHOST, Up } from '../../tests/host.js';
 import { isOnBattery, WakeHold } from './power.js';
@@ -32,7 +34,7 @@ function files(tree: Readonly<Record<string, string>>): void {
   }
 }
 
-describe.runIf(process.platform === 'linux')('how long nobody has used this computer', () => {
+describe.runIf(requires('linux'))('how long nobody has used this computer', () => {
   const presence = (): Presence =>
     new Presence({ x11: join(dir, 'x11'), runtime: join(dir, 'user'), terminals: join(dir, 'pts') });
   beforeEach(() => {
@@ -86,7 +88,7 @@ describe.runIf(process.platform === 'linux')('how long nobody has used this comp
   });
 });
 
-describe.runIf(process.platform === 'linux')('power', () => {
+describe.runIf(requires('linux'))('power', () => {
   const mouse = { 'm/type': 'Battery', 'm/scope': 'Device', 'm/status': 'Discharging' };
   it.each([
     ['a desktop with a wireless mouse', mouse, null],
@@ -127,7 +129,7 @@ function statesOf(output: string): string {
     .join('');
 }
 
-it.runIf(process.platform === 'linux')(
+it.runIf(requires('linux'))(
   'an encode stands still while somebody uses the computer, and ends well afterwards',
   async () => {
     files({ 'user/wayland-0': '', idle: '999999' });

@@ -2,10 +2,11 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { refusingPort, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { dir, reelhost } from '../../tests/host.js';
 
+const refusing = await refusingPort();
 const scope = new Scope();
 afterEach(() => scope.close());
 
@@ -47,11 +48,12 @@ it('a lost answer costs nothing: the same line works again, and only for this co
 });
 
 it.each([
-  [['join', 'http://192.168.1.5:8787', 'K7WM2QXR'], 2, 'use https://192.168.1.5:8787'],
-  [['join', 'ftp://gateway.example.com', 'K7WM2QXR'], 2, 'write it like https://'],
-  [['join', 'https://gateway.example.com'], 2, 'code'],
+  // A spelling of 127.0.0.1 that the rule takes for another host.
+  [['join', `http://[::ffff:7f00:1]:${refusing}`, 'K7WM2QXR'], 2, `use https://[::ffff:7f00:1]:${refusing}`],
+  [['join', `ftp://127.0.0.1:${refusing}`, 'K7WM2QXR'], 2, 'write it like https://'],
+  [['join', `https://127.0.0.1:${refusing}`], 2, 'code'],
   [['gateway', 'invite'], 3, 'reelhost gateway'],
   [['gateway', 'invit'], 2, 'invite'],
-])('%j is refused, and says what to do', (words, code, advice) => {
+])('command %# is refused, and says what to do', (words, code, advice) => {
   expect(reelhost(...words)).toMatchObject({ code, err: expect.stringContaining(advice) });
 });

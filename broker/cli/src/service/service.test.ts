@@ -1,7 +1,9 @@
 /** The service, judged by the verifier of systemd and the parser of property lists, and started as they would start it. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, it } from 'vitest';
 import { children, config, dir, reelhost } from '../../tests/host.js';
 import { launchdJob, systemdUnit } from './service-file.js';
@@ -14,9 +16,6 @@ const SERVICE = {
   stopWithinSec: 170,
 } as const;
 
-const hasVerifier = spawnSync('systemd-analyze', ['--version']).status === 0;
-const hasPython = spawnSync('python3', ['-c', 'import plistlib']).status === 0;
-
 /** The words of a line of the unit, as systemd understands them. */
 function wordsOf(line: string): string[] {
   const quoted = line.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
@@ -24,7 +23,7 @@ function wordsOf(line: string): string[] {
 }
 
 describe('reelhost service install --print', () => {
-  it.skipIf(!hasVerifier)('prints a unit that systemd accepts, in any folder', () => {
+  it.runIf(requires('program:systemd-analyze'))('prints a unit that systemd accepts, in any folder', () => {
     mkdirSync(join(dir, ODD));
     writeFileSync(join(dir, ODD, 'config.toml'), '[[executor]]\nname = "ffmpeg"\n');
     const { code, out } = reelhost('service', 'install', '--print', '--config', join(dir, ODD, 'config.toml'));
@@ -72,7 +71,7 @@ describe('the file for the service manager', () => {
     expect(wordsOf(start).map((word) => word.replaceAll('$$', '$'))).toEqual(SERVICE.command);
   });
 
-  it.skipIf(!hasPython)('is a property list that says the same', () => {
+  it.runIf(requires('python'))('is a property list that says the same', () => {
     const script = 'import json, plistlib, sys; print(json.dumps(plistlib.loads(sys.stdin.buffer.read())))';
     const read = spawnSync('python3', ['-c', script], { input: launchdJob(SERVICE), encoding: 'utf8' });
     expect(JSON.parse(read.stdout)).toEqual({

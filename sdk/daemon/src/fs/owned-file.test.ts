@@ -1,13 +1,14 @@
 /** A configuration of another user, or one that others can write, is not read. */
+
 import { chmodSync, chownSync, lchownSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test, vi } from 'vitest';
 import { readOwnedFile, readSecretFile } from './owned-file.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'rh-owned-'));
 const path = join(folder, 'config.toml');
-const isRoot = process.getuid?.() === 0;
 afterAll(() => rmSync(folder, { recursive: true }));
 
 test('reads a file of this user, also through a link of this user', () => {
@@ -29,7 +30,7 @@ test.each([0o640, 0o604, 0o644])('a secret that others can read (%o) is not read
   expect(readSecretFile(path)).toBe('secret');
 });
 
-test.runIf(isRoot)("reads root's secret that a group of this user may read, but not one for all", () => {
+test.runIf(requires('root'))("reads root's secret that a group of this user may read, but not one for all", () => {
   writeFileSync(path, 'secret');
   vi.spyOn(process, 'getuid').mockReturnValue(1000);
   chmodSync(path, 0o440);
@@ -39,7 +40,7 @@ test.runIf(isRoot)("reads root's secret that a group of this user may read, but 
   vi.restoreAllMocks();
 });
 
-test.runIf(isRoot)('refuses a file, and a link, of another user', () => {
+test.runIf(requires('root'))('refuses a file, and a link, of another user', () => {
   chmodSync(path, 0o644);
   const link = join(folder, 'foreign-link');
   symlinkSync(path, link);

@@ -1,7 +1,9 @@
 /** Private folders: what is made, what is left, and that a place that takes none is named at once. */
+
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test } from 'vitest';
 import { makePrivateFolder, takeStateFolder } from './private-folder.js';
 
@@ -29,7 +31,7 @@ test('what is in the way is an error that names it', () => {
   expect(() => makePrivateFolder(join(root, 'dangling'))).toThrow(/EEXIST.*dangling/);
 });
 
-test.runIf(process.platform === 'linux')('a file system that takes no folders is named at once', () => {
+test.runIf(requires('linux'))('a file system that takes no folders is named at once', () => {
   const said = "ENOENT: no folder can be made in /proc, mkdir '/proc/x'";
   expect(() => makePrivateFolder('/proc/x')).toThrow(said);
   expect(() => makePrivateFolder('/proc/x/y/z')).toThrow(said);

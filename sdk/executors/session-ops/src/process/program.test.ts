@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import type { TaskError } from '@reelhost/sdk';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { OpRun, Services } from '../ops/op.js';
@@ -189,7 +190,9 @@ describe('the session directory of an order', () => {
     chmodSync(sessionDir, 0o777);
     expect(await stat(sessionDir, base)).toBe('invalid_path');
     chmodSync(sessionDir, 0o700);
-    if (process.getuid?.() !== 0) return;
+  });
+
+  it.runIf(requires('root'))('is refused when another user owns it', async () => {
     chownSync(sessionDir, 65_534, 65_534);
     expect(await stat(sessionDir, base)).toBe('invalid_path');
   });

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';
 import { download } from './download.js';
@@ -14,6 +15,7 @@ import { TransferError } from './transfer-error.js';
 import { createTransport, parseObjectUrl, type Transport } from './transport.js';
 import { upload } from './upload.js';
 
+const refusing = await refusingPort();
 const SECRET = 'X-Amz-Signature=5ec2e7canary';
 const sha256 = (bytes: Buffer | string): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -190,7 +192,8 @@ describe('sending a file', () => {
     expect(await failure(put())).toMatchObject({ retryable: true, detail: undefined });
     answer = (_request, response) => response.writeHead(404).end();
     expect(await failure(put())).toMatchObject({ retryable: false });
-    answer = (_request, response) => response.writeHead(307, { location: 'http://127.0.0.1:9/elsewhere' }).end();
+    answer = (_request, response) =>
+      response.writeHead(307, { location: `http://127.0.0.1:${refusing}/elsewhere` }).end();
     expect(await failure(put())).toMatchObject({ retryable: false, detail: 'redirect' });
     expect(seen).toHaveLength(4);
     expect(waits).toEqual([]);
@@ -405,15 +408,15 @@ describe('fetching an object', () => {
   });
 
   it('reads http and https URLs without credentials, and nothing else', () => {
-    for (const good of ['https://store.example.invalid/o?x=1', 'http://127.0.0.1:1/o'])
+    for (const good of ['https://store.example.invalid/o?x=1', `http://127.0.0.1:${refusing}/o`])
       expect(parseObjectUrl(good)).toBeInstanceOf(URL);
     for (const bad of ['ftp://127.0.0.1/o', 'file:///etc/passwd', 'nonsense', 'https://u:p@h.invalid/'])
       expect(() => parseObjectUrl(bad)).toThrow(TransferError);
   });
 
   it('reports a host that cannot be reached without its query', async () => {
-    const error = await failure(get({ url: `http://127.0.0.1:1/o?${SECRET}` }));
+    const error = await failure(get({ url: `http://127.0.0.1:${refusing}/o?${SECRET}` }));
     expect(error).toMatchObject({ code: 'failed', retryable: true });
-    expect(error.message).toContain('127.0.0.1:1');
+    expect(error.message).toContain(`127.0.0.1:${refusing}`);
   });
 });

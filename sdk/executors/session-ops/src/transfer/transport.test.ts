@@ -1,13 +1,16 @@
-/** The network rule where it counts: at real sockets. Only the resolver is the test's own. */
+/** The network rule where it counts: at real sockets. Resolver and dialer are the test's own. */
+
 import type dns from 'node:dns';
 import type { AddressInfo } from 'node:net';
-import { createServer, type Server } from 'node:net';
+import { createServer, isIP, type LookupFunction, type Server, Socket, type TcpNetConnectOpts } from 'node:net';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { refusingPort } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { download } from './download.js';
 import type { TransferError } from './transfer-error.js';
 import { createTransport, type TransportOptions } from './transport.js';
 
+const refusing = await refusingPort();
 let listener: Server;
 let port: number;
 let connections: string[];
@@ -30,7 +33,19 @@ afterAll(() => new Promise((resolve) => listener.close(resolve)));
 beforeEach(() => {
   connections = [];
   asked = [];
+  // Every dial ends at our listener, which counts it. So a broken rule fails the test, and nothing leaves this host.
+  const { connect } = Socket.prototype;
+  vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
+    const [wanted, connected] = args.flat() as [TcpNetConnectOpts, () => void];
+    const toListener: LookupFunction = (name, options, done) =>
+      (wanted.lookup ?? lookup)(name, options, (error) =>
+        options.all ? done(error, [{ address: '127.0.0.1', family: 4 }]) : done(error, '127.0.0.1', 4),
+      );
+    const host = isIP(wanted.host ?? '') ? '127.0.0.1' : wanted.host;
+    return Reflect.apply(connect, this, [{ ...wanted, host, port, lookup: toListener }, connected]);
+  });
 });
+afterEach(() => vi.restoreAllMocks());
 
 const lookup = ((name: string, _options: unknown, done: (error: Error | null, found: dns.LookupAddress[]) => void) => {
   asked.push(name);
@@ -51,6 +66,11 @@ async function fetchFrom(url: string, options: TransportOptions = {}): Promise<T
   transport.close();
   return error as TransferError;
 }
+
+it('the dialer of these tests leads an allowed address to the listener', async () => {
+  await fetchFrom(`https://127.0.0.1:${refusing}/o`, { allowStores: [parseStoreEntry('127.0.0.1:*')] });
+  expect(connections).toHaveLength(1);
+});
 
 it('answers everything that is refused alike, before any packet leaves: open ports, closed ones, names, no names', async () => {
   const urls = [
