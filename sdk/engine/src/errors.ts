@@ -2,6 +2,7 @@
  * Everything that can go wrong, as a closed set. Each error has a `code`, and its message says what to do. Only these
  * errors leave this package, besides those of your own files.
  */
+import { failureReason } from '@reelhost/media';
 
 /** The base of all errors. Compare `code`, or use `instanceof`. */
 export abstract class EngineError extends Error {
@@ -57,13 +58,17 @@ export class OpFailed extends EngineError {
 /** ffmpeg, ffprobe or a command ended with another exit code than 0. `output` is the end of what it said. */
 export class ProgramFailed extends EngineError {
   readonly code = 'program_failed';
+  /** The line of `output` that names the cause. */
+  readonly reason: string;
 
   constructor(
     readonly label: string,
     readonly exitCode: number,
     readonly output: string,
   ) {
-    super(`${label} ended with exit code ${exitCode}: ${output.trim().split('\n').slice(-3).join(' | ')}`);
+    const reason = failureReason(output) ?? 'its log names no cause';
+    super(`${label} ended with exit code ${exitCode}: ${reason}`);
+    this.reason = reason;
   }
 }
 
