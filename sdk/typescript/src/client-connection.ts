@@ -21,6 +21,7 @@ import { Link, type LinkOwner } from './link.js';
 export interface ConnectionOptions {
   readonly socketPath: string | undefined;
   readonly connectOnce: boolean;
+  readonly reconnect: boolean;
   readonly runtimeId: string;
   readonly software: string | undefined;
   readonly requestTimeoutMs: number;
@@ -166,6 +167,11 @@ export class ClientConnection implements LinkOwner {
   down(reason: unknown): void {
     this.#lastFailure = reason;
     this.#owner.disconnected(reason);
+    if (!this.#options.reconnect) {
+      this.#perform(this.#requests.linkDown());
+      for (const requestId of [...this.#waiting.keys()]) this.#fail(requestId, reason);
+      return this.#giveUp(reason);
+    }
     if (this.#options.connectOnce && !this.#wasUp && isDialFailure(reason)) return this.#giveUp(reason);
     this.#perform(this.#requests.linkDown());
     for (const waiting of this.#waiting.values()) if (waiting.timer === undefined) startTimer(waiting);

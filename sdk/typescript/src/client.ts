@@ -47,6 +47,8 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number | undefined;
   /** `connect` rejects at once when no broker listens or the socket is forbidden. Default false: it tries again. */
   readonly connectOnce?: boolean | undefined;
+  /** False: the first failed or lost connection closes the client, and fails its requests. Default true. */
+  readonly reconnect?: boolean | undefined;
   /** How long a request waits for its reply, reconnects included; default 30,000. */
   readonly requestTimeoutMs?: number | undefined;
 }
@@ -82,6 +84,7 @@ export class BrokerClient implements ConnectionOwner {
     const connection = {
       socketPath: options.socketPath,
       connectOnce: options.connectOnce ?? false,
+      reconnect: options.reconnect ?? true,
       runtimeId: options.runtimeId ?? `client-${process.pid}`,
       software: options.software,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,

@@ -127,6 +127,8 @@ export class Link {
         this.#hangUp();
         return;
       case 'wakeIn':
+        // The owner may have stopped the link during an earlier effect of this step.
+        if (this.phase === 'ended') return;
         clearTimeout(this.#timer);
         this.#timer = setTimeout(() => this.input({ type: 'rang' }), effect.ms);
         return;
