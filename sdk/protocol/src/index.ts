@@ -131,7 +131,14 @@ export {
 } from './request-messages.js';
 export { parseRequest, type RequestContext } from './request-reader.js';
 export { type Refusal, type RequestResult, reportIds } from './request-result.js';
-export { readSessionOrder, type SessionOrder, type SessionOrderParts, writeSessionOrder } from './session-order.js';
+export {
+  jobTypeOfTask,
+  readSessionOrder,
+  type SessionOrder,
+  type SessionOrderParts,
+  sessionTaskKey,
+  writeSessionOrder,
+} from './session-order.js';
 export {
   InvalidSocketPath,
   resolveSocket,

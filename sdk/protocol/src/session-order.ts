@@ -6,6 +6,16 @@
  */
 import { type JsonValue, quote } from './json/raw.js';
 
+/** The task key under which executors serve a gateway's job type. */
+export function sessionTaskKey(jobType: string): string {
+  return `reelbolt.${jobType}.v1`;
+}
+
+/** The inverse of {@link sessionTaskKey}; undefined for any other task. */
+export function jobTypeOfTask(task: string): string | undefined {
+  return /^reelbolt\.(.+)\.v1$/.exec(task)?.[1];
+}
+
 /** An order as its executor reads it. */
 export interface SessionOrder {
   /** Name of the op, e.g. `stage`. */

@@ -6,6 +6,7 @@ export {
   JOB_STATES,
   type JsonObject,
   type JsonValue,
+  jobTypeOfTask,
   type ProgressReport,
   RawJson,
   raw,
@@ -14,6 +15,7 @@ export {
   resolveSocketPath,
   type SessionOrder,
   type SocketPathHost,
+  sessionTaskKey,
   submissionJobId,
 } from '@reelhost/protocol';
 export { BrokerClient, type ClientOptions, type InspectQuery, type SessionRequest } from './client.js';

@@ -13,6 +13,7 @@ import {
   MAX_RESUME_ENTRIES,
   readPush,
   readWireError,
+  sessionTaskKey,
   VALUE_LIMITS,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
@@ -25,7 +26,7 @@ import { type ConnectionTerms, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
 import { runWithProcess } from './process-end.js';
 import { STOPPING_GRACE_MS } from './run.js';
-import { sessionTask, sessionTaskKey } from './session-task.js';
+import { sessionTask } from './session-task.js';
 import { type TaskDefinition, type TaskHandler, taskDeclaration, taskDefinition } from './task-definition.js';
 
 /** How many quick jobs may wait here for a slot. */

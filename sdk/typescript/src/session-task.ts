@@ -12,11 +12,6 @@ export type SessionOp = TaskHandler | TaskDefinition;
 /** The ops of each job type, e.g. `{ 'video.compile': { waveform } }`. */
 export type SessionOps = Readonly<Record<string, Readonly<Record<string, SessionOp>>>>;
 
-/** The task key of a job type. */
-export function sessionTaskKey(jobType: string): string {
-  return `reelbolt.${jobType}.v1`;
-}
-
 /** A task that serves only these ops. @throws TypeError for an op of the protocol */
 export function sessionTask(ops: Readonly<Record<string, SessionOp>>): TaskDefinition {
   if (Object.hasOwn(ops, 'close')) {

@@ -2,6 +2,7 @@
  * What this host can do, and whether an offered job fits it. The bridge announces a job type while an executor that
  * serves it is connected to the broker (Capabilities). The operator must name job types that are not in the document.
  */
+import { jobTypeOfTask, sessionTaskKey } from '@reelhost/protocol';
 import {
   type Assign,
   CONTAINER_JOB_TYPE,
@@ -31,11 +32,6 @@ export const NO_CAPABILITIES: Capabilities = {
 const TEXT_LENGTH = 256;
 const NAME = /^\w{1,64}$/;
 const MAX_ENCODERS = 64;
-const TASK = /^reelbolt\.(.+)\.v1$/;
-
-export function taskOf(jobType: string): string {
-  return `reelbolt.${jobType}.v1`;
-}
 
 /**
  * Reads the capabilities from the registry. Any executor of a job type may get the job, so the lowest version and the
@@ -45,7 +41,7 @@ export function taskOf(jobType: string): string {
 export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: readonly string[] = []): Capabilities {
   const served = runtimes.flatMap((runtime) =>
     Object.entries(runtime.tasks).flatMap(([key, task]) => {
-      const jobType = TASK.exec(key)?.[1];
+      const jobType = jobTypeOfTask(key);
       // An executor that lists its ops only adds them to the sessions of others.
       if (jobType === undefined || task.ops !== undefined) return [];
       if (![...JOB_TYPES, ...named].includes(jobType)) return [];
@@ -95,10 +91,11 @@ export function unofferedOf(
 ): { readonly task: string; readonly reason: string }[] {
   const found = new Map<string, string>();
   for (const [key, { ops }] of runtimes.flatMap(({ tasks }) => Object.entries(tasks))) {
-    const jobType = TASK.exec(key)?.[1];
+    const jobType = jobTypeOfTask(key);
     // `reelhost run`: nobody expects a gateway to know it.
     if (key.startsWith('reelhost.')) continue;
-    if (jobType === undefined) found.set(key, `for local clients, because it is not named ${taskOf('<job type>')}`);
+    if (jobType === undefined)
+      found.set(key, `for local clients, because it is not named ${sessionTaskKey('<job type>')}`);
     else if (jobTypes.includes(jobType)) continue;
     else if (ops !== undefined) found.set(key, `adds the ops ${ops.join(', ')} to the sessions of others`);
     else if (jobType === CONTAINER_JOB_TYPE) found.set(key, 'needs a container runtime');

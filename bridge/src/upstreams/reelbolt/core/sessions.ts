@@ -2,10 +2,9 @@
  * The session of an assignment at the broker. It opens for the first op. When the broker comes back, the bridge repeats
  * every order that may be lost.
  */
-import { writeSessionOrder } from '@reelhost/protocol';
+import { sessionTaskKey, writeSessionOrder } from '@reelhost/protocol';
 import type { SessionRef, WorkEvent } from '../../../core/work.js';
 import { answer, problem } from './answers.js';
-import { taskOf } from './capabilities.js';
 import { endJob, failure } from './endings.js';
 import type { Assignment, RunningOp, Session } from './state.js';
 import { keepJob, type Turn } from './turn.js';
@@ -25,7 +24,7 @@ type SessionRefused = Extract<WorkEvent, { kind: 'sessionRefused' }>;
 
 export function openSession(turn: Turn, job: Assignment, localId: string): void {
   const { jobId, epoch, jobType } = job;
-  turn.orders.push({ kind: 'openSession', ref: { jobId, epoch, localId }, task: taskOf(jobType) });
+  turn.orders.push({ kind: 'openSession', ref: { jobId, epoch, localId }, task: sessionTaskKey(jobType) });
 }
 
 export function enqueue(turn: Turn, job: Assignment, session: Session, op: RunningOp): void {
@@ -41,7 +40,7 @@ export function enqueue(turn: Turn, job: Assignment, session: Session, op: Runni
     session: { id: localId, dir, specText, maxOutputBytes: maxOutputBytes || null, idleTimeoutSec },
   });
   const ref = { jobId, epoch, localId, opId };
-  turn.orders.push({ kind: 'enqueueOp', ref, task: taskOf(jobType), argsText, secrets, timeoutMs });
+  turn.orders.push({ kind: 'enqueueOp', ref, task: sessionTaskKey(jobType), argsText, secrets, timeoutMs });
 }
 
 export function recall(turn: Turn, { jobId, epoch }: Assignment, { localId }: Session, opId: string): void {
