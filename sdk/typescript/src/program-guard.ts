@@ -2,62 +2,114 @@
  * Ends the programs of jobs when this process is killed. It cannot do so itself then, and another executor may already
  * run the same jobs again.
  *
- * The guard is a small process of its own. It learns of each process group through its standard input, and kills the
- * groups that are left when that input ends. It starts with the first program, and ends a moment after the last one.
+ * The guard is a small process in a session of its own. It learns of each process group through its standard input, and
+ * kills the groups that are left when that input ends. Programs run without it if it cannot be started.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
 
 const LINGER_MS = 1_000;
 
-/** Reads lines: `+GROUP` and `-GROUP`. It stands here as text, so that it also works in a bundle. */
+/** Reads lines: `+GROUP MARKER` and `-GROUP`. It stands here as text, so that it also works in a bundle. */
 const PROGRAM = `
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
-const groups = new Set();
+const [url, ...args] = process.argv.slice(1);
+const sweeper = url && import(url).catch(() => {});
+const groups = new Map();
 let rest = '';
-process.stdin.on('data', (chunk) => {
+process.stdin.on('error', () => {}).on('data', (chunk) => {
   const lines = (rest + chunk).split('\\n');
   rest = lines.pop();
-  for (const line of lines) line > 0 ? groups.add(Number(line)) : groups.delete(-line);
-});
-process.stdin.on('end', () => {
-  for (const group of groups) try { process.kill(-group, 'SIGKILL'); } catch {}
+  for (const [id, marker] of lines.map((line) => line.split(' '))) id > 1 ? groups.set(+id, marker) : groups.delete(-id);
+}).on('close', async () => {
+  const sweep = (await sweeper)?.sweep;
+  if (sweep) return sweep(groups, ...args);
+  for (const group of groups.keys()) try { process.kill(-group, 'SIGKILL'); } catch {}
 });`;
 
-const groups = new Set<number>();
-let guard: ChildProcess | undefined;
+/** Gets the start and the end of each program. */
+export interface ProgramGuard {
+  /** Starts it if it does not run; resolves when it runs or has failed to start. */
+  start(): Promise<void>;
+  watch(leader: number, marker: string): void;
+  release(leader: number): void;
+  /** Lets it end for good: it kills whatever is still listed. Resolves when it is gone. */
+  stop(): Promise<void>;
+  readonly alive: boolean;
+}
+
+/** @param sweeper URL and arguments of a module whose `sweep(markersByGroup, ...args)` does the killing instead */
+export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard {
+  const watched = new Map<number, string>();
+  let child: ChildProcess | undefined;
+  let isStopped = false;
+
+  async function start(): Promise<void> {
+    if (child !== undefined || isStopped) return;
+    const argv = ['--max-old-space-size=16', '-e', PROGRAM, ...sweeper];
+    const started = spawn(process.execPath, argv, {
+      cwd: '/',
+      env: {},
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+    });
+    started.on('error', () => undefined).unref();
+    if (started.pid === undefined) return;
+    child = started;
+    (started.stdin as Socket).on('error', () => undefined).unref();
+    started.once('exit', (_code, signal) => {
+      child = undefined;
+      // One that failed by itself would fail again, in a loop.
+      if (signal !== null && watched.size > 0) start().catch(() => undefined);
+    });
+    for (const [leader, marker] of watched) watch(leader, marker);
+  }
+
+  function watch(leader: number, marker: string): void {
+    watched.set(leader, marker);
+    child?.stdin?.write(`+${leader} ${marker}\n`);
+  }
+
+  return {
+    start,
+    watch,
+    release(leader: number): void {
+      if (watched.delete(leader)) child?.stdin?.write(`-${leader}\n`);
+    },
+    async stop(): Promise<void> {
+      isStopped = true;
+      if (child === undefined) return;
+      child.ref();
+      child.stdin?.end();
+      await once(child, 'exit');
+    },
+    get alive(): boolean {
+      return child !== undefined;
+    },
+  };
+}
+
+let shared: ProgramGuard | undefined;
+let running = 0;
 let idle: NodeJS.Timeout | undefined;
 
-/** A program has started as the leader of this process group. */
+/** A program has started as the leader of this process group. All such programs share one guard. */
 export function guardGroup(group: number): void {
   clearTimeout(idle);
-  guard ??= startGuard();
-  groups.add(group);
-  guard.stdin?.write(`+${group}\n`);
+  running += 1;
+  shared ??= createProgramGuard();
+  shared.watch(group, '');
+  shared.start().catch(() => undefined);
 }
 
-/** The group has ended. */
+/** The group has ended. The shared guard ends a moment after the last one. */
 export function releaseGroup(group: number): void {
-  groups.delete(group);
-  guard?.stdin?.write(`-${group}\n`);
-  if (groups.size > 0) return;
+  shared?.release(group);
+  running -= 1;
+  if (running > 0) return;
   idle = setTimeout(() => {
-    guard?.stdin?.end();
-    guard = undefined;
+    void shared?.stop();
+    shared = undefined;
   }, LINGER_MS).unref();
-}
-
-function startGuard(): ChildProcess {
-  const child = spawn(process.execPath, ['-e', PROGRAM], {
-    cwd: '/',
-    env: {},
-    stdio: ['pipe', 'ignore', 'ignore'],
-    detached: true,
-  });
-  // The programs run without a guard if it cannot be started.
-  child.on('error', () => undefined);
-  child.stdin.on('error', () => undefined);
-  child.unref();
-  // The type of the pipe does not know unref().
-  (child.stdin as unknown as { unref(): void }).unref();
-  return child;
 }
