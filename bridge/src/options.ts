@@ -1,8 +1,6 @@
 /** Reads the command line. Every error message names the cure. */
-import { X509Certificate } from 'node:crypto';
-import { rootCertificates } from 'node:tls';
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
+import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
 import { CONNECT_PATH } from '@reelhost/reelbolt-protocol';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
@@ -89,7 +87,7 @@ export function readOptions(argv: readonly string[]) {
     identity: identityOf(raw),
     drainLimitMs: raw.drainLimitSec * 1_000,
     drainIdleMs: raw.drainIdleSec * 1_000,
-    ca: raw.caFile === undefined ? undefined : readCa(raw.caFile),
+    ca: raw.caFile === undefined ? undefined : trusting(readNamedFile('--ca-file', raw.caFile, readCaFile)).ca,
   };
 }
 
@@ -111,20 +109,4 @@ function identityOf(raw: Raw): Identity {
       return poolIdentity(workerName, poolCredentialFile);
   }
   throw new ConfigError('no identity: use --device-id with --device-key, or --worker-name with --pool-credential-file');
-}
-
-/** The default root certificates and those of the file. @throws ConfigError */
-function readCa(file: string): string[] {
-  const text = readNamedFile('--ca-file', file, readOwnedFile);
-  const blocks = text.split(/(?<=-----END CERTIFICATE-----)/).flatMap((part) => {
-    const begin = part.lastIndexOf('-----BEGIN CERTIFICATE-----');
-    return begin < 0 ? [] : [part.slice(begin)];
-  });
-  if (blocks.length === 0) throw new ConfigError(`--ca-file: ${file} holds no certificate in PEM`);
-  try {
-    for (const block of blocks) new X509Certificate(block);
-  } catch (error) {
-    throw new ConfigError(`--ca-file: ${file} holds a certificate that cannot be read`, error);
-  }
-  return [...rootCertificates, ...blocks];
 }

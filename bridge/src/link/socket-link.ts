@@ -6,7 +6,7 @@
  * not read, we stop reading. If the unsent data still grows, the connection ends.
  */
 import type { IncomingMessage } from 'node:http';
-import { type ProxyVariables, proxyFor } from '@reelhost/daemon/proxy-choice';
+import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import WebSocket from 'ws';
 import type { LinkEvent } from '../core/link.js';
@@ -53,14 +53,16 @@ export class SocketLink {
     let socket: WebSocket;
     let route = 'direct';
     try {
-      const proxy = isSecure ? proxyFor(url.hostname.replace(/^\[|\]$/g, ''), port, environment) : undefined;
+      const host = url.hostname.replace(/^\[|\]$/g, '');
+      const trust = ca === undefined ? {} : { ca: [...ca] };
+      const proxy = isSecure ? proxyFor(host, port, environment) : undefined;
       if (proxy !== undefined) route = proxyName(new URL(proxy));
       socket = new WebSocket(url, [subprotocol], {
         perMessageDeflate: false,
         maxPayload: maxMessageBytes,
         followRedirects: false,
-        ...(ca === undefined ? {} : { ca: [...ca] }),
-        ...(proxy === undefined ? {} : { agent: new HttpsProxyAgent(proxy) }),
+        ...trust,
+        ...(proxy === undefined ? {} : { agent: new HttpsProxyAgent(proxy, trust), ...verifiedAs(host) }),
       });
     } catch (error) {
       queueMicrotask(() => this.emit(failed(causeOf(error, url, route))));

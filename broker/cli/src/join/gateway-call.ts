@@ -1,14 +1,15 @@
 /**
- * One HTTP request to a gateway that nobody knows yet. It takes the same way as the bridge later: the same proxy and the
+ * One HTTP request to a gateway, for `join` and `doctor`. It takes the same way as the bridge: the same proxy and the
  * same authorities.
  */
 import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
-import { type DetailedPeerCertificate, rootCertificates, TLSSocket } from 'node:tls';
-import { proxyFor } from '@reelhost/daemon/proxy-choice';
+import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import { trusting } from '@reelhost/daemon/extra-ca';
+import { type CheckResult, fail } from '@reelhost/daemon/host-check';
+import { proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
-import { connectionFailure } from '../doctor/network-checks.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 const ANSWER_WITHIN_MS = 20_000;
@@ -23,6 +24,7 @@ export interface Reply {
   readonly said: unknown;
   /** The address at the other end: that of the gateway, or of the proxy. */
   readonly address: string;
+  readonly date: string | undefined;
   readonly isProxied: boolean;
   readonly certificates: readonly X509Certificate[];
 }
@@ -37,32 +39,64 @@ export interface Trust {
 
 /** @throws CommandError gatewayUnreachable, with the cure */
 export async function callGateway(url: URL, method: string, trust: Trust, body?: object): Promise<Reply> {
-  const isPlain = url.protocol === 'http:';
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  const proxy = isPlain ? undefined : proxyFor(host, Number(url.port || 443), process.env);
-  // Also ends an answer that comes in drops.
-  const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const options: RequestOptions = {
-    method,
-    signal,
-    headers: { 'content-type': 'application/json' },
-    agent: proxy === undefined ? false : new HttpsProxyAgent(proxy),
-    ...(trust.ca !== undefined && { ca: [...rootCertificates, trust.ca] }),
-    ...(trust.anybody === true && { rejectUnauthorized: false }),
-  };
   try {
-    return await new Promise<Reply>((resolve, reject) => {
-      const call = (isPlain ? httpRequest : httpsRequest)(url, options, (response) => {
-        receive(response, proxy !== undefined).then(resolve, reject);
-      });
-      call.once('error', reject);
-      call.end(body === undefined ? undefined : JSON.stringify(body));
-    });
+    return await requestGateway(url, { method, trust, body, withinMs: ANSWER_WITHIN_MS });
   } catch (cause) {
-    const { message, fix } = connectionFailure(url, signal.aborted ? new Error('no answer') : (cause as Error));
+    const { message, fix } = connectionFailure(url, cause as Error);
     const again = 'Then type the same line again: the invitation is still good';
     throw new CommandError(ExitCode.gatewayUnreachable, `${message}: ${fix}. ${again}.`, { cause });
   }
+}
+
+/** The host of an http or https URL without brackets, and the proxy that leads there. */
+export function routeTo(url: URL): { host: string; proxy: string | undefined } {
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  return { host, proxy: url.protocol === 'http:' ? undefined : proxyFor(host, Number(url.port || 443), process.env) };
+}
+
+/** Rejects with an error for {@link connectionFailure}. */
+export function requestGateway(
+  url: URL,
+  { method, trust, body, withinMs }: { method: string; trust: Trust; body?: object | undefined; withinMs: number },
+): Promise<Reply> {
+  return new Promise((resolve, reject) => {
+    const { host, proxy } = routeTo(url);
+    // Also ends an answer that comes in drops, and the wait for a silent proxy.
+    const shared = { signal: AbortSignal.timeout(withinMs), ...trusting(trust.ca) };
+    shared.signal.addEventListener('abort', () => reject(new Error('no answer')));
+    const options: RequestOptions = {
+      ...shared,
+      method,
+      headers: { 'content-type': 'application/json' },
+      ...(proxy === undefined ? { agent: false } : { agent: new HttpsProxyAgent(proxy, shared), ...verifiedAs(host) }),
+      ...(trust.anybody === true && { rejectUnauthorized: false }),
+    };
+    const call = (url.protocol === 'http:' ? httpRequest : httpsRequest)(url, options, (response) => {
+      receive(response, proxy !== undefined).then(resolve, reject);
+    });
+    // The agent would present the proxy's refusal as the gateway's reply.
+    call.once('proxyConnect', ({ statusCode }: { statusCode: number }) => {
+      if (statusCode !== 200) reject(new Error(`the proxy refused with HTTP ${statusCode}`));
+    });
+    call.on('error', reject).end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+/** Why a gateway cannot be reached, and the cure. */
+export function connectionFailure(url: URL, error: NodeJS.ErrnoException): CheckResult {
+  const { code = '' } = error;
+  if (/CERT|SIGNATURE|SELF_SIGNED|ALTNAME|ERR_TLS/.test(code)) {
+    return fail(
+      'tls',
+      `the certificate of ${url.host} is not trusted (${code})`,
+      'name its root with --ca-file (ca_file in the configuration) when it is your own authority; else check the clock',
+    );
+  }
+  return fail(
+    'gateway',
+    `${url.host} cannot be reached (${code === '' ? error.message : code})`,
+    'check firewall, proxy (HTTPS_PROXY) and address',
+  );
 }
 
 async function receive(response: IncomingMessage, isProxied: boolean): Promise<Reply> {
@@ -80,7 +114,7 @@ async function receive(response: IncomingMessage, isProxied: boolean): Promise<R
   } catch {
     // Somebody else answers there, such as a proxy.
   }
-  return { status, said, address, isProxied, certificates };
+  return { status, said, address, date: response.headers.date, isProxied, certificates };
 }
 
 /** The certificates that the other end sent, from its own to that of its authority, which names itself. */

@@ -2,13 +2,15 @@
  * `reelhost join`: from an invitation to a working host. Every step may be repeated. The key is made once, and the
  * gateway gives the same key and code the same answer.
  */
-import { existsSync, writeFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
+import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { isLoopback } from '@reelhost/daemon/loopback';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
 import { readInvitation } from '@reelhost/daemon/pairing';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { expandHome, type HostPaths, hostPaths } from '../host/paths.js';
@@ -115,13 +117,13 @@ async function authorityFile(
   const authority = await findAuthority(gateway, fingerprint);
   const file = join(dirname(config), `authority-${fingerprint.toLowerCase()}.pem`);
   makePrivateFolder(dirname(file));
-  writeFileSync(file, authority, { mode: 0o600 });
+  writeWhole(file, authority, { flush: true });
   return file;
 }
 
 function readAuthority(file: string): string {
   try {
-    return readOwnedFile(expandHome(file));
+    return readCaFile(expandHome(file));
   } catch (cause) {
     throw new CommandError(ExitCode.badConfig, `--ca-file: ${(cause as Error).message}`, { cause });
   }

@@ -3,7 +3,9 @@
  * node_exporter. It opens no port. Labels have few values, whatever runs here, and every series exists while the host is
  * idle or down.
  */
+
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { expandHome, type PathOptions } from '../host/paths.js';
@@ -12,14 +14,7 @@ import { type HostStatus, readHostStatus } from './host-status.js';
 import { fieldsOf, numberOf } from './json-fields.js';
 
 /** The value of a series, and its label if it has one. */
-type Sample = readonly [value: number | null, label?: readonly [name: string, value: string]];
-
-interface Metric {
-  readonly name: string;
-  readonly type: 'gauge' | 'counter';
-  readonly help: string;
-  readonly samples: readonly Sample[];
-}
+type Sample = readonly [value: number | null, ...labels: (readonly [name: string, value: string])[]];
 
 /** Writes the file as a whole, readable by the collector. "-" prints it. A host that does not run is no error. */
 export async function writeMetrics(target: string, options: PathOptions): Promise<number> {
@@ -43,27 +38,13 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
 }
 
 /** The text. A value that is not known now is left out. */
-export function metricsOf(host: HostStatus): string {
-  return describeHost(host)
-    .map(({ name, type, help, samples }) => {
-      const lines = samples
-        .filter(([value]) => value !== null)
-        .map((sample) => `${name}${labelOf(sample)} ${sample[0]}\n`);
-      return lines.length === 0 ? '' : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
-    })
-    .join('');
-}
-
-function describeHost({ state, troubles, broker, bridge, up }: HostStatus): Metric[] {
+export function metricsOf({ state, troubles, broker, bridge, up }: HostStatus): string {
   const { stats } = broker;
   const jobs = fieldsOf(fieldsOf(stats?.['journal'])['jobs']);
   const counters = Object.entries(fieldsOf(stats?.['counters']));
-  const gauge = (name: string, help: string, ...samples: readonly Sample[]): Metric => {
-    return { name: `reelhost_${name}`, type: 'gauge', help, samples };
-  };
-  const counter = (name: string, help: string, ...samples: readonly Sample[]): Metric => {
-    return { name: `reelhost_${name}_total`, type: 'counter', help, samples };
-  };
+  const gauge = (name: string, help: string, ...samples: Sample[]): string => known(name, 'gauge', help, samples);
+  const counter = (name: string, help: string, ...samples: Sample[]): string =>
+    known(`${name}_total`, 'counter', help, samples);
   return [
     gauge('info', 'The version of the command that wrote this.', [1, ['version', version]]),
     gauge('running', 'Whether anything of the host runs.', [state === 'not_running' ? 0 : 1]),
@@ -97,11 +78,12 @@ function describeHost({ state, troubles, broker, bridge, up }: HostStatus): Metr
       'How often a part was started again since "reelhost up" began.',
       ...(up?.alive === true ? up.parts.map(({ name, restarts }): Sample => [restarts, ['part', name]]) : []),
     ),
-  ];
+  ].join('');
 }
 
-function labelOf([, label]: Sample): string {
-  if (label === undefined) return '';
-  const [name, value] = label;
-  return `{${name}="${value.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n')}"}`;
+function known(name: string, type: 'gauge' | 'counter', help: string, samples: readonly Sample[]): string {
+  const rows = samples.flatMap(([value, ...labels]) =>
+    value === null ? [] : [[Object.fromEntries(labels), value] as const],
+  );
+  return rows.length === 0 ? '' : series(`reelhost_${name}`, type, help, rows);
 }

@@ -2,6 +2,7 @@
  * Chooses the proxy of a TLS connection (https, wss) from the usual environment variables. Plain connections never use
  * one. The lower-case name wins over the upper-case one, as in curl.
  */
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { holds, parseRange } from './address-range.js';
 
 export type ProxyVariables = Readonly<Record<string, string | undefined>>;
@@ -15,6 +16,11 @@ export function proxyFor(host: string, port: number, variables: ProxyVariables):
   const exceptions = first(variables, 'no_proxy', 'NO_PROXY') ?? '';
   if (isException(host.toLowerCase(), port, exceptions)) return undefined;
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
+}
+
+/** TLS options for a tunnel. https-proxy-agent drops an IP address, and Node would then verify the proxy's name. */
+export function verifiedAs(host: string): object {
+  return { checkServerIdentity: (_name: string, peer: PeerCertificate) => checkServerIdentity(host, peer) };
 }
 
 /** `*`, `host`, `.domain`, `*.domain`, `host:port`, `[v6]:port` and address ranges, separated by commas or blanks. */

@@ -2,10 +2,11 @@
  * The command line of an executor, as a table: each option has a name, a value, a meaning and a reader. The same table
  * makes `--help`.
  */
-import { parseArgs } from 'node:util';
+
 import { LOG_LEVELS } from '@reelhost/daemon';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
+import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { Command, Option } from 'commander';
 
 /** One option. `read` throws a sentence that names what is expected; `initial` is read when the option is not given. */
 export interface OptionSpec<T> {
@@ -115,7 +116,7 @@ http:// before it for plain http, e.g. 'http://127.0.0.1:*'`,
   'ca-file': {
     value: 'FILE',
     help: 'PEM file with one more certificate authority for object stores',
-    read: readOwnedFile,
+    read: readCaFile,
   },
   'runtime-id': { value: 'ID', help: 'the name of this executor at the broker', read: anyText },
   'log-level': { value: 'LEVEL', help: LOG_LEVELS.join(', '), initial: 'info', read: oneOf(...LOG_LEVELS) },
@@ -127,20 +128,26 @@ export function readOptions<T extends OptionTable>(
   argv: readonly string[],
   variables: Readonly<Record<string, string | undefined>> = process.env,
 ): OptionValues<T> | 'help' | 'check' {
-  let given: Readonly<Record<string, unknown>>;
-  try {
-    const named = Object.keys(table).map((name) => [name, { type: 'string' as const, multiple: true }]);
-    const check = { type: 'boolean' as const };
-    const options = { ...Object.fromEntries(named), check, help: { ...check, short: 'h' } };
-    given = parseArgs({ args: [...argv], allowPositionals: false, options }).values;
-  } catch (error) {
-    throw new UsageError((error as Error).message, { cause: error });
+  const given = new Map<string, string[]>();
+  const command = new Command().helpOption(false).option('-h, --help').option('--check');
+  for (const name of Object.keys(table)) {
+    const collect = (text: string): void => {
+      // commander would take the next flag for a forgotten value.
+      if (/^-./.test(text) && !argv.includes(`--${name}=${text}`)) throw new Error(`--${name} needs a value`);
+      given.set(name, [...(given.get(name) ?? []), text]);
+    };
+    command.addOption(new Option(`--${name} <value>`).argParser(collect));
   }
-  if (given['help']) return 'help';
+  try {
+    command.exitOverride().configureOutput({ outputError: () => undefined });
+    command.parse(argv, { from: 'user' });
+  } catch (error) {
+    throw new UsageError((error as Error).message.replace(/^error: /, ''), { cause: error });
+  }
+  if (command.getOptionValue('help')) return 'help';
   const values: Record<string, unknown> = {};
   for (const [name, spec] of Object.entries(table)) {
-    const texts =
-      (given[name] as string[] | undefined) ?? [variables[spec.variable ?? ''] ?? spec.initial ?? []].flat();
+    const texts = given.get(name) ?? [variables[spec.variable ?? ''] ?? spec.initial ?? []].flat();
     const read = texts.map((text) => {
       try {
         return spec.read(text);
@@ -150,7 +157,7 @@ export function readOptions<T extends OptionTable>(
     });
     values[name] = spec.repeatable ? read : read.at(-1);
   }
-  return given['check'] ? 'check' : (values as OptionValues<T>);
+  return command.getOptionValue('check') ? 'check' : (values as OptionValues<T>);
 }
 
 const HELP_COLUMN = 27;

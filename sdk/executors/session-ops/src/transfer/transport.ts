@@ -11,7 +11,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { rootCertificates } from 'node:tls';
+import { trusting } from '@reelhost/daemon/extra-ca';
 import { type ProxyVariables, proxyFor } from '@reelhost/daemon/proxy-choice';
 import type { StoreEntry } from '@reelhost/daemon/store-rule';
 import {
@@ -65,7 +65,7 @@ export interface TransportOptions {
 export function createTransport(options: TransportOptions = {}): Transport {
   const variables = options.variables ?? process.env;
   const lookup = options.lookup ?? dns.lookup;
-  const trust = options.ca === undefined ? {} : { ca: [...rootCertificates, options.ca] };
+  const trust = trusting(options.ca);
   const keep = {
     keepAlive: true,
     keepAliveMsecs: 10_000,

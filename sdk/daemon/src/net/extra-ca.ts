@@ -1,0 +1,36 @@
+/** The CA certificates that an operator adds with `--ca-file`, for every TLS client of a host. */
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import tls from 'node:tls';
+import { readOwnedFile } from '../fs/owned-file.js';
+import { Refusal } from '../process/refusal.js';
+
+/** Returns a file's certificates as PEM. Node would ignore bad ones silently. @throws Refusal, or a file system error */
+export function readCaFile(path: string): string {
+  const blocks = readOwnedFile(path)
+    .split(/(?=-----BEGIN )/)
+    .filter((block) => /^-----BEGIN (?:TRUSTED )?CERTIFICATE-----/.test(block));
+  if (blocks.length === 0) throw new Refusal('invalid_ca_file', `${path} holds no certificate in PEM`);
+  try {
+    for (const block of blocks) new X509Certificate(block);
+  } catch (cause) {
+    throw new Refusal('invalid_ca_file', `${path} holds a certificate that cannot be read`, { cause });
+  }
+  return blocks.join('\n');
+}
+
+/** TLS options that trust `pem` too. Node's `ca` replaces its defaults, `NODE_EXTRA_CA_CERTS` included. */
+export function trusting(pem: string | undefined): { ca?: string[] } {
+  return pem === undefined ? {} : { ca: [...defaultCertificates(), pem] };
+}
+
+function defaultCertificates(): readonly string[] {
+  // Since Node 22.15. It also follows --use-system-ca.
+  const { getCACertificates } = tls as { getCACertificates?: () => string[] };
+  try {
+    const extra = process.env['NODE_EXTRA_CA_CERTS'];
+    return getCACertificates?.() ?? [...tls.rootCertificates, ...(extra ? [readFileSync(extra, 'utf8')] : [])];
+  } catch {
+    return tls.rootCertificates; // Node has warned about that file at its start.
+  }
+}
