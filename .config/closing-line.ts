@@ -1,32 +1,62 @@
 /**
- * A vitest reporter that ends every run with one plain line: `N passed, N failed`. If REELHOST_TEST_COUNTS names a
- * folder, it also writes the three numbers there. `.ci/run` adds up the counts of several suites.
+ * A vitest reporter that ends a run with its missing prerequisites, its retried tests and one line of counts. If
+ * REELHOST_TEST_RECORD names a file, it keeps a record there for `.ci/run`, so a run that is killed leaves one too.
  */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Reporter, TestModule } from 'vitest/node';
+import { renameSync, writeFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import type { UserConsoleLog } from 'vitest';
+import type { Reporter, TestModule, TestSpecification } from 'vitest/node';
+import { SKIP_NOTICE } from '../fixtures/harness/prerequisites.js';
+import { countsLine, type SuiteRecord } from '../fixtures/harness/suite-record.js';
 
 export default class ClosingLine implements Reporter {
-  onTestRunEnd(modules: readonly TestModule[]): void {
-    let passed = 0;
-    let failed = 0;
-    let skipped = 0;
-    for (const module of modules) {
-      let failedHere = 0;
-      for (const test of module.children.allTests()) {
-        const { state } = test.result();
-        if (state === 'passed') passed += 1;
-        else if (state === 'failed') failedHere += 1;
-        else skipped += 1;
-      }
-      // A file that failed to load, or whose after-hook found leftovers, counts as one failure.
-      if (failedHere === 0 && module.state() === 'failed') failedHere = 1;
-      failed += failedHere;
+  readonly #record: SuiteRecord = { notRun: [], passed: [], failed: [], skipped: [], unexplained: [] };
+  readonly #notices = new Set<string>();
+  readonly #modulesWithNotice = new Set<string>();
+  readonly #retried: string[] = [];
+
+  onTestRunStart(files: readonly TestSpecification[]): void {
+    this.#record.notRun = files.map(({ project, moduleId }) => relative(project.config.root, moduleId));
+    this.#save();
+  }
+
+  onUserConsoleLog({ content, taskId = '' }: UserConsoleLog): void {
+    for (const notice of content.split('\n').filter((line) => line.startsWith(SKIP_NOTICE))) {
+      this.#notices.add(notice);
+      // The id of a test or suite starts with the id of its module.
+      this.#modulesWithNotice.add(taskId.split('_')[0] ?? '');
     }
-    const folder = process.env['REELHOST_TEST_COUNTS'];
-    if (folder !== undefined && folder !== '') {
-      writeFileSync(join(folder, `${process.pid}-${Date.now()}`), `${passed} ${failed} ${skipped}\n`);
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    const record = this.#record;
+    const file = module.relativeModuleId;
+    const failedBefore = record.failed.length;
+    for (const test of module.children.allTests()) {
+      const name = `${file} > ${test.fullName}`;
+      const { state } = test.result();
+      record[state === 'pending' ? 'failed' : state].push(name);
+      if (state === 'skipped' && module.ok() && !this.#modulesWithNotice.has(module.id)) record.unexplained.push(name);
+      if ((test.diagnostic()?.retryCount ?? 0) > 0) this.#retried.push(`retried: ${name}`);
     }
-    process.stdout.write(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
+    // A file that failed to load, or whose after-hook found leftovers, counts as one failure.
+    if (module.state() === 'failed' && record.failed.length === failedBefore) record.failed.push(file);
+    record.notRun = record.notRun.filter((other) => other !== file);
+    this.#save();
+  }
+
+  onTestRunEnd(_modules: readonly TestModule[], errors: readonly { readonly message: string }[]): void {
+    this.#record.failed.push(...errors.map(({ message }) => `unhandled error: ${message}`));
+    this.#save();
+    const notRun = this.#record.notRun.map((file) => `not run: ${file}`);
+    const lines = [...this.#notices, ...this.#retried, ...notRun, countsLine([this.#record])];
+    process.stdout.write(`\n${lines.join('\n')}\n`);
+  }
+
+  #save(): void {
+    const file = process.env['REELHOST_TEST_RECORD'];
+    if (file === undefined) return;
+    writeFileSync(`${file}.part`, JSON.stringify(this.#record));
+    renameSync(`${file}.part`, file);
   }
 }

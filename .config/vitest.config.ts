@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
 /**
  * Vitest begins with the largest files, so that no slow one is left alone at the end. These are small, but run long
@@ -13,24 +14,16 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
-/** The suite of `npm test`. It takes less than ten minutes on two cores. */
+/** The suite of `npm test`. It takes less than five minutes on two cores. */
 export default defineConfig({
   test: {
-    root: new URL('..', import.meta.url).pathname,
+    ...TEST_SETTINGS,
     include: ['**/*.test.ts', '.config/**/*.test.ts'],
-    exclude: ['**/node_modules/**', '**/dist/**', '**/*.long.test.ts'],
-    reporters: ['default', new URL('./closing-line.ts', import.meta.url).pathname],
-    // A build server shares its machine, so a test can fail because of a pause. It gets one more try, and the report
-    // lists it.
-    retry: process.env['CI'] ? 1 : 0,
-    // No test may reach the developer's own container engine.
-    env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
-    pool: 'forks',
-    maxWorkers: 2,
+    exclude: [...NOT_TESTS, '**/*.long.test.ts'],
+    // Many tests wait for processes and timers, so two cores keep more than two workers busy.
+    maxWorkers: 4,
     sequence: { sequencer: SlowFirst },
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
-    globalSetup: [new URL('./media-setup.ts', import.meta.url).pathname],
-    setupFiles: [new URL('./no-leaks.ts', import.meta.url).pathname],
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
   },
 });
