@@ -3,7 +3,7 @@ import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
-import { PostgresServer, postgresPrograms, Scope } from '@reelhost/fixtures/harness';
+import { PostgresServer, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { systemClock } from '../clock.js';
 import { type Gateway, startGateway } from '../gateway.js';
@@ -17,7 +17,7 @@ const scope = new Scope();
 const server = new Scope();
 let postgres: PostgresServer | undefined;
 beforeAll(async () => {
-  if (postgresPrograms() !== undefined) postgres = await PostgresServer.run(server);
+  if (requires('postgres')) postgres = await PostgresServer.run(server);
 });
 let aheadMs = 0;
 afterEach(() => {
@@ -84,7 +84,7 @@ const databases: readonly (readonly [string, () => Promise<() => Database>])[] =
 ];
 
 describe.each(databases)('%s', (name, prepare) => {
-  const its = name === 'PostgreSQL' && postgresPrograms() === undefined ? test.skip : test;
+  const its = test.runIf(name !== 'PostgreSQL' || requires('postgres'));
 
   its('an invitation works once, at any gateway of the database, however it is typed', async () => {
     const open = await prepare();

@@ -1,5 +1,5 @@
 /** With a million finished jobs a gateway must be as quick as on its first day: no statement reads a whole table of jobs. */
-import { PostgresServer, postgresPrograms, Scope, until } from '@reelhost/fixtures/harness';
+import { PostgresServer, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { openPostgres } from './postgres.js';
 import { Store } from './store.js';
@@ -7,7 +7,7 @@ import { Store } from './store.js';
 const scope = new Scope();
 afterEach(() => scope.close());
 
-test.skipIf(postgresPrograms() === undefined)('every statement about jobs and sessions has its index', async () => {
+test.runIf(requires('postgres'))('every statement about jobs and sessions has its index', async () => {
   const server = await PostgresServer.run(scope);
   const url = await server.database();
   // An index reads its table when it is made. So the tables are made first, and then the statistics begin anew.
@@ -73,11 +73,15 @@ test.skipIf(postgresPrograms() === undefined)('every statement about jobs and se
   await duties.tidy(now, 0);
   await duties.removeEnded(now - 9_000);
   await queue.depth();
+  // An idle connection reports its statistics after 10 s, a closing one at once.
+  await database.close();
+  const reader = openPostgres(url);
+  scope.defer('reader', () => reader.close());
   const counted = `SELECT relname, seq_scan, idx_scan FROM pg_stat_user_tables
     WHERE relname IN ('runner_jobs', 'runner_sessions') ORDER BY relname`;
   const seen = await until(
     async () => {
-      const [rows = []] = await database.run([counted]);
+      const [rows = []] = await reader.run([counted]);
       return rows.every((row) => Number(row['idx_scan']) > 5) ? rows : undefined;
     },
     { what: 'the statistics', everyMs: 300 },

@@ -1,5 +1,5 @@
 /** A gateway whose PostgreSQL server dies and returns. Everything is real: the server, its death, and the clock. */
-import { PostgresServer, postgresPrograms, Scope, until } from '@reelhost/fixtures/harness';
+import { PostgresServer, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { startGateway } from '../gateway.js';
 import { openPostgres } from './postgres.js';
@@ -7,7 +7,7 @@ import { openPostgres } from './postgres.js';
 const scope = new Scope();
 afterEach(() => scope.close());
 
-const its = postgresPrograms() === undefined ? test.skip : test;
+const its = test.runIf(requires('postgres'));
 
 its('the engine gets 503 while PostgreSQL is down, and its job as soon as it is back', async () => {
   const postgres = await PostgresServer.run(scope);

@@ -1,19 +1,22 @@
 /** Transactions that share a COMMIT keep what each of them promises alone. */
-import { PostgresServer, postgresPrograms, Scope, until } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { PostgresServer, requires, Scope, until } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Database, DatabaseAway } from './database.js';
 import { openPostgres } from './postgres.js';
 
 const scope = new Scope();
-const its = postgresPrograms() === undefined ? test.skip : test;
+const shared = new Scope();
+const its = test.runIf(requires('postgres'));
 let server: PostgresServer;
 let url: string;
 let database: Database;
 let other: Database;
 
+beforeAll(async () => {
+  server = await PostgresServer.run(shared);
+});
+afterAll(() => shared.close());
 beforeEach(async () => {
-  if (postgresPrograms() === undefined) return;
-  server = await PostgresServer.run(scope);
   url = await server.database();
   const open = (): Database => {
     const opened = openPostgres(url);
@@ -65,6 +68,7 @@ its('two gateways that lock the same rows in opposite order both get their turn'
 its('all hear it when the server is lost, also those that wait', async () => {
   const under = Promise.allSettled(numbers.map((id) => take(id, 'guest')));
   await server.stop();
+  scope.defer('server', () => server.restart());
   const ends = [...(await under), ...(await Promise.allSettled(numbers.map((id) => take(id, 'late'))))];
   const lost = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []));
   expect(lost.length).toBeGreaterThanOrEqual(100);

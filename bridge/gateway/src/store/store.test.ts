@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { PostgresServer, postgresPrograms, Scope } from '@reelhost/fixtures/harness';
+import { PostgresServer, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Lane, RunnerIdentity } from '../core/routing.js';
 import type { Database } from './database.js';
@@ -23,7 +23,7 @@ const scope = new Scope();
 const server = new Scope();
 let postgres: PostgresServer | undefined;
 beforeAll(async () => {
-  if (postgresPrograms() !== undefined) postgres = await PostgresServer.run(server);
+  if (requires('postgres')) postgres = await PostgresServer.run(server);
 });
 afterEach(() => scope.close());
 afterAll(() => server.close());
@@ -77,9 +77,7 @@ const databases: readonly (readonly [string, () => Promise<() => Database>])[] =
 ];
 
 describe.each(databases)('%s', (name, prepare) => {
-  const isMissing = name === 'PostgreSQL' && postgresPrograms() === undefined;
-  const its = isMissing ? test.skip : test;
-  if (isMissing) test.skip('PostgreSQL is not installed here, so its half of this suite does not run', () => undefined);
+  const its = test.runIf(name !== 'PostgreSQL' || requires('postgres'));
 
   /** Stores of several gateways on one database. */
   async function gateways(count: number, slotsPerOrg = 100): Promise<Store[]> {
