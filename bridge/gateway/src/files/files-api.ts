@@ -1,14 +1,6 @@
 /**
  * The engine's routes for files, below `/internal/v1/files`. The caller has checked the internal token and read the
- * body.
- *
- * | method | path | body or query | answer |
- * |---|---|---|---|
- * | POST | `/files/url` | `{method, key, maxBytes?, orgId?}` | `{url}`: a GET works for 15 minutes, a PUT for 30 |
- * | POST | `/files/move` | `{from, to}` | `{}` |
- * | GET | `/files` | `?prefix=&after=` | `{files: [{key, bytes, sha256}]}`, at most 1,000 |
- * | DELETE | `/files` | `?key=&key=…` | `{}` |
- * | GET | `/files/usage` | | `{bytes, maxBytes, organisations: [{orgId, bytes, maxBytes}]}`; 404 for a bucket |
+ * body. `openapi.json` describes them.
  */
 import { checkKey, FileError, type FileStore } from './file-store.js';
 
