@@ -48,10 +48,10 @@ Look at it in a browser. This link logs you in once, within ten minutes; later u
   ${pageLink}
 
 Make this computer its first worker, in another terminal:
-  npx reelhost up --config ${folder}/worker.toml
+  reelhost up --config ${folder}/worker.toml
 
 Let another computer join; this prints what to type there:
-  npx reelhost gateway invite --state-dir ${folder}
+  reelhost gateway invite --state-dir ${folder}
 
 Give it a job, then look at it:
   ${call} ${url}/internal/v1/jobs -d '${job}'

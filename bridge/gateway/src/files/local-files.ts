@@ -6,6 +6,7 @@
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { flushFolderSync } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { openFileIndex } from './file-index.js';
 import { checkKey, FileError, type FileStore, ONLY_ORG, URL_LIFE_SEC, type Usage } from './file-store.js';
@@ -43,6 +44,7 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
   const blobs = join(folder, 'blobs');
   makePrivateFolder(blobs);
   const index = openFileIndex(folder);
+  for (const parent of [folder, options.stateDir]) flushFolderSync(parent);
   const settings: TransferOptions = {
     now: options.now ?? Date.now,
     lifeSec: options.lifeSec ?? 7 * 24 * 3600,

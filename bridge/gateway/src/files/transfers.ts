@@ -2,8 +2,8 @@
  * GET and PUT of one file under a signed URL. Anybody may send such a request.
  *
  * Order of a PUT: signature → length against the URL's limit, the quota and the disk → bytes into a blob, hashed on the
- * way → flush → row in the index → answer. If the connection breaks, the blob is removed, so half an upload never
- * appears. A second PUT of a key ends the first one, so a URL can hold the space of one file at most.
+ * way → flush blob and folder → row in the index → answer. If the connection breaks, the blob is removed, so half an
+ * upload never appears. A second PUT of a key ends the first one, so a URL can hold the space of one file at most.
  *
  * A file is always sent as a download of unknown type. Otherwise a runner could publish a page that runs its script
  * with the rights of the gateway's own pages.
@@ -13,6 +13,7 @@ import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex, FileRow } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
 import { type Grant, grantOf } from './signed-url.js';
@@ -107,6 +108,7 @@ export class Transfers {
       await this.#requireRoom(upload, key);
       const file = await open(path, 'wx', 0o600);
       const sha256 = await written(request, file, bytes).finally(() => file.close());
+      await flushFolder(this.blobs);
       // A newer upload of this key has begun in the meantime. The newest one counts.
       if (this.#uploads.get(key) !== upload) throw new FileError('bad_request', 'a newer upload replaced this one');
       const old = this.index.put({ key, blob, bytes, sha256, org: grant.orgId }, now() + life * 1_000);

@@ -3,6 +3,7 @@
  * a crash of the process. It works at once, so its promises resolve before any timer or socket has a turn.
  */
 import { chmodSync } from 'node:fs';
+import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Sqlite from 'better-sqlite3';
 import { type Database, DatabaseAway, type Dialect, type Row, type Statement } from './database.js';
 
@@ -27,7 +28,7 @@ export function openSqlite(file: string | undefined): Database {
   const sqlite = new Sqlite(file ?? ':memory:', { timeout: 5_000 });
   if (file !== undefined) chmodSync(file, 0o600);
   sqlite.pragma('journal_mode = WAL');
-  sqlite.pragma('synchronous = NORMAL');
+  setSqliteFlush(sqlite, 'NORMAL');
   const prepared = new Map<string, Sqlite.Statement<unknown[], Row>>();
   const prepare = (text: string): Sqlite.Statement<unknown[], Row> => {
     const known = prepared.get(text) ?? sqlite.prepare<unknown[], Row>(text);
