@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Database from 'better-sqlite3';
 import { ONLY_ORG, PAGE_FILES, type StoredFile } from './file-store.js';
 
@@ -35,19 +36,22 @@ export interface FileIndex {
   close(): void;
 }
 
-/** Opens or creates `files.sqlite` (0600). */
+/** SQLite's `user_version`. Releases before 0.2.0 left it at 0. */
+const VERSION = 1;
+
+/** Opens or creates `files.sqlite` (0600). @throws {Error} when a newer gateway made it */
 export function openFileIndex(folder: string): FileIndex {
   const path = join(folder, 'files.sqlite');
   closeSync(openSync(path, 'a', 0o600));
   const db = new Database(path, { timeout: 5_000 });
-  db.pragma('journal_mode = WAL');
-  db.pragma('synchronous = FULL');
-  db.exec(`
-    CREATE TABLE IF NOT EXISTS files (key TEXT PRIMARY KEY, blob TEXT NOT NULL UNIQUE, bytes INTEGER NOT NULL,
-      sha256 TEXT NOT NULL, expires_at REAL NOT NULL) STRICT, WITHOUT ROWID;
-    CREATE INDEX IF NOT EXISTS files_by_expiry ON files (expires_at);
-    CREATE TABLE IF NOT EXISTS secrets (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;`);
-  addOrganisations(db);
+  try {
+    db.pragma('journal_mode = WAL');
+    setSqliteFlush(db, 'FULL');
+    db.transaction(migrate).immediate(db);
+  } catch (cause) {
+    db.close();
+    throw cause;
+  }
   db.prepare(`INSERT INTO secrets VALUES ('urls', ?) ON CONFLICT DO NOTHING`).run(randomBytes(32));
   const secret = db.prepare<[], Buffer>(`SELECT value FROM secrets WHERE name = 'urls'`).pluck().get() as Buffer;
 
@@ -89,12 +93,21 @@ export function openFileIndex(folder: string): FileIndex {
   };
 }
 
-/** Files of an earlier version belong to those who name no organisation. */
-function addOrganisations(db: Database.Database): void {
-  const isThere = db.prepare("SELECT 1 FROM pragma_table_info('files') WHERE name = 'org'");
-  const add = db.transaction(() => {
-    if (isThere.get() === undefined) db.exec(`ALTER TABLE files ADD COLUMN org TEXT NOT NULL DEFAULT '${ONLY_ORG}'`);
-    db.exec('CREATE INDEX IF NOT EXISTS files_by_org ON files (org, bytes)');
-  });
-  add.immediate();
+function migrate(db: Database.Database): void {
+  const version = Number(db.pragma('user_version', { simple: true }));
+  if (version === VERSION) return;
+  if (version > VERSION) {
+    throw new Error(`${db.name} was made by a newer gateway (file index of version ${version}); update this one`);
+  }
+  db.exec(`
+    CREATE TABLE IF NOT EXISTS files (key TEXT PRIMARY KEY, blob TEXT NOT NULL UNIQUE, bytes INTEGER NOT NULL,
+      sha256 TEXT NOT NULL, expires_at REAL NOT NULL) STRICT, WITHOUT ROWID;
+    CREATE INDEX IF NOT EXISTS files_by_expiry ON files (expires_at);
+    CREATE TABLE IF NOT EXISTS secrets (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;`);
+  // Version 0 exists with and without this column.
+  if (db.prepare("SELECT 1 FROM pragma_table_info('files') WHERE name = 'org'").get() === undefined) {
+    db.exec(`ALTER TABLE files ADD COLUMN org TEXT NOT NULL DEFAULT '${ONLY_ORG}'`);
+  }
+  db.exec('CREATE INDEX IF NOT EXISTS files_by_org ON files (org, bytes)');
+  db.pragma(`user_version = ${VERSION}`);
 }
