@@ -5,6 +5,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { Command, CommanderError, Option } from 'commander';
 import { judgeArgv } from './argv-judge.js';
 import type { ArgvVerdict } from './core/argv/check.js';
 import { visible } from './core/argv/verdict.js';
@@ -27,6 +28,7 @@ Exit codes: 0 allowed (with --jsonl: every line was answered), 1 refused, 2 usag
 const MAX_LINE_CHARACTERS = 8 * 1024 * 1024;
 
 type Tool = 'ffmpeg' | 'ffprobe';
+type Flags = { session: string; ffmpegVersion?: string; tool: Tool; json?: boolean; jsonl?: boolean };
 type Options = {
   session: string;
   version: string | undefined;
@@ -58,30 +60,26 @@ export async function runArgvCheck(words: readonly string[], streams: ArgvCheckS
 }
 
 function parse(words: readonly string[]): Options | string {
-  const options: Options = { session: '.', version: undefined, tool: 'ffmpeg', format: 'text', argv: [] };
-  for (let at = 0; at < words.length; at++) {
-    const word = words[at] ?? '';
-    if (word === '--') {
-      options.argv = words.slice(at + 1);
-      break;
-    }
-    if (word === '--help' || word === '-h') return '';
-    if (word === '--json' || word === '--jsonl') {
-      options.format = word === '--json' ? 'json' : 'jsonl';
-      continue;
-    }
-    const [name = '', inline] = word.split(/=(.*)/s);
-    if (name !== '--session' && name !== '--ffmpeg-version' && name !== '--tool')
-      return `unknown option ${word}; put the argv after "--"`;
-    const value = inline ?? words[++at];
-    if (value === undefined) return `${name} needs a value`;
-    if (name === '--session') options.session = value;
-    else if (name === '--ffmpeg-version') options.version = value;
-    else if (value === 'ffmpeg' || value === 'ffprobe') options.tool = value;
-    else return `--tool is ffmpeg or ffprobe, not "${value}"`;
+  const end = words.includes('--') ? words.indexOf('--') : words.length;
+  const command = new Command()
+    .option('--session <dir>', '', '.')
+    .option('--ffmpeg-version <version>')
+    .addOption(new Option('--tool <tool>').choices(['ffmpeg', 'ffprobe']).default('ffmpeg'))
+    .option('--json')
+    .option('--jsonl')
+    .configureOutput({ writeOut: () => undefined, writeErr: () => undefined })
+    .exitOverride();
+  try {
+    command.parse(words.slice(0, end), { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    const isMisplaced = ['commander.unknownOption', 'commander.excessArguments'].includes(error.code);
+    return error.exitCode === 0 ? '' : `${error.message}${isMisplaced ? '\nput the argv after "--"' : ''}`;
   }
-  if (options.format !== 'jsonl' && options.argv.length === 0) return 'the argv is missing; put it after "--"';
-  return options;
+  const { session, ffmpegVersion, tool, json, jsonl } = command.opts<Flags>();
+  const argv = words.slice(end + 1);
+  if (!jsonl && argv.length === 0) return 'the argv is missing; put it after "--"';
+  return { session, version: ffmpegVersion, tool, format: jsonl ? 'jsonl' : json ? 'json' : 'text', argv };
 }
 
 /** The version of the ffmpeg that an executor would use; "unknown" without one. */
