@@ -11,6 +11,7 @@ import { Worker } from 'node:worker_threads';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ArgvAllowance, ArgvVerdict } from './core/argv/check.js';
+import type { LocalMode } from './core/argv/local-policy.js';
 import { rebuildArgv } from './core/argv/model.js';
 import { type Denial, denial } from './core/argv/verdict.js';
 import type { LocalNames } from './local/local-names.js';
@@ -30,6 +31,8 @@ export type ArgvOrder = {
   argv: readonly string[];
   session: string | LocalNames;
   version: string;
+  /** Ignored for a session's directory. */
+  local?: LocalMode;
 };
 /** What the thread answers: functions cannot be sent. */
 export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;

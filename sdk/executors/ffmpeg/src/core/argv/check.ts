@@ -9,10 +9,13 @@ import { type CommandLine, type GivenFile, type GivenOption, splitFfmpeg, splitF
 import { Demand } from './demand.js';
 import { demuxerProblem, formatWhitelist, inputKind, outputKind } from './format-policy.js';
 import { inputProblem } from './input-check.js';
+import { hlsProblem, joinedProblem, teeProblem } from './local-check.js';
+import { LOCAL_DEMUXERS, type LocalMode } from './local-policy.js';
 import { type CommandModel, type ModelOption, type RebuildOptions, rebuildArgv } from './model.js';
 import { checkOption, type OptionContext } from './option-check.js';
 import { type NamedAt, outputProblem } from './output-check.js';
 import { extensionOf } from './path-rules.js';
+import { replaceRemoved } from './removed-options.js';
 import type { SessionFiles } from './session-files.js';
 import { SessionPaths } from './session-paths.js';
 import { timeUs } from './time.js';
@@ -26,6 +29,8 @@ export type ArgvQuestion = {
   argv: readonly string[];
   files: SessionFiles;
   version: string;
+  /** Set for a local job only; see local-policy.ts. */
+  local?: LocalMode | undefined;
 };
 
 /** An accepted argv. Paths are session-relative. */
@@ -44,6 +49,8 @@ export type ArgvAllowance = {
   expectedDurationUs: number | undefined;
   /** Whether the argv has a -progress of its own. */
   wantsProgress: boolean;
+  /** Options that were replaced for this release of ffmpeg. */
+  notices: string[];
 };
 
 /** Allowed, or refused with a reason. */
@@ -53,9 +60,10 @@ export type ArgvVerdict = ArgvAllowance | Denial;
 export function checkArgv(question: ArgvQuestion): ArgvVerdict {
   const bad = checkWords(question.argv);
   if (bad !== undefined) return bad;
-  const split = question.tool === 'ffmpeg' ? splitFfmpeg(question.argv) : splitFfprobe(question.argv);
+  const split =
+    question.tool === 'ffmpeg' ? splitFfmpeg(question.argv, question.local !== undefined) : splitFfprobe(question.argv);
   if (!split.ok) return split.denial;
-  const paths = new SessionPaths(question.files);
+  const paths = new SessionPaths(question.files, question.local);
   const context: OptionContext = {
     tool: question.tool,
     paths,
@@ -63,8 +71,9 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
     columns: columnsFor(question.version),
     stdout: false,
   };
-  const model = checkLine(question.tool, split.line, context);
-  if ('verdict' in model) return model;
+  const checked = checkLine(question.tool, split.line, context);
+  if ('verdict' in checked) return checked;
+  const { model, notices } = replaceRemoved(checked, context.columns);
   const gpu = vaapiProblem(model);
   if (gpu !== undefined) {
     const index = question.argv.findIndex((word) => gpuKindOf(word) === 'vaapi');
@@ -81,6 +90,7 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
   return {
     verdict: 'allow',
     model,
+    notices,
     rebuild: (options) => rebuildArgv(model, options),
     inputs: paths.inputs,
     outputs: paths.outputs,
@@ -113,7 +123,13 @@ function checkLine(tool: 'ffmpeg' | 'ffprobe', line: CommandLine, context: Optio
     if ('verdict' in checked) return checked;
     files.push(checked);
   }
-  return { tool, global, files, stdout: context.stdout ? 'used' : 'free' };
+  const trailing: ModelOption[] = [];
+  for (const option of line.trailing ?? []) {
+    const checked = checkOption(option, 'output', context);
+    if ('verdict' in checked) return checked;
+    trailing.push(checked);
+  }
+  return { tool, global, files, trailing, stdout: context.stdout ? 'used' : 'free' };
 }
 
 /** An option of a file; ffmpeg uses the last one of that name. */
@@ -123,7 +139,10 @@ function last(options: readonly GivenOption[], name: string): GivenOption | unde
 
 function checkInput(file: GivenFile, context: OptionContext): CommandModel['files'][number] | Denial {
   const format = last(file.options, 'f');
-  const kind = inputKind(format?.value);
+  const { paths } = context;
+  const isHls =
+    paths.local === 'typed' && (format === undefined ? extensionOf(file.name) === 'm3u8' : format.value === 'hls');
+  const kind = inputKind(isHls ? undefined : format?.value);
   if (!kind.ok) return denial(kind.problem, (format?.index ?? -1) + 1, format?.value ?? '');
   for (const option of file.options) {
     if (option.name !== 'f' || option === format) continue;
@@ -137,16 +156,25 @@ function checkInput(file: GivenFile, context: OptionContext): CommandModel['file
     if ('verdict' in checked) return checked;
     options.push(checked);
   }
+  const more = paths.local === 'typed' && kind.demuxer === undefined ? `,${LOCAL_DEMUXERS}` : '';
+  const formats = formatWhitelist(kind.kind, kind.demuxer) + more;
+  const input = { role: 'input', name: file.name, kind: kind.kind, formatWhitelist: formats, options } as const;
+  if (isHls) {
+    const problem = hlsProblem(file.name, paths);
+    if (problem !== undefined) return denial(problem, file.index, file.name);
+    return { ...input, formatWhitelist: `hls,${formats}`, protocol: 'crypto' };
+  }
+  if (paths.local !== undefined && (kind.kind === 'media' || kind.kind === 'raw')) {
+    if (file.name === 'pipe:0') return input;
+    if (file.name.startsWith('concat:')) {
+      const problem = joinedProblem(file.name, paths);
+      return problem === undefined ? { ...input, protocol: 'concat' } : denial(problem, file.index, file.name);
+    }
+  }
   const glob = last(file.options, 'pattern_type')?.value === 'glob';
   const checked = inputProblem(file.name, { kind: kind.kind, demuxer: kind.demuxer, glob }, context);
   if (!checked.ok) return denial(checked.problem, file.index, file.name);
-  return {
-    role: 'input',
-    name: checked.name,
-    kind: kind.kind,
-    formatWhitelist: formatWhitelist(kind.kind, kind.demuxer),
-    options,
-  };
+  return { ...input, name: checked.name };
 }
 
 function checkOutput(file: GivenFile, context: OptionContext): CommandModel['files'][number] | Denial {
@@ -170,6 +198,11 @@ function checkOutput(file: GivenFile, context: OptionContext): CommandModel['fil
     if (option.rule !== 'av') continue;
     const av = checkAvOption(option.name, option.value ?? '');
     if (av?.ok === true && av.named !== undefined) named.push({ value: av.named, index: option.index + 1 });
+  }
+  if (context.paths.local !== undefined && format?.value === 'tee' && named.length === 0) {
+    const wrong = teeProblem(file, context.paths);
+    if (wrong !== undefined) return denial(wrong, file.index, file.name);
+    return { role: 'output', name: file.name, kind: 'segment', muxer: 'tee', options, durationUs: undefined };
   }
   const problem = outputProblem(file, kind, named, context.paths);
   if (problem !== undefined) return denial(problem, problem.index, problem.argument);

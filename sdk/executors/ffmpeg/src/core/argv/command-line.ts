@@ -5,6 +5,7 @@
  * guess about which words are files.
  */
 import { checkAvOption, refusedAvOption } from './av-options.js';
+import { LOCAL_OPTIONS } from './local-policy.js';
 import { FFMPEG_OPTIONS, FFPROBE_OPTIONS, type OptionRule, REFUSED_OPTIONS } from './option-policy.js';
 import { isSpecifier } from './value-types.js';
 import { type Denial, denial } from './verdict.js';
@@ -22,7 +23,7 @@ export type GivenOption = {
 export type GivenFile = { kind: 'input' | 'output'; name: string; index: number; options: GivenOption[] };
 
 /** A split argv. */
-export type CommandLine = { global: GivenOption[]; files: GivenFile[] };
+export type CommandLine = { global: GivenOption[]; files: GivenFile[]; trailing?: GivenOption[] };
 
 /** The split argv, or the word that does not fit. */
 export type SplitResult = { ok: true; line: CommandLine } | { ok: false; denial: Denial };
@@ -32,14 +33,15 @@ const refuse = (rule: string, message: string, index: number, argument: string):
   denial: denial({ rule, message }, index, argument),
 });
 
-const EXIT_OPTIONS = new Set(
+/** Options that print information and exit. */
+export const EXIT_OPTIONS: ReadonlySet<string> = new Set(
   '-help ? L h help version buildconf formats muxers demuxers devices codecs decoders encoders bsfs protocols filters pix_fmts layouts sample_fmts dispositions colors hwaccels sources sinks license sections'.split(
     ' ',
   ),
 );
 
 /** Splits ffmpeg's argv. */
-export function splitFfmpeg(argv: readonly string[]): SplitResult {
+export function splitFfmpeg(argv: readonly string[], isLocal = false): SplitResult {
   const line: CommandLine = { global: [], files: [] };
   let pending: GivenOption[] = [];
   for (let index = 0; index < argv.length; index++) {
@@ -65,12 +67,13 @@ export function splitFfmpeg(argv: readonly string[]): SplitResult {
       index++;
       continue;
     }
-    const option = readOption(argv, index, FFMPEG_OPTIONS);
+    const option = readOption(argv, index, FFMPEG_OPTIONS, isLocal);
     if ('verdict' in option) return { ok: false, denial: option };
     if (option.rule !== 'av' && option.rule.global) line.global.push(option);
     else pending.push(option);
     if (option.value !== undefined) index++;
   }
+  if (isLocal) return { ok: true, line: { ...line, trailing: pending } };
   const trailing = pending[0];
   if (trailing !== undefined)
     return refuse(
@@ -117,6 +120,7 @@ function readOption(
   argv: readonly string[],
   index: number,
   table: ReadonlyMap<string, OptionRule>,
+  isLocal = false,
 ): GivenOption | Denial {
   const word = argv[index] ?? '';
   const colon = word.indexOf(':');
@@ -133,7 +137,8 @@ function readOption(
       word,
     );
   const reason = Object.hasOwn(REFUSED_OPTIONS, name) ? REFUSED_OPTIONS[name] : undefined;
-  if (reason !== undefined)
+  const localRule = isLocal ? LOCAL_OPTIONS.get(name) : undefined;
+  if (reason !== undefined && localRule === undefined)
     return denial({ rule: 'option.refused', message: `-${name} is not allowed: ${reason}` }, index, word);
   if (EXIT_OPTIONS.has(name))
     return denial(
@@ -141,7 +146,7 @@ function readOption(
       index,
       word,
     );
-  const rule = table.get(name);
+  const rule = localRule ?? table.get(name);
   const value = argv[index + 1];
   if (rule !== undefined) {
     if (colon >= 0 && !rule.specifier)
@@ -150,7 +155,7 @@ function readOption(
         index,
         word,
       );
-    if (colon >= 0 && !isSpecifier(specifier))
+    if (specifier !== '' && !isSpecifier(specifier))
       return denial(
         {
           rule: 'option.specifier',
@@ -183,7 +188,7 @@ function readOption(
     );
   if (value === undefined)
     return denial({ rule: 'argv.value-missing', message: `the value of -${name} is missing` }, index, word);
-  if (colon >= 0 && !isSpecifier(specifier))
+  if (specifier !== '' && !isSpecifier(specifier))
     return denial(
       {
         rule: 'option.specifier',

@@ -16,6 +16,7 @@ import {
 import { type FilterTable, filterTable, GENERIC_OPTIONS, hasOptionIn, isTextType } from './filter-table.js';
 import { type GraphFilter, parseGraph } from './filtergraph.js';
 import { demuxerProblem } from './format-policy.js';
+import { localFileOptions } from './local-policy.js';
 import type { SessionPaths } from './session-paths.js';
 import type { Pair } from './token.js';
 import { typedValueProblem } from './value-types.js';
@@ -75,7 +76,7 @@ function checkFilter(
     : REFUSED_FILTER_FAMILIES.test(name)
       ? 'it opens a device'
       : undefined;
-  if (reason !== undefined)
+  if (reason !== undefined && (context.paths.local === undefined || localFileOptions(name) === undefined))
     return { rule: 'filter.refused', message: `the filter "${name}" is not allowed: ${reason}` };
   const table = filterTable(name, context.columns);
   if (table === undefined)
@@ -98,7 +99,8 @@ function checkFilter(
         context.demand.filterOption(name, option, pair.value);
       if (problem !== undefined) return problem;
     }
-    if (pair.value === '-' && names.some((option) => FILE_OPTIONS[name]?.[option] === 'write-or-stdout')) stdout = true;
+    if (pair.value === '-' && names.some((option) => localFileOptions(name)?.[option] === 'write-or-stdout'))
+      stdout = true;
   }
   const fallback = Object.hasOwn(DEFAULT_FILES, name) ? DEFAULT_FILES[name] : undefined;
   if (fallback !== undefined && !given.has(fallback.option)) {
@@ -146,6 +148,9 @@ function optionProblem(
   table: FilterTable,
   context: GraphContext,
 ): Problem | undefined {
+  const local = context.paths.local === undefined ? undefined : localFileOptions(filter);
+  const localUse = local !== undefined && Object.hasOwn(local, option) ? local[option] : undefined;
+  if (localUse !== undefined) return fileProblem(filter, option, localUse, value, context);
   const refused = REFUSED_FILTER_OPTIONS[filter];
   if (refused !== undefined && Object.hasOwn(refused, option)) {
     return {
@@ -212,6 +217,8 @@ function fileUseProblem(use: FileUse, value: string, paths: SessionPaths): Probl
       return paths.output(value);
     case 'write-or-stdout':
       return value === '-' ? undefined : paths.output(value);
+    case 'text':
+      return undefined;
     case 'demuxer':
       return demuxerProblem(value);
   }

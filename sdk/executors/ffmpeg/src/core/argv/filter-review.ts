@@ -16,6 +16,8 @@ export type FileUse =
   | 'write'
   /** A file the filter writes; `-` is standard output. */
   | 'write-or-stdout'
+  /** Text beside the file options of a filter for local jobs. */
+  | 'text'
   /** The name of a demuxer. */
   | 'demuxer';
 

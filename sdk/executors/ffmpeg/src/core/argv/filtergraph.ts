@@ -13,6 +13,8 @@ export type GraphFilter = {
   hasArgs: boolean;
   /** The argument string that the filter gets, after the first level of quoting. */
   argsText: string;
+  /** Where the arguments begin in the graph. */
+  argsStart: number;
   /**
    * Where the filter's arguments (or its name, without arguments) end in the graph. More arguments can be added there.
    */
@@ -56,6 +58,7 @@ export function parseGraph(text: string): Graph {
     let args: Pair[] = [];
     let argsText = '';
     const hasArgs = text.charAt(cursor.at) === '=';
+    const argsStart = hasArgs ? cursor.at + 1 : cursor.at;
     if (hasArgs) {
       cursor.at++;
       const raw = readToken(cursor, '[],;');
@@ -72,7 +75,14 @@ export function parseGraph(text: string): Graph {
     if (after === undefined) return syntax('a link label needs a name and a closing "]"');
     labels.push(...after);
     const instance = name.value.indexOf('@');
-    filters.push({ name: instance < 0 ? name.value : name.value.slice(0, instance), args, hasArgs, argsText, argsEnd });
+    filters.push({
+      name: instance < 0 ? name.value : name.value.slice(0, instance),
+      args,
+      hasArgs,
+      argsText,
+      argsStart,
+      argsEnd,
+    });
     if (filters.length > MAX_GRAPH_FILTERS)
       return syntax(`a filtergraph may have ${MAX_GRAPH_FILTERS} filters; split the work`);
     skipBlanks(cursor);

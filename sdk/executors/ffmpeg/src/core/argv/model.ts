@@ -6,7 +6,14 @@ import type { InputKind, OutputKind } from './format-policy.js';
 export type ModelOption = { words: readonly string[]; name: string };
 
 /** An input: its own options and how it is opened. */
-export type ModelInput = { name: string; kind: InputKind; formatWhitelist: string; options: readonly ModelOption[] };
+export type ModelInput = {
+  name: string;
+  kind: InputKind;
+  formatWhitelist: string;
+  /** A protocol that a local job needs besides the whitelisted ones. */
+  protocol?: 'concat' | 'crypto';
+  options: readonly ModelOption[];
+};
 
 /** An output: its own options, and how its name is used. `durationUs` is its -t or -to in microseconds. */
 export type ModelOutput = {
@@ -25,6 +32,8 @@ export type CommandModel = {
   global: readonly ModelOption[];
   /** Inputs and outputs in the order of argv. */
   files: readonly (({ role: 'input' } & ModelInput) | ({ role: 'output' } & ModelOutput))[];
+  /** Options after the last output, which ffmpeg ignores with a warning. Local jobs only. */
+  trailing?: readonly ModelOption[];
   stdout: 'free' | 'used';
 };
 
@@ -54,9 +63,11 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
   for (const file of model.files) {
     const own = file.role === 'output' && vaapiDevice !== undefined ? withUpload(file) : file.options;
     for (const option of own) if (!skipped.has(option.name)) words.push(...option.words);
-    if (file.role === 'input')
-      words.push('-protocol_whitelist', PROTOCOL_WHITELIST, '-format_whitelist', file.formatWhitelist, '-i', file.name);
-    else words.push(file.name);
+    if (file.role === 'input') {
+      const protocols = file.protocol === undefined ? PROTOCOL_WHITELIST : `${PROTOCOL_WHITELIST},${file.protocol}`;
+      words.push('-protocol_whitelist', protocols, '-format_whitelist', file.formatWhitelist, '-i', file.name);
+    } else words.push(file.name);
   }
+  for (const option of model.trailing ?? []) words.push(...option.words);
   return words;
 }

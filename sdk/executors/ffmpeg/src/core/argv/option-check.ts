@@ -7,9 +7,11 @@ import { bsfProblem } from './bsf-check.js';
 import type { GivenOption } from './command-line.js';
 import { decodeUtf8 } from './concat-list.js';
 import type { Demand } from './demand.js';
+import { encoderParamsProblem } from './encoder-params.js';
 import { checkGraph } from './filter-check.js';
 import { MAX_GRAPH_CHARACTERS } from './filtergraph.js';
 import { demuxerProblem, outputKind } from './format-policy.js';
+import { STATS_PARAMETER, STREAM_OUTPUTS } from './local-policy.js';
 import type { ModelOption } from './model.js';
 import type { SpecialValue } from './option-policy.js';
 import { passLogProblem } from './output-check.js';
@@ -70,6 +72,8 @@ export function checkOption(option: GivenOption, place: OptionPlace, context: Op
   }
   if (rule.arity === 0) return { name, words: [word] };
   if (rule.value in VALUE_TYPES) {
+    // Only a device index could name a file. ffmpeg's own verdict on the user's other values stands.
+    if (context.paths.local !== undefined && rule.value !== 'index') return { name, words: [word, value] };
     const problem = valueProblem(rule.value as ValueType, value);
     return problem === undefined ? { name, words: [word, value] } : refused(problem);
   }
@@ -87,7 +91,22 @@ function checkSpecial(
 ): ModelOption | Denial {
   const { name } = option;
   switch (kind) {
+    case 'read-file': {
+      const problem = context.paths.input(value, 'data');
+      return problem === undefined ? { name, words: [word, value] } : refused(problem);
+    }
+    case 'write-file': {
+      const problem = STREAM_OUTPUTS.has(value) ? undefined : context.paths.output(value);
+      return problem === undefined ? { name, words: [word, value] } : refused(problem);
+    }
+    case 'params-with-stats': {
+      let problem = encoderParamsProblem(name, value.replace(STATS_PARAMETER, ''));
+      for (const [, log = ''] of value.matchAll(STATS_PARAMETER)) problem ??= context.paths.output(log);
+      return problem === undefined ? { name, words: [word, value] } : refused(problem);
+    }
     case 'format': {
+      if (context.paths.local !== undefined && value === (place === 'output' ? 'tee' : 'hls'))
+        return { name, words: [word, value] };
       if (place === 'output') {
         const kindOf = outputKind(value, '');
         return kindOf.ok ? { name, words: [word, value] } : refused(kindOf.problem);
@@ -99,7 +118,8 @@ function checkSpecial(
       const known = place === 'output' ? KNOWN_ENCODERS : KNOWN_DECODERS;
       const good =
         (value === 'copy' && place === 'output') ||
-        ((known.has(value) || MORE_CODERS.has(value) || CODEC_NAMES.has(value)) && !REFUSED_CODERS.test(value));
+        ((context.paths.local !== undefined || known.has(value) || MORE_CODERS.has(value) || CODEC_NAMES.has(value)) &&
+          !REFUSED_CODERS.test(value));
       return good
         ? { name, words: [word, value] }
         : refused({

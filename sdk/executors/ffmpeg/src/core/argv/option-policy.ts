@@ -6,7 +6,16 @@
 import type { ValueType } from './value-types.js';
 
 /** Values that have code of their own instead of a pattern. */
-export type SpecialValue = 'format' | 'codec' | 'graph' | 'graph-script' | 'bsf' | 'passlog';
+export type SpecialValue =
+  | 'format'
+  | 'codec'
+  | 'graph'
+  | 'graph-script'
+  | 'bsf'
+  | 'passlog'
+  | 'read-file'
+  | 'write-file'
+  | 'params-with-stats';
 
 /**
  * The shape of an option. `specifier`: it may end with one, such as `:v:0`. `global`: it belongs to no file and may
@@ -134,7 +143,8 @@ export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   o: 'standard output is the result of ffprobe',
 };
 
-function tableFrom(
+/** Builds a table from lists of names. */
+export function tableFrom(
   groups: readonly { values: Partial<Record<ValueType | SpecialValue, string>>; global: boolean; specifier: boolean }[],
   flags: readonly { names: string; global: boolean; specifier: boolean }[],
 ): ReadonlyMap<string, OptionRule> {

@@ -6,6 +6,7 @@
 import type { NamedValue } from './av-options.js';
 import type { GivenFile } from './command-line.js';
 import { type OutputChoice, outputKind } from './format-policy.js';
+import { STREAM_OUTPUTS } from './local-policy.js';
 import { maybe, NamePattern, NUMBER, oneOf, outputPattern, templatePieces } from './name-patterns.js';
 import { extensionOf, foldedPath, normalPath, parentOf, pathProblem } from './path-rules.js';
 import type { SessionPaths } from './session-paths.js';
@@ -47,6 +48,7 @@ function nameProblem(
   paths: SessionPaths,
 ): Problem | undefined {
   const { name } = file;
+  if (paths.local !== undefined && STREAM_OUTPUTS.has(name)) return undefined;
   if (name === '-') {
     if (choice.ok && choice.kind === 'null') return undefined;
     return {
@@ -167,6 +169,9 @@ function derivedFrom(stem: string): NamePattern {
 
 function templateProblem(name: string, letters: string, paths: SessionPaths): Problem | undefined {
   const template = outputPattern(name, letters);
+  // -strftime fills in any field.
+  if (!template.ok && paths.local !== undefined)
+    return paths.output(name, new NamePattern(...templatePieces(foldedPath(name))));
   return template.ok ? paths.output(name, template.pattern) : template.problem;
 }
 

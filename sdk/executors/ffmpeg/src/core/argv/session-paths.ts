@@ -4,6 +4,7 @@
  *
  * path-rules.ts checks each name before it is looked up. `overlap` is called last, when all names are known.
  */
+import type { LocalMode } from './local-policy.js';
 import { globPattern, isTemplate, NamePattern, numberPattern, templatePieces } from './name-patterns.js';
 import { extensionOf, foldedPath, nameOf, normalPath, parentOf, pathProblem } from './path-rules.js';
 import type { FileFacts, SessionFiles } from './session-files.js';
@@ -15,6 +16,8 @@ type Written = { path: string; pattern: NamePattern | undefined; numbered: boole
 /** Extensions for which ffmpeg numbers the pictures. */
 const PICTURE =
   /^(png|jpe?g|jpe|jfif|bmp|dpx|exr|tiff?|tga|webp|ppm|pgm|pbm|pam|pfm|phm|gif|jls|j2k|j2c|jp2|jpx|jxl|qoi|sgi|ras|xwd|xbm|xpm|pcx|psd|dds|hdr|avif|pix|cin|ljpg|sun|im1|im8|im24|rgb|yuv|y|raw|svg|svgz|mng|ico|wbmp|apng|jps|mpo|pns|mpg[124]-img|ptx|pcc|pcd|jpc|im32|yuv10|cri|pgmyuv|sunras|rs|gem|img|ximg|timg|vbn|jxs|fits|xface)$/;
+
+const FONT = /\.(?:[ot]t[fc]|woff2?|pf[ab])$/i;
 
 const SPECIAL: Readonly<Record<'symlink' | 'other', Problem>> = {
   symlink: { rule: 'path.symlink', message: 'symbolic links are not followed; stage the file itself' },
@@ -43,7 +46,11 @@ export class SessionPaths {
   #temporaries = false;
   readonly #folders = new Set<string>();
 
-  constructor(files: SessionFiles) {
+  /** @param local undefined for a gateway's job */
+  constructor(
+    files: SessionFiles,
+    readonly local?: LocalMode,
+  ) {
     this.#files = files;
   }
 
@@ -117,6 +124,10 @@ export class SessionPaths {
     if (facts.kind === 'absent') return missing(path);
     if (facts.kind === 'symlink' || facts.kind === 'other') return SPECIAL[facts.kind];
     if (facts.kind === 'file') return { rule: 'path.kind', message: 'it is a file; name a folder' };
+    // A local job sees only the files that it is known to read, and the folders that filters read hold fonts.
+    if (this.local !== undefined)
+      for (const name of this.#files.names(normal))
+        if (FONT.test(name)) this.#read.set(normalPath(`${normal}/${name}`), undefined);
     return this.#plainFolder(normal);
   }
 
@@ -269,8 +280,9 @@ export class SessionPaths {
     for (const { path, pattern, numbered } of this.#written) {
       const folded = foldedPath(path);
       const facts = pattern === undefined ? this.#files.facts(path) : undefined;
+      // On the user's own disk the inode tells whether clip.MP4 is clip.mp4.
       const same =
-        readNames.has(folded) ||
+        (readNames.has(folded) && (this.local === undefined || pattern !== undefined)) ||
         (facts?.kind === 'file' && readIds.has(facts.id)) ||
         (pattern !== undefined && [...readNames].some((name) => pattern.test(name)));
       if (same)

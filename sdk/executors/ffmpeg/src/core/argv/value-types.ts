@@ -59,7 +59,10 @@ export const VALUE_TYPES = {
     /^\+?([a-z]+\+)*(quiet|panic|fatal|error|warning|info|verbose|debug|trace|-?\d+|repeat|level|[a-z]+)$/,
     'a log level such as error, or level+warning',
   ],
-  map: [/^(-?\d+(:[^,[\]]*)?(,\d+(:[^,[\]]*)?)?|\[[^[\]]+\])$/, 'a stream such as 0:v:0?, -0:s or [label]'],
+  map: [
+    /^(-?(\d+|:?[vVasdt])\??(:[^,[\]]*)?(,\d+(:[^,[\]]*)?)?|\[[^[\]]+\])$/,
+    'a stream such as 0:v:0?, -0:s or [label]',
+  ],
   'map-file': [/^-?\d+(:[\w:#.=-]+)?(\?)?$/, 'a file index such as 0, 1:s:0 or -1'],
   metadata: [/^[^=]+=[\s\S]*$/, 'key=value'],
   disposition: [/^[-+]?\w+([-+]\w+)*$/, 'a disposition such as default or default+forced'],
