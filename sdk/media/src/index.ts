@@ -1,4 +1,11 @@
 /** Pure functions about media files and ffmpeg. Nothing here starts a process or reads a file. */
 
+export type { Capabilities } from './capabilities.js';
 export { failureReason } from './failure-reason.js';
+export { MediaError, type MediaErrorCode } from './media-error.js';
 export type { Notice } from './notice.js';
+export { type Plan, type PlanRequest, planPreset } from './plan/plan.js';
+export { planVideo, type VideoPlan, type VideoTarget } from './plan/video.js';
+export { PRESETS, type Preset } from './presets.js';
+export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
+export { inputFault, verifyOutput } from './verify/verify.js';

@@ -1,0 +1,23 @@
+/** Why a file cannot be encoded, or why its output is rejected. */
+export type MediaErrorCode =
+  | 'input_unreadable'
+  | 'input_incomplete'
+  | 'input_damaged'
+  | 'input_unsupported'
+  | 'no_video'
+  | 'no_audio'
+  | 'encoder_missing'
+  | 'unknown_preset'
+  | 'output_mismatch';
+
+/** Never retryable: the same file and the same ffmpeg give the same error. */
+export class MediaError extends Error {
+  override readonly name = 'MediaError';
+
+  constructor(
+    readonly code: MediaErrorCode,
+    message: string,
+  ) {
+    super(message);
+  }
+}

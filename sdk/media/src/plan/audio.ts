@@ -1,0 +1,98 @@
+/** Chooses the audio tracks of an output, with their codecs and channel layouts. */
+import { type Capabilities, offers } from '../capabilities.js';
+import { MediaError } from '../media-error.js';
+import type { Preset } from '../presets.js';
+import type { Probe } from '../probe/probe.js';
+import { defaultOf, describe, isDecodable, numberOf, type Stream, tracksOf } from '../probe/streams.js';
+import { type Container, converted, copied, type Track } from './step.js';
+
+/** Fills holes in the timestamps with silence. Without it everything after a hole plays early. */
+const FILL_GAPS = 'aresample=async=1';
+const MAX_AAC_HZ = 48_000;
+const COPYABLE: Readonly<Record<Container, RegExp>> = {
+  matroska:
+    /^(?:aac|e?ac3|mp[123]|dts|truehd|mlp|flac|alac|opus|vorbis|tta|wavpack|wmav[12]|pcm_(?:u8|s(?:16|24|32)[lb]e|f(?:32|64)le))$/,
+  mp4: /^(?:aac|e?ac3|mp[23]|alac)$/,
+  other: /^/,
+};
+
+/** @throws MediaError no_audio, or input_unsupported if the input has audio and the output would have none */
+export function planAudio(
+  { streams, label }: Probe,
+  { audio, video }: Preset,
+  container: Container,
+  capabilities: Capabilities,
+): Track[] {
+  const all = tracksOf(streams, 'audio');
+  const canCopy = ({ codec_name, channels = 0 }: Stream): boolean =>
+    audio.mode === 'lossless' && codec_name !== undefined && channels > 0 && COPYABLE[container].test(codec_name);
+  const usable = all.filter((stream) => canCopy(stream) || isDecodable(stream, capabilities));
+  const main = defaultOf(usable);
+  if (main === undefined) {
+    const lost = all.find(({ channels = 0 }) => channels > 0);
+    if (lost) throw new MediaError('input_unsupported', `this ffmpeg cannot decode ${describe(lost)} of ${label}`);
+    if (video === undefined) throw new MediaError('no_audio', `${label} has no audio`);
+    return [];
+  }
+  switch (audio.mode) {
+    case 'aac':
+      return [aac(main, audio.kbps, audio.surround)];
+    case 'pcm':
+      return usable.map((source) => encoded(source, 'pcm_s16le'));
+    case 'lossless':
+      return usable.map((source) => (canCopy(source) ? copied(source) : lossless(source, container, capabilities)));
+  }
+}
+
+function encoded(source: Stream, codec: string): Track {
+  return { source, codec, options: { c: codec, filter: FILL_GAPS }, notices: [] };
+}
+
+/** Only mono, stereo and 5.1: other layouts need a program config element, which players get wrong. */
+function aac(source: Stream, kbps: number, surround: boolean): Track {
+  const { channels = 0, channel_layout: from = 'unknown' } = source;
+  const isUnknown = /^(?:unknown|\d+ channels$)/.test(from);
+  const isAmbisonic = from.startsWith('ambisonic');
+  const hasSurround = !isAmbisonic && (isUnknown ? channels === 6 : channels >= 5);
+  const layout = surround && channels === 1 ? 'mono' : surround && hasSurround ? '5.1' : 'stereo';
+  const filters = [FILL_GAPS, `aformat=channel_layouts=${layout}`];
+  const changes: string[] = [];
+  if (isAmbisonic) filters.unshift('pan=stereo|c0=c0|c1=c0');
+  else if (isUnknown && channels > 2 && !hasSurround) filters.unshift(mixOfPairs(channels));
+  // A lone channel may be labelled "left", and would then play on one side only.
+  else if (channels === 1 && !isUnknown && from !== 'mono') filters.unshift('pan=mono|c0=c0');
+  if (channels > 2 && from !== layout)
+    changes.push(`converted from ${isUnknown ? `${channels} channels` : from} to ${layout}`);
+  const resamples = numberOf(source.sample_rate) > MAX_AAC_HZ;
+  if (resamples) changes.push(`resampled to ${MAX_AAC_HZ} Hz`);
+  const options = {
+    c: 'aac',
+    b: `${layout === '5.1' ? 2 * kbps : kbps}k`,
+    filter: filters.join(','),
+    ...(resamples && { ar: `${MAX_AAC_HZ}` }),
+  };
+  return { source, codec: 'aac', options, notices: changes.map((how) => converted(source, how)) };
+}
+
+/** Unlabelled channels are usually microphones. A guessed layout would drop the one that it takes for the LFE. */
+function mixOfPairs(channels: number): string {
+  const names = Array.from({ length: channels }, (_, at) => `c${at}`);
+  const sides = [0, 1].map((side) => `c${side}<${names.filter((_, at) => at % 2 === side).join('+')}`);
+  return `pan=stereo|${sides.join('|')}`;
+}
+
+function lossless(source: Stream, container: Container, { encoders }: Capabilities): Track {
+  // FLAC holds 8 channels of 24 bits.
+  const fitsFlac =
+    (source.channels ?? 0) <= 8 && !/^pcm_.(?:32|64)/.test(source.codec_name ?? '') && offers(encoders, 'flac');
+  const pcm = source.sample_fmt?.startsWith('dbl')
+    ? 'pcm_f64le'
+    : source.sample_fmt?.startsWith('flt')
+      ? 'pcm_f32le'
+      : 'pcm_s32le';
+  const codec = container === 'mp4' ? 'alac' : fitsFlac ? 'flac' : pcm;
+  return {
+    ...encoded(source, codec),
+    notices: [converted(source, `converted to lossless ${codec} to fit the container`)],
+  };
+}

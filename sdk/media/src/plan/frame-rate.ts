@@ -1,0 +1,63 @@
+/** Plans frame timing. A container's rate can be a mere time base: browser recordings claim 1000 frames a second. */
+import { type Capabilities, frameSyncOption } from '../capabilities.js';
+import type { Probe } from '../probe/probe.js';
+import { numberOf, type Stream } from '../probe/streams.js';
+import type { Step } from './step.js';
+
+/**
+ * `exact` keeps every timestamp, and `constant` fills a grid. `playable` keeps them unless the nominal rate is absurd:
+ * the encoder would derive a level from it that devices refuse.
+ */
+export type Timing = 'exact' | 'constant' | 'playable';
+
+/** The frame rate of a stream. */
+export interface FrameRate {
+  /** A fraction: the nominal rate, or a usual one if that is not credible. */
+  readonly rate: string;
+  readonly isCredible: boolean;
+  readonly isVariable: boolean;
+}
+
+const USUAL_RATES: readonly number[] = [24, 25, 30, 50, 60];
+/** A higher nominal rate counts only if the frames really come so fast. */
+const MAX_UNPROVEN_FPS = 61;
+/** Matroska and FLV round timestamps to milliseconds. */
+const JITTER_SEC = 0.0021;
+/** B-frames leave holes at the end of a sample. */
+const MAX_REORDERED = 16;
+
+/** Compares what the container says with the sampled timestamps. */
+export function frameRateOf({ packets }: Probe, stream: Stream): FrameRate {
+  const all = packets.map(({ pts_time }) => Number(pts_time)).sort((a, b) => a - b);
+  const times = all.some(Number.isNaN) ? [] : all.slice(0, Math.max(MAX_REORDERED, all.length - MAX_REORDERED));
+  const gaps = times.slice(1).map((time, at) => time - (times[at] ?? 0));
+  const average = numberOf(stream.avg_frame_rate);
+  const spanSec = (times.at(-1) ?? 0) - (times[0] ?? 0);
+  const measured = spanSec > 0 ? gaps.length / spanSec : average;
+  const isUneven = Math.max(...gaps) - Math.min(...gaps) > JITTER_SEC;
+  // H.264 and MPEG-2 may state their field rate.
+  const countsFields = Math.abs(numberOf(stream.r_frame_rate) - 2 * average) < 0.01;
+  const stated = (countsFields ? stream.avg_frame_rate : stream.r_frame_rate) ?? '';
+  const nominal = numberOf(stated);
+  if (nominal > 0 && (nominal <= MAX_UNPROVEN_FPS || nominal < 1.2 * measured)) {
+    const isVariable = isUneven || (average > 0 && Math.abs(average / nominal - 1) > 0.002);
+    return { rate: stated, isCredible: true, isVariable };
+  }
+  const usual = USUAL_RATES.find((rate) => rate >= measured * 0.9 && (rate >= 30 || Math.abs(rate - measured) < 0.5));
+  return { rate: `${usual ?? 60}/1`, isCredible: false, isVariable: true };
+}
+
+/** Always names the mode, because its default differs between releases. */
+export function planTiming(
+  { rate, isCredible, isVariable }: FrameRate,
+  timing: Timing,
+  capabilities: Capabilities,
+): Step {
+  const sync = frameSyncOption(capabilities);
+  if (timing === 'constant' || (timing === 'playable' && !isCredible)) {
+    const message = `the variable frame rate is converted to a constant ${Number(numberOf(rate).toFixed(3))} fps`;
+    return { options: [sync, 'cfr', '-r', rate], notices: isVariable ? [{ code: 'frame_rate', message }] : [] };
+  }
+  // The default time base is one frame, which drops frames that come closer together.
+  return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };
+}

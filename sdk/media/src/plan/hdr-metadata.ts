@@ -1,0 +1,49 @@
+/** Decides what becomes of the metadata beside the frames: light levels, Dolby Vision, HDR10+ and projections. */
+import { type Capabilities, offers } from '../capabilities.js';
+import { MediaError } from '../media-error.js';
+import { type Probe, sideDataOf } from '../probe/probe.js';
+import { numberOf, type Stream } from '../probe/streams.js';
+import type { Step } from './step.js';
+import { isHdr } from './tone-map.js';
+
+/** @throws MediaError input_unsupported for Dolby Vision without a standard base layer */
+export function planSideData(probe: Probe, stream: Stream, toSdr: boolean, { filters }: Capabilities): Step {
+  const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
+  const dolby = sideDataOf(probe, stream, 'DOVI');
+  if (dolby?.['dv_bl_signal_compatibility_id'] === 0 && !isHdr(stream.color_transfer)) {
+    const cause = 'it has no HDR10 or HLG base layer and would come out green and purple; use an HDR10 or SDR version';
+    throw new MediaError(
+      'input_unsupported',
+      `${probe.label} is Dolby Vision profile ${dolby['dv_profile']}: ${cause}`,
+    );
+  }
+  const dynamic = [
+    ...(has('DOVI') || has('Dolby Vision') ? ['Dolby Vision'] : []),
+    ...(has('HDR10+') ? ['HDR10+'] : []),
+  ];
+  const messages = dynamic.map((name) => `${name} metadata is dropped; the base layer is encoded`);
+  if (has('Spherical')) messages.push('the 360° projection tag may be lost');
+  // Since ffmpeg 7 encoders copy it, and a TV would take SDR for HDR.
+  const isStale = dynamic.length > 0 || (toSdr && isHdr(stream.color_transfer));
+  return {
+    filters: isStale && offers(filters, 'sidedata') ? ['sidedata=mode=delete'] : [],
+    notices: messages.map((message) => ({ code: 'metadata_dropped', message })),
+  };
+}
+
+/** The light levels of HDR10 as options of libx265. Before ffmpeg 7 nothing passes them on. */
+export function x265LightLevels(probe: Probe, stream: Stream): string[] {
+  const display = sideDataOf(probe, stream, 'Mastering display');
+  const light = sideDataOf(probe, stream, 'Content light level');
+  const params: string[] = [];
+  if (display !== undefined) {
+    // H.265 counts chromaticity in 0.00002 and luminance in 0.0001 cd/m².
+    const pair = (unit: number, ...keys: string[]): string =>
+      `(${keys.map((key) => Math.round(numberOf(display[key]) * unit))})`;
+    const xy = (name: string): string => pair(50_000, `${name}_x`, `${name}_y`);
+    const luminance = pair(10_000, 'max_luminance', 'min_luminance');
+    params.push(`master-display=G${xy('green')}B${xy('blue')}R${xy('red')}WP${xy('white_point')}L${luminance}`);
+  }
+  if (light !== undefined) params.push(`max-cll=${numberOf(light['max_content'])},${numberOf(light['max_average'])}`);
+  return params.length === 0 ? [] : ['-x265-params', params.join(':')];
+}

@@ -1,0 +1,42 @@
+/** Plans the tags. Left alone, ffmpeg drops the recording date and copies the location. */
+import type { Probe } from '../probe/probe.js';
+import { type Tags, tagOf } from '../probe/streams.js';
+import type { Step, Track } from './step.js';
+
+const LOCATION = /(?:^|[^a-z])(?:location|gps|xyz|latitude|longitude)/i;
+/** mkvmerge's statistics of a track, which are wrong once it is re-encoded. */
+const STATISTICS = /^(?:BPS|DURATION-|NUMBER_OF_|_STATISTICS_)/;
+const DATE = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d[\d.:+Z-]{0,16}$/;
+const ISO_6709 = /^[-+][-+\d.]{3,60}\/?$/;
+
+/** Output options and notices. */
+export function planMetadata({ format, streams }: Probe, tracks: readonly Track[], keepsLocation: boolean): Step {
+  const first = (pattern: RegExp, ...keys: string[]): string | undefined =>
+    keys
+      .flatMap((key) => [format, ...streams].map(({ tags }) => tagOf(tags, key) ?? ''))
+      .find((value) => pattern.test(value));
+  const set = (key: string, value: string | undefined): string[] =>
+    value === undefined ? [] : ['-metadata', `${key}=${value}`];
+  const options = [
+    ...set('creation_time', first(DATE, 'creation_time', 'com.apple.quicktime.creationdate', 'modification_date')),
+    ...tracks.flatMap(({ source, options }, at) =>
+      options['c'] === 'copy' ? [] : cleared(source.tags, STATISTICS, `:s:${at}`),
+    ),
+  ];
+  if (keepsLocation) {
+    // The MOV muxer does not write Apple's key.
+    const apple = tagOf(format.tags, 'location') ? undefined : first(ISO_6709, 'com.apple.quicktime.location.iso6709');
+    return { options: [...options, ...set('location', apple)] };
+  }
+  const removed = [
+    ...cleared(format.tags, LOCATION, ''),
+    ...tracks.flatMap(({ source }, at) => cleared(source.tags, LOCATION, `:s:${at}`)),
+  ];
+  const notices = removed.length === 0 ? [] : [{ code: 'location_removed', message: 'the location is removed' }];
+  return { options: [...options, ...removed], notices };
+}
+
+function cleared(tags: Tags | undefined, pattern: RegExp, specifier: string): string[] {
+  const keys = Object.keys(tags ?? {}).filter((key) => pattern.test(key) && /^[^=\p{Cc}]{1,200}$/u.test(key));
+  return keys.flatMap((key) => [`-metadata${specifier}`, `${key}=`]);
+}

@@ -1,0 +1,118 @@
+/**
+ * Plans the video filters: fields, size, colour, pixel aspect. The plan names no file and no encoder, and no filter
+ * adapts colours to the content, so it can be applied to each part of a video.
+ */
+import { type Capabilities, offers } from '../capabilities.js';
+import { MediaError } from '../media-error.js';
+import type { Notice } from '../notice.js';
+import type { Probe } from '../probe/probe.js';
+import { describe, isDecodable, mainVideo, numberOf, type Stream, tracksOf } from '../probe/streams.js';
+import { type ColourTarget, planColour } from './colour.js';
+import { frameRateOf, planTiming, type Timing } from './frame-rate.js';
+import { planSideData } from './hdr-metadata.js';
+import { planSize } from './size.js';
+import type { Step } from './step.js';
+
+/** What the video becomes. */
+export interface VideoTarget extends ColourTarget {
+  /** For interlaced input. `true` keeps the frame rate, `fields` doubles it, `false` encodes it as interlaced. */
+  readonly deinterlace: boolean | 'fields';
+  /** The limits of the long and the short side. */
+  readonly fit?: readonly [number, number];
+  /** Default: `playable`. */
+  readonly timing?: Timing;
+}
+
+/** How to get there. */
+export interface VideoPlan {
+  /** The input stream. */
+  readonly index: number;
+  /** To be joined with commas. */
+  readonly filters: readonly string[];
+  /** Output options: colour tags and field order. */
+  readonly options: readonly string[];
+  /** Output options for the frame rate. */
+  readonly timing: readonly string[];
+  readonly width: number;
+  readonly height: number;
+  /** Nominal, in frames per second. */
+  readonly frameRate: number;
+  readonly notices: readonly Notice[];
+}
+
+/** @throws MediaError no_video, input_unsupported */
+export function planVideo(probe: Probe, capabilities: Capabilities, target: VideoTarget): VideoPlan {
+  const stream = videoOf(probe, capabilities);
+  const order = fieldOrderOf(probe, stream);
+  const deinterlacer = target.deinterlace && ['bwdif', 'yadif'].find((name) => offers(capabilities.filters, name));
+  const source = frameRateOf(probe, stream);
+  const doubles = order !== undefined && deinterlacer && target.deinterlace === 'fields';
+  const rate = doubles ? source.rate.replace(/^\d+/, (top) => `${2 * Number(top)}`) : source.rate;
+  const timing = planTiming({ ...source, rate }, target.timing ?? 'playable', capabilities);
+  const size = planSize(probe, stream, target.fit);
+  const steps: Step[] = [];
+  if (order !== undefined) {
+    steps.push(deinterlacer ? deinterlace(deinterlacer, order, target, capabilities) : keepFields(order, target));
+  }
+  steps.push(
+    size,
+    planColour(stream, size, { ...target, keepsFields: order !== undefined && !deinterlacer }, capabilities),
+    planSideData(probe, stream, target.toSdr, capabilities),
+  );
+  // `scale` makes up for rounded sides with the pixel aspect, which is right for anamorphic video only.
+  if (Math.abs((numberOf(stream.sample_aspect_ratio) || 1) - 1) < 0.005) steps.push({ filters: ['setsar=1'] });
+  return {
+    index: stream.index,
+    filters: steps.flatMap(({ filters = [] }) => filters),
+    options: steps.flatMap(({ options = [] }) => options),
+    timing: timing.options ?? [],
+    width: size.width,
+    height: size.height,
+    frameRate: numberOf(rate),
+    notices: [...steps, timing].flatMap(({ notices = [] }) => notices),
+  };
+}
+
+/** The stream that is encoded. @throws MediaError no_video, input_unsupported */
+export function videoOf({ streams, label }: Probe, capabilities: Capabilities): Stream {
+  const stream = mainVideo(streams) ?? tracksOf(streams, 'video')[0];
+  if (stream === undefined) {
+    const advice = tracksOf(streams, 'audio').length > 0 ? '; use the preset "audio"' : '';
+    throw new MediaError('no_video', `${label} has no video${advice}`);
+  }
+  if (isDecodable(stream, capabilities)) return stream;
+  throw new MediaError('input_unsupported', `this ffmpeg cannot decode ${describe(stream)} of ${label}`);
+}
+
+function fieldOrderOf({ frames }: Probe, { field_order = '' }: Stream): 'tff' | 'bff' | undefined {
+  const frame = frames.find(({ interlaced_frame }) => interlaced_frame === 1);
+  if (frame !== undefined) return frame.top_field_first === 1 ? 'tff' : 'bff';
+  return /^[tb]{2}$/.test(field_order) ? (field_order.startsWith('t') ? 'tff' : 'bff') : undefined;
+}
+
+function deinterlace(filter: string, order: string, target: VideoTarget, { filters }: Capabilities): Step {
+  const notice = (rate: string): Notice[] => [
+    { code: 'deinterlaced', message: `interlaced video is deinterlaced${rate}` },
+  ];
+  if (target.deinterlace === 'fields') {
+    return {
+      filters: [`${filter}=mode=send_field:parity=${order}:deint=all`],
+      notices: notice(' to one frame per field'),
+    };
+  }
+  // Cameras and broadcasts also flag progressive frames as interlaced (PsF). `idet` clears their flag.
+  const detect = offers(filters, 'idet') ? ['idet'] : [];
+  return {
+    filters: [`setfield=${order}`, ...detect, `${filter}=mode=send_frame:deint=interlaced`],
+    notices: notice(''),
+  };
+}
+
+function keepFields(order: string, target: VideoTarget): Step {
+  const message = 'the video stays interlaced: this ffmpeg has neither bwdif nor yadif';
+  return {
+    filters: [`setfield=${order}`],
+    options: ['-flags:v', '+ildct'],
+    notices: target.deinterlace === false ? [] : [{ code: 'not_deinterlaced', message }],
+  };
+}

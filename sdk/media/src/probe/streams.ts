@@ -1,0 +1,92 @@
+/** ffprobe's description of a stream, under ffprobe's field names, and the questions that plans ask of it. */
+import { type Capabilities, offers } from '../capabilities.js';
+
+/** Text from the file: never trusted. */
+export type Tags = Readonly<Record<string, string>>;
+/** One entry of a `side_data_list`. */
+export type SideData = Readonly<Record<string, string | number>>;
+
+/** The fields of `-show_streams` that are used. */
+export interface Stream {
+  readonly index: number;
+  readonly codec_type?: string;
+  readonly codec_name?: string;
+  readonly codec_tag_string?: string;
+  readonly width?: number;
+  readonly height?: number;
+  readonly pix_fmt?: string;
+  readonly sample_aspect_ratio?: string;
+  readonly field_order?: string;
+  readonly color_range?: string;
+  readonly color_space?: string;
+  readonly color_transfer?: string;
+  readonly color_primaries?: string;
+  readonly r_frame_rate?: string;
+  readonly avg_frame_rate?: string;
+  readonly sample_fmt?: string;
+  readonly sample_rate?: string;
+  readonly channels?: number;
+  readonly channel_layout?: string;
+  readonly start_time?: string;
+  readonly duration?: string;
+  readonly nb_frames?: string;
+  readonly disposition?: Readonly<Record<string, number>>;
+  readonly tags?: Tags;
+  readonly side_data_list?: readonly SideData[];
+}
+
+/** Reads `2.5`, `30000/1001` or `16:9`. Zero for anything else, such as `N/A` and `0/0`. */
+export function numberOf(text: string | number | undefined): number {
+  const [top, bottom = 1] = String(text).split(/[/:]/);
+  const value = Number(top) / Number(bottom);
+  return Number.isFinite(value) ? value : 0;
+}
+
+/** Containers differ in the case of their keys. `key` is in lower case. */
+export function tagOf(tags: Tags | undefined, key: string): string | undefined {
+  return Object.entries(tags ?? {}).find(([name]) => name.toLowerCase() === key)?.[1];
+}
+
+/** ffmpeg shows cover art as a video stream. */
+export function isCover(stream: Stream): boolean {
+  return stream.disposition?.['attached_pic'] === 1;
+}
+
+/** The streams of one type, without cover art. */
+export function tracksOf(streams: readonly Stream[], type: string): Stream[] {
+  return streams.filter((stream) => stream.codec_type === type && !isCover(stream));
+}
+
+/** ffprobe learns a pixel or sample format from the decoder. It has none for a track that is announced but empty. */
+export function isDecodable(stream: Stream, capabilities?: Capabilities): boolean {
+  const { codec_name: codec, pix_fmt, sample_fmt, width, channels } = stream;
+  const isDescribed = (pix_fmt ?? sample_fmt ?? 'unknown') !== 'unknown' && (width ?? channels ?? 0) > 0;
+  return codec !== undefined && isDescribed && offers(capabilities?.decoders, codec);
+}
+
+/** The track that is marked as default, or else the first. */
+export function defaultOf(tracks: readonly Stream[]): Stream | undefined {
+  return tracks.find(({ disposition }) => disposition?.['default'] === 1) ?? tracks[0];
+}
+
+/** The video to encode. A remux can turn cover art into an ordinary track, so image codecs come last. */
+export function mainVideo(streams: readonly Stream[]): Stream | undefined {
+  const videos = tracksOf(streams, 'video').filter((stream) => isDecodable(stream));
+  return (
+    defaultOf(videos.filter(({ codec_name }) => codec_name !== 'mjpeg' && codec_name !== 'png')) ?? defaultOf(videos)
+  );
+}
+
+/** `audio track 2 (ac3, ger)`. The number is ffmpeg's stream index. */
+export function describe(stream: Stream): string {
+  const { codec_type: type = 'unknown', codec_name, codec_tag_string, index, tags } = stream;
+  const kind = isCover(stream) ? 'cover art' : type === 'attachment' ? type : `${type} track`;
+  const codec = (type === 'data' ? undefined : codec_name) ?? codec_tag_string;
+  const facts = [tagOf(tags, 'filename') ?? codec, tagOf(tags, 'language')].filter((fact) => fact && fact !== 'und');
+  return `${kind} ${index} (${printable(facts.join(', '))})`;
+}
+
+/** Text from a file, fit for one line on a terminal. */
+export function printable(text: string): string {
+  return text.slice(0, 160).replace(/\p{Cc}/gu, ' ');
+}

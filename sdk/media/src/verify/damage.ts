@@ -1,0 +1,110 @@
+/**
+ * Recognises truncated and damaged inputs. ffmpeg exits with 0 for them, and its log is the only evidence. It also logs
+ * errors for many healthy files, so only known signs of lost data count.
+ */
+import { MediaError } from '../media-error.js';
+import type { Notice } from '../notice.js';
+import { demuxerOf, leadInOf, type Probe } from '../probe/probe.js';
+import { mainVideo, numberOf, printable, type Stream, tracksOf } from '../probe/streams.js';
+
+/** The complaints that a healthy file of this kind causes. */
+export interface Tolerance {
+  readonly undecodablePackets: number;
+  readonly corruptPackets: boolean;
+}
+
+/** The first log line of each kind, without its prefixes. */
+export interface Complaints {
+  readonly truncation: string | undefined;
+  readonly damage: string | undefined;
+  readonly error: string | undefined;
+}
+
+const TRUNCATED = /partial file|File ended prematurely|Read error at pos/;
+const DAMAGED =
+  /corrupt decoded frame|error while decoding MB|^concealing \d|tex damaged|Invalid NAL unit size|PES packet size mismatch|EBML number|exceeds containing master|CRC (?:mismatch|error)|cu_qp_delta -?\d{1,9} is outside|CABAC_MAX_BIN|Error during demuxing|Input\/output error/;
+const CORRUPT_PACKET = /corrupt input packet|^Packet corrupt/;
+const UNDECODABLE = /^(?:Error while decoding stream|Error submitting packet to decoder|Decoding error)/;
+const LEVEL = /^((?:\[[^\]\n]{1,120}\] ){0,3}?)\[(info|warning|error|fatal)\] /;
+/** Byte streams are split and joined anywhere, which leaves a partial audio frame or a tag at each end. */
+const BYTE_STREAM = /^(?:mpeg|mpegts|avi|mp3|aac|e?ac3|dts)$/;
+const TS_PACKET_BYTES: readonly number[] = [188, 192, 204];
+
+/** Finds truncation before the encode, in formats for which ffprobe adapts the duration to the size of the file. */
+export function truncationOf(probe: Probe): MediaError | undefined {
+  const { label, streams, format, packets, log } = probe;
+  const demuxer = demuxerOf(probe);
+  const video = mainVideo(streams);
+  if (demuxer === 'avi' && video !== undefined && !hasPlaceholderLength(video)) {
+    const announced = numberOf(`${video.nb_frames}/${numberOf(video.avg_frame_rate)}`);
+    const present = numberOf(video.duration);
+    if (present > 0 && present < 0.95 * announced)
+      return incomplete(label, `it ends after ${partOf(present, announced)}`);
+  }
+  if (demuxer === 'mpegts') {
+    const sizes = [0, numberOf(packets.findLast(({ pos }) => pos)?.pos)].map((start) => numberOf(format.size) - start);
+    const isAligned = TS_PACKET_BYTES.some((bytes) => sizes.some((size) => size % bytes === 0));
+    if (!isAligned) return incomplete(label, 'it ends in the middle of a packet');
+  }
+  const isPcmWav = demuxer === 'wav' && streams[0]?.codec_name?.startsWith('pcm_');
+  if (isPcmWav && log.includes('Estimating duration') && !isStreamedWav(probe)) {
+    return incomplete(label, 'it does not have the length that its header announces');
+  }
+  return undefined;
+}
+
+/** An AVI that was written to a pipe announces 2^30 frames. */
+export function hasPlaceholderLength({ nb_frames }: Stream): boolean {
+  return numberOf(nb_frames) === 2 ** 30;
+}
+
+/** What to overlook in the log of an encode of this file. */
+export function toleranceOf(probe: Probe): Tolerance {
+  const demuxer = demuxerOf(probe);
+  const edges = BYTE_STREAM.test(demuxer) ? 2 * tracksOf(probe.streams, 'audio').length : 0;
+  return {
+    undecodablePackets: leadInOf(probe.packets) + edges,
+    // Joined transport streams break the continuity counter. Audio without a length ends with a short read.
+    corruptPackets: /^(?:mpegts|au|caf|w64|mp3)$/.test(demuxer) || isStreamedWav(probe),
+  };
+}
+
+/** Reads a log that was written with `-loglevel repeat+level+info`. */
+export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
+  const lines = log.split(/[\r\n]/).flatMap((line) => {
+    const [prefix, component, level] = LEVEL.exec(line) ?? [];
+    // Plain `info` lines quote the file's name and tags, which may say anything.
+    if (prefix === undefined || (level === 'info' && component === '')) return [];
+    return [{ level, text: line.slice(prefix.length).trim() }];
+  });
+  const first = (pattern: RegExp, skipped = 0): string | undefined =>
+    lines.filter(({ text }) => pattern.test(text))[skipped]?.text;
+  const damage =
+    first(DAMAGED) ??
+    first(UNDECODABLE, tolerance.undecodablePackets) ??
+    (tolerance.corruptPackets ? undefined : first(CORRUPT_PACKET));
+  const error =
+    lines.find(({ level, text }) => level === 'error' && text !== '')?.text ?? first(/^Packet corrupt .{0,40}dts = \d/);
+  return { truncation: first(TRUNCATED), damage: damage && printable(damage), error: error && printable(error) };
+}
+
+/** @throws the fault, unless the user accepts a damaged input */
+export function rejectOrNote(fault: MediaError | undefined, allowDamaged: boolean): Notice[] {
+  if (fault === undefined) return [];
+  if (!allowDamaged) throw fault;
+  return [{ code: fault.code, message: fault.message }];
+}
+
+/** The error for a truncated input. */
+export function incomplete(label: string, cause: string): MediaError {
+  return new MediaError('input_incomplete', `${label} is incomplete: ${cause}`);
+}
+
+/** `1.1 of 2 s` */
+export function partOf(presentSec: number, announcedSec: number): string {
+  return `${Number(presentSec.toFixed(1))} of ${Number(announcedSec.toFixed(1))} s`;
+}
+
+function isStreamedWav({ log }: Probe): boolean {
+  return log.includes('Ignoring maximum wav data size');
+}

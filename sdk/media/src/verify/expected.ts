@@ -1,0 +1,88 @@
+/** Derives what an output must contain from what its input announces, as far as that can be believed. */
+import { frameRateOf } from '../plan/frame-rate.js';
+import type { Container, Track } from '../plan/step.js';
+import { demuxerOf, type Probe } from '../probe/probe.js';
+import { isCover, numberOf, type Stream, tagOf } from '../probe/streams.js';
+import { hasPlaceholderLength, type Tolerance, toleranceOf } from './damage.js';
+
+/** A duration that the output must reach. */
+export interface Length {
+  /** Zero if unknown. */
+  readonly durationSec: number;
+  /** If not, a healthy file can fall short of it, and a shortfall alone is only a notice. */
+  readonly isFirm: boolean;
+}
+
+/** What `verifyOutput` checks. */
+export interface Expected extends Length {
+  /** The input's name in messages. */
+  readonly label: string;
+  readonly streams: readonly (Length & { readonly type: string; readonly codec: string })[];
+  /** How much shorter the output may be. */
+  readonly slackSec: number;
+  readonly tolerance: Tolerance;
+}
+
+/** Covers the priming and padding of audio codecs. */
+const MIN_SLACK_SEC = 0.25;
+const SLACK_FRAMES = 2;
+/** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
+const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
+
+/** `tracks` are those of the output. */
+export function expectedOf(probe: Probe, tracks: readonly Track[], container: Container): Expected {
+  const isFirm = STATES_DURATION.test(demuxerOf(probe)) && container !== 'other';
+  const video = tracks.find(({ source }) => typeOf(source) === 'video')?.source;
+  const rate = video && frameRateOf(probe, video);
+  const isKnown = !isEstimated(probe);
+  const streams = tracks.map(({ source, codec }) => ({
+    type: typeOf(source),
+    codec,
+    durationSec:
+      isKnown && isContinuous(source)
+        ? Math.max(0, endOf(probe, source) - Math.max(0, numberOf(source.start_time)))
+        : 0,
+    // The last frame of variable-rate video can last for any time, and ffmpeg does not always keep that.
+    isFirm: isFirm && !(source === video && rate?.isVariable),
+  }));
+  const longest = Math.max(0, ...streams.map(({ durationSec }) => durationSec));
+  // The file's duration is that of its longest stream, which may be one that is left out.
+  const isWhole = isKnown && probe.streams.every((stream) => tracks.some(({ source }) => source === stream));
+  const whole = numberOf(probe.format.duration) - Math.max(0, numberOf(probe.format.start_time));
+  return {
+    label: probe.label,
+    streams,
+    durationSec: longest || (isWhole ? Math.max(0, whole) : 0),
+    isFirm: streams.every((stream) => stream.isFirm),
+    slackSec: Math.max(MIN_SLACK_SEC, rate ? SLACK_FRAMES / numberOf(rate.rate) : 0),
+    tolerance: toleranceOf(probe),
+  };
+}
+
+/** ffprobe's `codec_type`, or `cover`. */
+export function typeOf(stream: Stream): string {
+  return isCover(stream) ? 'cover' : (stream.codec_type ?? 'unknown');
+}
+
+/** When a stream ends, in seconds. Zero if the file does not say. */
+export function endOf(probe: Probe, stream: Stream): number {
+  const demuxer = demuxerOf(probe);
+  if (demuxer === 'matroska') {
+    const tagged = (tagOf(stream.tags, 'duration') ?? '')
+      .split(':')
+      .reduce((sum, part) => sum * 60 + numberOf(part), 0);
+    // The tag can survive a cut.
+    return Math.min(tagged, numberOf(probe.format.duration));
+  }
+  // These give each stream the duration of the file.
+  if (/^(?:asf|flv|rm)$/.test(demuxer) || numberOf(stream.duration) <= 0) return 0;
+  return numberOf(stream.start_time) + numberOf(stream.duration);
+}
+
+function isContinuous(stream: Stream): boolean {
+  return typeOf(stream) === 'video' || typeOf(stream) === 'audio';
+}
+
+function isEstimated(probe: Probe): boolean {
+  return probe.log.includes('Estimating duration from bitrate') || probe.streams.some(hasPlaceholderLength);
+}

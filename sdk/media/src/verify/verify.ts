@@ -1,0 +1,90 @@
+/** Checks an output against its plan. The input's faults come first, because they explain the output's. */
+import { MediaError } from '../media-error.js';
+import type { Notice } from '../notice.js';
+import type { Plan } from '../plan/plan.js';
+import type { Probe } from '../probe/probe.js';
+import { numberOf, type Stream } from '../probe/streams.js';
+import { complaintsIn, incomplete, partOf, rejectOrNote } from './damage.js';
+import { type Expected, endOf, typeOf } from './expected.js';
+
+interface Shortfall {
+  readonly text: string;
+  readonly isFirm: boolean;
+}
+
+/**
+ * @param log what the planned command wrote to stderr
+ * @returns notices in addition to those of the plan
+ * @throws MediaError input_incomplete, input_damaged, output_mismatch
+ */
+export function verifyOutput({ expected, allowDamaged }: Plan, output: Probe, log: string): Notice[] {
+  const streams = matchStreams(expected, output);
+  const shortfall = shortfallOf(expected, output, streams);
+  const notices = rejectOrNote(faultOf(expected, log, shortfall), allowDamaged);
+  const missing = expected.streams.find((_, at) => streams[at] === undefined);
+  if (missing !== undefined) {
+    throw new MediaError(
+      'output_mismatch',
+      `the output for ${expected.label} lacks the planned ${missing.type} track (${missing.codec})`,
+    );
+  }
+  if (notices.length > 0) return notices;
+  const { error } = complaintsIn(log, expected.tolerance);
+  if (shortfall)
+    notices.push({
+      code: 'shorter',
+      message: `the output is shorter than the input's timestamps suggest: ${shortfall.text}`,
+    });
+  if (error) notices.push({ code: 'ffmpeg_error', message: `ffmpeg reported an error and carried on: ${error}` });
+  return notices;
+}
+
+/** The fault of the input that explains why the planned command failed, if its log shows one. */
+export function inputFault({ expected }: Plan, log: string): MediaError | undefined {
+  return faultOf(expected, log, undefined);
+}
+
+function faultOf(
+  { label, tolerance }: Expected,
+  log: string,
+  shortfall: Shortfall | undefined,
+): MediaError | undefined {
+  const { truncation, damage, error } = complaintsIn(log, tolerance);
+  if (truncation) return incomplete(label, shortfall?.text ?? 'it ends in the middle of its data');
+  if (shortfall?.isFirm) {
+    const cause = damage ?? error;
+    if (cause === undefined) return incomplete(label, shortfall.text);
+    return new MediaError('input_incomplete', `${label} is incomplete or damaged: ${shortfall.text} (${cause})`);
+  }
+  return damage ? new MediaError('input_damaged', `${label} is damaged: ${damage}`) : undefined;
+}
+
+/** The output's stream for each planned one. Muxers keep the order within a type only. */
+function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[] {
+  const left = [...output.streams];
+  return expected.streams.map(({ type, codec }) => {
+    const at = left.findIndex(
+      (stream) => typeOf(stream) === type && (type === 'attachment' || stream.codec_name === codec),
+    );
+    const [stream] = at < 0 ? [] : left.splice(at, 1);
+    // Matroska lists a video track even if no frame was written.
+    return type === 'video' && stream?.pix_fmt === undefined ? undefined : stream;
+  });
+}
+
+function shortfallOf(
+  expected: Expected,
+  output: Probe,
+  streams: readonly (Stream | undefined)[],
+): Shortfall | undefined {
+  const ends = streams.map((stream) => (stream ? endOf(output, stream) : 0));
+  const wholeSec = Math.max(numberOf(output.format.duration), ...ends);
+  const short = [
+    { ...expected, subject: 'it', endSec: wholeSec },
+    ...expected.streams.map((stream, at) => ({ ...stream, subject: `its ${stream.type}`, endSec: ends[at] ?? 0 })),
+  ].filter(({ endSec, durationSec }) => endSec > 0 && endSec < durationSec - expected.slackSec);
+  const worst = short.find(({ isFirm }) => isFirm) ?? short[0];
+  return (
+    worst && { text: `${worst.subject} ends after ${partOf(worst.endSec, worst.durationSec)}`, isFirm: worst.isFirm }
+  );
+}
