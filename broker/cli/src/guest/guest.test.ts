@@ -63,6 +63,21 @@ describe.runIf(requires('linux'))('how long nobody has used this computer', () =
     expect(await presence().idleMs()).toBe(0);
   });
 
+  it('keeping GNOME awake does not count as somebody', async () => {
+    files({ 'user/wayland-0': '' });
+    const flags = join(dir, 'inhibited');
+    program('gnome-session-inhibit', `echo "$2" > '${flags}'; exec cat`);
+    program('busctl', `case "$*" in *GetIdletime*) echo 90000;; *) grep -q idle '${flags}' && echo true;; esac`);
+    const hold = new WakeHold();
+    hold.set(true);
+    try {
+      await vi.waitFor(() => expect(readFileSync(flags, 'utf8')).toContain('suspend'), 30_000);
+      expect(await presence().idleMs()).toBe(90_000);
+    } finally {
+      hold.set(false);
+    }
+  });
+
   it('an X server is asked on its own display, and a desktop that answers nobody is unknown', async () => {
     files({ 'x11/X7': '' });
     expect(await presence().idleMs()).toBeNull();
@@ -104,7 +119,7 @@ describe.runIf(requires('linux'))('power', () => {
   it('keeps the computer awake with the first program that may, and lets it sleep again', async () => {
     const noted = join(dir, 'holders');
     program('gnome-session-inhibit', 'exit 1');
-    program('systemd-inhibit', `case "$*" in *sleep*) exit 1;; esac; echo $$ >> '${noted}'; exec cat`);
+    program('systemd-inhibit', `[ "$1" = --what=sleep ] || exit 1; echo $$ >> '${noted}'; exec cat`);
     const hold = new WakeHold();
     hold.set(true);
     await vi.waitFor(() => expect(existsSync(noted)).toBe(true), 5_000);
@@ -134,7 +149,7 @@ it.runIf(requires('linux'))(
   async () => {
     files({ 'user/wayland-0': '', idle: '999999' });
     program('busctl', `case "$*" in *GetIdletime*) cat '${join(dir, 'idle')}';; *) exit 1;; esac`);
-    program('systemd-inhibit', 'exec cat');
+    program('gnome-session-inhibit', 'exec cat');
     process.env['XDG_RUNTIME_DIR'] = join(dir, 'user');
     config('[[executor]]\nname = "ffmpeg"\n[guest]\naway_min = 5\npriority = "lowest"\nstay_awake = true\n');
     const up = new Up();

@@ -33,12 +33,13 @@ export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean 
 }
 
 const WHY = 'video work is running';
-/** `cat` ends with its standard input, so the computer may sleep again as soon as this process is gone. */
+/**
+ * `cat` ends with its standard input, so the host may sleep again as soon as this process is gone. Never inhibit `idle`:
+ * the screen would not lock, and GNOME, logind and swayidle would report our own inhibitor as a person at work.
+ */
 const LINUX = [
-  ['gnome-session-inhibit', '--inhibit', 'suspend:idle', '--reason', WHY, 'cat'],
-  ['systemd-inhibit', '--what=idle:sleep', '--who=reelhost', `--why=${WHY}`, 'cat'],
-  // Without a local login only this one is allowed.
-  ['systemd-inhibit', '--what=idle', '--who=reelhost', `--why=${WHY}`, 'cat'],
+  ['gnome-session-inhibit', '--inhibit', 'suspend', '--reason', WHY, 'cat'],
+  ['systemd-inhibit', '--what=sleep', '--who=reelhost', `--why=${WHY}`, 'cat'],
 ];
 
 /** Keeps the computer awake while `set(true)` was the last word. */
