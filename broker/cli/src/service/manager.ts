@@ -1,12 +1,22 @@
 /** systemd and launchd: where each keeps the file of our service, and the commands that start and stop it. */
+
 import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';
 
+const LOOK_EVERY_MS = 250;
+/** How long launchd may need to release a label after its process has ended. */
+const RELEASE_WITHIN_MS = 15_000;
+/** launchd's own `ExitTimeOut`. */
+const DEFAULT_EXIT_SEC = 20;
+
 /** How one service manager is used. Each command is a program with its arguments. */
 export interface Manager {
+  readonly name: 'systemd' | 'launchd';
   readonly file: string;
   readonly describe: (service: Service) => string;
   /** Ends well when the manager answers this user. */
@@ -28,6 +38,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
     const file = join(folder, `${LAUNCHD_LABEL}.plist`);
     const domain = isUsers ? `gui/${process.getuid?.()}` : 'system';
     return {
+      name: 'launchd',
       file,
       describe: launchdJob,
       answers: ['launchctl', 'print', domain],
@@ -41,6 +52,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
   const file = join(folder, 'reelhost.service');
   const systemctl = (...args: string[]): Command => ['systemctl', ...(mode === 'user' ? ['--user'] : []), ...args];
   return {
+    name: 'systemd',
     file,
     describe: systemdUnit,
     answers: systemctl('show', '--property=Version'),
@@ -49,6 +61,36 @@ export function managerOf(mode: 'system' | 'user'): Manager {
     stop: [systemctl('disable', '--quiet', '--now', 'reelhost')],
     forget: [systemctl('daemon-reload')],
   };
+}
+
+/** Stops the service and waits until it is gone. A stopped one is no error. @throws CommandError */
+export async function stopService({ name, file, stop, isRunning }: Manager): Promise<void> {
+  for (const command of stop) {
+    await runProgram(command).catch(async (error: Error) => {
+      // `bootout` fails for a job that is not loaded, and with EINPROGRESS for one that takes its time.
+      if (name === 'systemd' || (!error.message.includes('failed: 36:') && (await succeeds(isRunning)))) throw error;
+    });
+  }
+  if (name === 'systemd') return;
+  const job = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  const exitSec = Number(/ExitTimeOut<\/key>\s*<integer>(\d+)/.exec(job)?.[1] ?? DEFAULT_EXIT_SEC);
+  if (await eventually(async () => !(await succeeds(isRunning)), exitSec * 1_000 + RELEASE_WITHIN_MS)) return;
+  throw new CommandError(ExitCode.unexpected, `the service has not stopped; see: ${isRunning.join(' ')}`);
+}
+
+/** launchd refuses a label for some seconds after a stop, so it is asked again. @throws CommandError */
+export async function startService({ name, start }: Manager): Promise<void> {
+  for (const command of start) {
+    if (name === 'launchd' && (await eventually(() => succeeds(command), RELEASE_WITHIN_MS))) continue;
+    await runProgram(command);
+  }
+}
+
+async function eventually(holds: () => Promise<boolean>, withinMs: number): Promise<boolean> {
+  for (const until = Date.now() + withinMs; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+    if (await holds()) return true;
+  }
+  return false;
 }
 
 /** @throws CommandError with the first line of its error */

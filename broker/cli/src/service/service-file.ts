@@ -23,7 +23,8 @@ export const WRITTEN_BY = 'Written by "reelhost service install", which replaces
 /**
  * A unit for a user or for the system. Another start would not change the exit codes 2, 5, 77 and 78, nor a missing
  * Node (203). `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much memory. systemd before
- * 252 ignores the second `CPUWeight`.
+ * 252 ignores the second `CPUWeight`. A weight counts only among siblings, so the unit sits in the manager's root slice,
+ * beside the slices of all other programs.
  */
 export function systemdUnit({ command, env, stopWithinSec }: Service): string {
   const [program, ...args] = command;
@@ -43,7 +44,7 @@ TimeoutStopSec=${stopWithinSec}
 KillMode=mixed
 OOMPolicy=continue
 UMask=0077
-Slice=background.slice
+Slice=-.slice
 CPUWeight=1
 CPUWeight=idle
 
@@ -71,6 +72,8 @@ export function launchdJob({ command, env, stopWithinSec }: Service): string {
     ...entry('ThrottleInterval', '<integer>30</integer>'),
     ...entry('ExitTimeOut', `<integer>${stopWithinSec}</integer>`),
     ...entry('Umask', `<integer>${0o077}</integer>`),
+    // Any other type makes launchd throttle CPU and disk even on an idle Mac. `Nice` lets other programs come first.
+    ...entry('ProcessType', text('Interactive')),
     ...entry('Nice', '<integer>19</integer>'),
   ];
   return `<?xml version="1.0" encoding="UTF-8"?>

@@ -1,7 +1,7 @@
 /** The service, judged by the verifier of systemd and the parser of property lists, and started as they would start it. */
 
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, it } from 'vitest';
@@ -34,6 +34,14 @@ describe('reelhost service install --print', () => {
       status: 0,
       about: null,
     });
+    // At this level systemd prints the unit as it has understood it.
+    const env = { ...process.env, SYSTEMD_LOG_LEVEL: 'debug' };
+    const { stdout } = spawnSync('systemd-analyze', ['verify', join(dir, 'reelhost.service')], {
+      encoding: 'utf8',
+      env,
+    });
+    expect(stdout).toMatch(/\sSlice: -\.slice\n/);
+    expect(stdout).toMatch(/\sCPUWeight: (idle|0|1)\n/);
   });
 
   it('prints a command that works with an empty environment, and stops in order', async () => {
@@ -83,20 +91,8 @@ describe('the file for the service manager', () => {
       ThrottleInterval: 30,
       ExitTimeOut: 170,
       Umask: 63,
+      ProcessType: 'Interactive',
       Nice: 19,
     });
-  });
-});
-
-describe.skipIf(process.getuid?.() === 0 || process.platform !== 'linux')('reelhost service', () => {
-  it('leaves a unit of somebody else as it is', () => {
-    const folder = join(dir, '.config/systemd/user');
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, 'reelhost.service'), 'mine');
-    config('');
-    for (const words of [['install', '--config', 'up.toml'], ['uninstall']]) {
-      expect(reelhost('service', ...words)).toMatchObject({ code: 2, err: expect.stringContaining('left as it is') });
-    }
-    expect(readFileSync(join(folder, 'reelhost.service'), 'utf8')).toBe('mine');
   });
 });

@@ -19,7 +19,7 @@ import { readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { isForExecutors, type PartPlan, planParts } from '../up/plan.js';
 import { lingerFault } from './linger.js';
-import { faultOf, type Manager, managerOf, runProgram, succeeds } from './manager.js';
+import { faultOf, type Manager, managerOf, runProgram, startService, stopService, succeeds } from './manager.js';
 import { type Service, WRITTEN_BY } from './service-file.js';
 
 const HEALTHY_WITHIN_MS = 30_000;
@@ -47,14 +47,14 @@ export async function installService(options: { config?: string; print?: boolean
   if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${config.file}:\n  ${faults.join('\n  ')}`);
   refuseForeignFile(manager.file);
   await refuseWithoutManager(manager);
-  if (await succeeds(manager.isRunning)) for (const command of manager.stop) await runProgram(command);
+  if (await succeeds(manager.isRunning)) await stopService(manager);
   const { up } = await readHostStatus({ stateDir: config.stateDir });
   if (up?.alive === true && up.config !== LOCAL_HOST) {
     throw new CommandError(ExitCode.alreadyRunning, `reelhost up runs already as process ${up.pid}: stop it first`);
   }
   makePrivateFolder(dirname(manager.file));
-  writeWhole(manager.file, text);
-  for (const command of manager.start) await runProgram(command);
+  writeWhole(manager.file, text, { flush: true });
+  await startService(manager);
   const startedAt = Date.now();
   const host = await whenHealthy(config);
   const linger = places.mode === 'user' ? lingerFault() : null;
@@ -72,7 +72,8 @@ export async function installService(options: { config?: string; print?: boolean
 
 /** Stops the service and removes its file. Configuration and state stay. */
 export async function uninstallService(options: { print?: boolean; json?: boolean }): Promise<number> {
-  const { file, stop, forget } = managerOf(hostPaths().mode);
+  const manager = managerOf(hostPaths().mode);
+  const { file, stop, forget } = manager;
   const isThere = existsSync(file);
   if (options.print === true) {
     print(...[...stop, ['rm', file], ...forget].map((command) => command.join(' ')));
@@ -80,7 +81,7 @@ export async function uninstallService(options: { print?: boolean; json?: boolea
   }
   if (isThere) {
     refuseForeignFile(file);
-    for (const command of stop) await runProgram(command);
+    await stopService(manager);
     rmSync(file);
     for (const command of forget) await runProgram(command);
   }
