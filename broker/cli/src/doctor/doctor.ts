@@ -1,6 +1,6 @@
 /**
  * `reelhost doctor`: shows whether this computer is ready, and what repairs it. Ends with exit code 10 when a check
- * failed. Changes nothing and sends no credential.
+ * failed. Sends no credential. Changes nothing, but starts short-lived containers for a configured Remotion executor.
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
@@ -13,7 +13,7 @@ import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
 import { readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
-import { planParts } from '../up/plan.js';
+import { type PartPlan, planParts } from '../up/plan.js';
 import { version } from '../version.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
 import { checkGateway } from './network-checks.js';
@@ -31,7 +31,7 @@ export async function doctor(
     checkLimits(),
     configResult,
     ...(await checkBroker(actual)),
-    ...(await checkExecutors(executorVariables(config))),
+    ...(await checkExecutors(executorOf(config, 'ffmpeg')?.env ?? process.env, executorOf(config, 'remotion'))),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file)),
@@ -93,10 +93,13 @@ function nextStep(config: UpConfig | undefined, { state }: HostStatus): string |
   return 'encode a film: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
 }
 
-/** What `up` gives our own executors. */
-function executorVariables(config: UpConfig | undefined): NodeJS.ProcessEnv {
-  const parts = config === undefined ? [] : planParts(config, config.log_level, process.env);
-  return parts.find(({ kind, isOurs }) => kind === 'executor' && isOurs)?.env ?? process.env;
+/** What `up` gives one of our own executors; undefined if it is not configured. */
+function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 'env' | 'args'> | undefined {
+  const block = config?.executor.find((each) => each.name === name && each.command === undefined);
+  if (config === undefined || block === undefined) return undefined;
+  const parts = planParts({ ...config, executor: [block] }, config.log_level, process.env);
+  const part = parts.find(({ kind }) => kind === 'executor');
+  return part && { env: part.env, args: block.args };
 }
 
 /** A missing file is fine, unless `--config` names it. */
