@@ -58,6 +58,6 @@ export async function writeConfig(
   }
   makePrivateFolder(dirname(file));
   if (isThere && replace) renameSync(file, `${file}.old`);
-  writeWhole(file, text);
+  writeWhole(file, text, { flush: true });
   return config;
 }

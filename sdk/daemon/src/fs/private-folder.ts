@@ -5,8 +5,10 @@
  * An existing folder is closed to other users only if it is empty or has files of ours. So a daemon of root that gets
  * `/etc` by mistake does not close it. New files in an open folder are private all the same.
  */
+
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { flushFolderSync } from '../platform/flush.js';
 import { Refusal } from '../process/refusal.js';
 
 /** The files of our daemons in a state directory. */
@@ -22,7 +24,10 @@ const NOBODYS = 'lost+found';
  */
 export function takeStateFolder(path: string): string {
   if (path === '') throw new Refusal('invalid_state_dir', '--state-dir must not be empty');
+  const existing = nearestFolder(resolve(path));
   makePrivateFolder(resolve(path));
+  // A flushed journal is lost with its folder unless that folder's name is on the disk too.
+  for (let made = resolve(path); made !== existing; made = dirname(made)) flushFolderSync(dirname(made));
   const folder = realpathSync(path);
   checkStateFolder(folder);
   if ((statSync(folder).mode & 0o077) !== 0 && !isOthers(folder)) chmodSync(folder, 0o700);
