@@ -44,14 +44,14 @@ export interface MarkedProcess {
 
 /**
  * All living processes whose marker begins with `prefix` (`''`: any), without the calling process. Cost: about 4 ms per
- * 200 processes.
+ * 200 processes, so `among` may narrow the search.
  */
-export function markedProcesses(prefix: string): MarkedProcess[] {
+export function markedProcesses(prefix: string, among?: readonly number[]): MarkedProcess[] {
   const needle = `${MARKER_VARIABLE}=${prefix}`;
   const found: MarkedProcess[] = [];
-  let names: string[];
+  let names: readonly (string | number)[];
   try {
-    names = readdirSync('/proc');
+    names = among ?? readdirSync('/proc');
   } catch {
     return found;
   }

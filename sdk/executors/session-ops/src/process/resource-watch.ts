@@ -30,6 +30,8 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 
 /** Without /proc each look starts ps(1). */
 const LOOK_MS = process.platform === 'linux' ? 250 : 1_000;
+/** Reading environments is the dearest part of a look. The looks in between read those of new processes only. */
+const FULL_LOOK_EVERY = 8;
 
 interface Watched {
   readonly tree: ProcessTree;
@@ -39,6 +41,8 @@ interface Watched {
 /** Watches all programs of one executor with a single look at the process table. */
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
+  #looks = 0;
+  #known: ReadonlyMap<number, unknown> = new Map();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -63,7 +67,10 @@ export class ResourceWatch {
 
   #look(): void {
     const table = processTable();
-    const marked = markedProcesses('');
+    this.#looks += 1;
+    const unread = [...table.keys()].filter((pid) => this.#looks % FULL_LOOK_EVERY === 0 || !this.#known.has(pid));
+    const marked = markedProcesses('', unread);
+    this.#known = table;
     const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
     let all = 0;
     let largest: { watched: Watched; memory: number } | undefined;

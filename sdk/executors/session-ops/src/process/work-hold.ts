@@ -5,7 +5,6 @@
  * a session are held for half of a time limit at most, all together, and can still end in time.
  */
 import type { WorkGate } from '@reelhost/daemon/work-gate';
-import type { OpRun } from '../ops/op.js';
 import { holdTree, type ProcessTree, signalTree } from './process-tree.js';
 
 /** The broker must hear of a hold again after it was away. */
@@ -15,7 +14,11 @@ const MAX_SESSIONS = 4_096;
 
 interface HeldProgram {
   readonly tree: ProcessTree;
-  readonly run: Pick<OpRun, 'progress' | 'timeLimitMs' | 'sessionDir'>;
+  readonly run: {
+    readonly timeLimitMs: number;
+    readonly sessionDir: string;
+    progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
+  };
   heldAt: number | null;
   /** It was held as long as it may be. */
   release?: NodeJS.Timeout;
