@@ -8,7 +8,7 @@ import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import type { OpTable, Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
-import { folderFiles } from './session/folder-files.js';
+import { folderFiles, takeOverFolder } from './session/folder-files.js';
 import { checkSessionDir } from './session/session-path.js';
 
 /** The ops that every session executor serves. */
@@ -50,6 +50,8 @@ export async function runSessionOp<S extends Services>(
   const { dir } = job.session;
   const session = { id: basename(dir), dir };
   try {
+    // `close` removes everything, and must work in a folder that cannot be searched.
+    if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     return await op(job.args, {
       files:
         (await services.openFiles?.(session, job.op, context.signal)) ??

@@ -3,14 +3,17 @@
  * paths.
  */
 import { randomBytes } from 'node:crypto';
-import { constants } from 'node:fs';
+import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { open, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
-import { hostRoom, measure } from './disk-usage.js';
+import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
 import type { IncomingFile, OutgoingFile, SessionFiles } from './session-files.js';
 import { RESERVED_PREFIX, resolveFile, resolveSessionPath, resolveTarget } from './session-path.js';
+
+/** Exists at the top of a session while a download runs, so that no op has to search the session for partial files. */
+const DOWNLOAD_MARK = `${RESERVED_PREFIX}pending`;
 
 /** The bounds of a session's folder. */
 export interface FolderBounds {
@@ -21,6 +24,25 @@ export interface FolderBounds {
 
 /** The files below `folder`, an absolute path. */
 export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles {
+  const mark = join(folder, DOWNLOAD_MARK);
+  let downloads = 0;
+
+  async function newMarkedFile(path: string): Promise<IncomingFile> {
+    if (!exists(mark)) writeFileSync(mark, '', { flag: 'wx', mode: 0o600 });
+    downloads += 1;
+    const unmark = (): void => {
+      downloads -= 1;
+      if (downloads === 0) rmSync(mark, { force: true });
+    };
+    try {
+      const file = await newFile(path);
+      return { ...file, close: () => file.close().then(unmark) };
+    } catch (error) {
+      unmark();
+      throw error;
+    }
+  }
+
   return {
     async look(path) {
       const { kind, bytes } = await resolveSessionPath(folder, path);
@@ -32,14 +54,10 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
     },
     async target(path) {
       const { absolute, bytes } = await resolveTarget(folder, path);
-      return { bytes, create: () => newFile(absolute) };
+      return { bytes, create: () => newMarkedFile(absolute) };
     },
     async room() {
-      let usage = await measure(folder, bounds.sessionMaxFiles);
-      // A session runs one op at a time, so a partial file is what a killed executor left. No op could name it.
-      const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
-      for (const path of partials) await removeTree(Buffer.from(join(folder, path), 'latin1'));
-      if (partials.length > 0) usage = await measure(folder, bounds.sessionMaxFiles);
+      const usage = await removePartials(folder, bounds.sessionMaxFiles);
       if (usage.overflow !== undefined)
         throw new TaskError('disk_full', `the session has more than ${bounds.sessionMaxFiles} files and folders`);
       return {
@@ -49,6 +67,27 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
     },
     clear: () => emptyFolder(folder),
   };
+}
+
+/** Removes what a killed executor left of its downloads. Any executor may get the next op, so each op begins here. */
+export async function takeOverFolder(folder: string, maxFiles: number): Promise<void> {
+  if (exists(join(folder, DOWNLOAD_MARK))) await removePartials(folder, maxFiles);
+}
+
+/** A session runs one op at a time, so every partial file is abandoned. No op could name it. Returns what stays. */
+async function removePartials(folder: string, maxFiles: number): Promise<DiskUsage> {
+  const usage = await measure(folder, maxFiles);
+  const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
+  if (partials.length === 0) return usage;
+  // The mark goes last, in case this executor is killed too. The walk gives names as bytes, unlike `folder`.
+  for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARK), DOWNLOAD_MARK]) {
+    await removeTree(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]));
+  }
+  return measure(folder, maxFiles);
+}
+
+function exists(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 /** Opens a regular file for reading. */
