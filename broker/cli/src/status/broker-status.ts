@@ -1,5 +1,6 @@
 /** Asks the broker over its socket what it is doing. Waits a second at most. */
 import { existsSync } from 'node:fs';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
 import { type Activity, readActivity } from '../jobs/history.js';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
@@ -27,6 +28,8 @@ export interface BrokerStatus {
   readonly socketExists: boolean;
   readonly stats: Fields | null;
   readonly executors: readonly ExecutorStatus[];
+  /** Why executors that are connected offer nothing. They are not among `executors`. */
+  readonly faults: readonly ExecutorFault[];
   /** Null when it does not answer. */
   readonly activity: Activity | null;
 }
@@ -50,13 +53,15 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
     ]);
     const offers = (runtime: Fields): boolean =>
       Object.keys(fieldsOf(runtime['tasks'])).length > 0 || runtime['tasks_omitted'] !== undefined;
+    const connected = listOf(runtimes.data).filter(isFields).filter(offers).map(readExecutor);
     return {
       answers: true,
       code: null,
       reason: null,
       socketExists: true,
       stats: fieldsOf(stats.data),
-      executors: listOf(runtimes.data).filter(isFields).filter(offers).map(readExecutor),
+      executors: connected.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks)),
+      faults: connected.flatMap(faultsOf),
       activity,
     };
   } catch (error) {
@@ -68,6 +73,7 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       socketExists: existsSync(socket),
       stats: null,
       executors: [],
+      faults: [],
       activity: null,
     };
   } finally {
@@ -87,6 +93,11 @@ function failureOf(error: unknown, socket: string): [BrokerStatus['code'], strin
     default:
       return ['broker_failed', (error as Error).message];
   }
+}
+
+function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
+  const { code, message, fix } = fieldsOf(fieldsOf(tasks[EXECUTOR_FAULT_TASK])['attributes']);
+  return typeof code === 'string' ? [{ code, message: textOf(message) ?? code, fix: textOf(fix) }] : [];
 }
 
 function readExecutor(runtime: Fields): ExecutorStatus {

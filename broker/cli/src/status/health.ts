@@ -1,7 +1,7 @@
 /** `reelhost health`: the answer for probes is the exit code: 0 healthy, 3 not running, 4 not healthy. */
 import { ExitCode } from '../exit-codes.js';
 import type { PathOptions } from '../host/paths.js';
-import { print, printJson } from '../terminal/terminal.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 import { readHostStatus } from './host-status.js';
 
 /** The troubles that matter to `--live`: a daemon does not run or answer. */
@@ -20,8 +20,10 @@ export async function health(options: PathOptions & { live?: boolean; json?: boo
   const code =
     found.state === 'not_running' ? ExitCode.notRunning : troubles.length > 0 ? ExitCode.unhealthy : ExitCode.done;
   const mode = options.live === true ? 'live' : 'ready';
+  const warnings = options.live === true ? [] : found.warnings;
+  if (options.json !== true) for (const { message } of warnings) remark(`warning: ${message}`);
   if (options.json === true)
-    printJson({ schema: 'reelhost.health/1', probe: mode, ok: code === ExitCode.done, troubles });
+    printJson({ schema: 'reelhost.health/1', probe: mode, ok: code === ExitCode.done, troubles, warnings });
   else print(code === ExitCode.done ? 'ok' : troubles.map(({ message }) => message).join('; '));
   return code;
 }

@@ -10,7 +10,7 @@ import { formatBytes, formatDuration } from '../terminal/amounts.js';
 import { readUpStatus, type UpStatus } from '../up/status-file.js';
 import { type BridgeStatus, readBridgeStatus } from './bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from './broker-status.js';
-import { fieldsOf, isFields, numberOf } from './json-fields.js';
+import { fieldsOf, isFields, numberOf, textOf } from './json-fields.js';
 
 /** Something a person should know. */
 export interface Trouble {
@@ -58,7 +58,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));
   const state = !runs ? 'not_running' : troubles.length === 0 ? 'healthy' : 'unhealthy';
   const at = new Date().toISOString();
-  const warnings = [...journalWarnings(broker), ...unservedWarnings(broker)];
+  const warnings = [...journalWarnings(broker), ...unservedWarnings(broker), ...sandboxWarnings(broker)];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake };
   const work = readGate(stateDir);
@@ -95,7 +95,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
     }[broker.code];
     return [{ code: broker.code, message: `broker: ${broker.reason}`, fix: fix && adviceFor('broker', up, fix) }];
   }
-  const troubles: Trouble[] = [];
+  const troubles: Trouble[] = [...broker.faults];
   const { space, journal } = broker.stats ?? {};
   if (fieldsOf(space)['low'] === true) {
     const reserve = formatBytes(numberOf(fieldsOf(space)['reserve_bytes']) ?? 0);
@@ -111,7 +111,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  if (broker.executors.length === 0) {
+  if (broker.executors.length === 0 && broker.faults.length === 0) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => name.startsWith('executor'));
     const fix = isKept ? 'see: reelhost logs, reelhost doctor' : 'start one: reelhost executor ffmpeg';
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
@@ -125,6 +125,17 @@ function journalWarnings({ stats }: BrokerStatus): Trouble[] {
   if (size < limit * WAL_WARNING_SHARE) return [];
   const message = `the journal's log has grown to ${formatBytes(size)}; at ${formatBytes(limit)} no new work is taken`;
   return [{ code: 'journal_grows', message, fix: 'end the process that reads broker.sqlite (a copy, an SQL shell)' }];
+}
+
+/** No sandbox passed its self-test, and none is required. */
+function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
+  const missing = executors
+    .flatMap(({ tasks }) => Object.values(tasks))
+    .map((task) => fieldsOf(fieldsOf(task)['attributes'])['sandboxMissing'])
+    .find(isFields);
+  if (missing === undefined) return [];
+  const message = `no sandbox can start, so ffmpeg runs unconfined (${textOf(missing['reason'])})`;
+  return [{ code: 'sandbox_none', message, fix: `${textOf(missing['fix'])}; then restart reelhost` }];
 }
 
 /** Jobs that wait for ever unless somebody starts a program. */

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { describe, expect, it } from 'vitest';
 import { children, config, dir, PACKAGE, REELHOST, REGISTERED_EXECUTOR, reelhost, Up } from '../../tests/host.js';
@@ -81,7 +82,7 @@ describe('a host without a gateway', () => {
 });
 
 describe('a socket that does not lead to a broker of ours', () => {
-  it.runIf(process.getuid?.() === 0)('belongs to another user, and is named with owner and mode', async () => {
+  it.runIf(requires('root'))('belongs to another user, and is named with owner and mode', async () => {
     await startHost();
     chownSync(join(dir, 'run', 'b.sock'), 4_321, 4_321);
     const { troubles } = look();
@@ -93,10 +94,9 @@ describe('a socket that does not lead to a broker of ours', () => {
     const { pid } = await up.event('up.part_started', { part: 'broker' });
     process.kill(Number(pid), 'SIGKILL');
     await up.event('up.part_died');
-    const began = performance.now();
-    const { code } = await readBrokerStatus(join(dir, 'run', 'b.sock'));
+    // If it waited for this limit, the test would time out.
+    const { code } = await readBrokerStatus(join(dir, 'run', 'b.sock'), 3_600_000);
     expect(code).toBe('broker_not_running');
-    expect(performance.now() - began).toBeLessThan(500);
   });
 });
 

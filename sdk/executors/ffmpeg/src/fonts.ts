@@ -11,6 +11,9 @@ import { fileURLToPath } from 'node:url';
 /** Compared by its numbers with `requires.fontsetVersion`. */
 export const FONTSET_VERSION = '1.0.0';
 
+/** The filters that use the fonts. An ffmpeg that lacks one announces no font set. */
+export const TEXT_FILTERS: readonly string[] = ['drawtext', 'subtitles'];
+
 /** What children need to know. Paths are absolute. */
 export interface FontSet {
   version: string;

@@ -7,12 +7,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
-import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
-import { openFontSet } from './fonts.js';
-import { findPrograms, type Programs } from './probe/programs.js';
+import { installHint, sandboxAdvice } from './probe/advice.js';
+import type { Capabilities } from './probe/capabilities.js';
+import type { Programs } from './probe/programs.js';
 import type { Sandbox, SandboxName } from './sandbox/sandbox.js';
-import { selectSandbox } from './sandbox/select.js';
+import { openToolchain, sandboxReasons } from './toolchain.js';
+
+/** The parts that some builds of ffmpeg leave out, and what needs each. */
+const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Record<string, string>>>> = {
+  encoders: {
+    libx264: 'the MP4 presets and most gateway jobs',
+    libx265: 'archive-h265',
+    prores_ks: 'edit-proxy',
+    aac: 'MP4 audio',
+  },
+  decoders: { h264: 'most videos', hevc: 'videos from phones' },
+  filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles', zscale: 'converting HDR' },
+};
 
 /** Checks this computer for the executor, with the variables that it would get. */
 export async function checkHost(variables: Readonly<Record<string, string | undefined>>): Promise<CheckResult[]> {
@@ -22,18 +34,26 @@ export async function checkHost(variables: Readonly<Record<string, string | unde
     const [warning] = warnings;
     const program =
       warning === undefined ? pass('ffmpeg', `ffmpeg ${version}`) : warn('ffmpeg', warning, 'install a newer one');
-    return [program, sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto')];
+    const lists = (['encoders', 'decoders', 'filters'] as const).map((kind) =>
+      listCheck(kind, report.capabilities[kind]),
+    );
+    return [program, ...lists, sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto')];
   } catch (error) {
     if (!(error instanceof ExecutorUnusable)) throw error;
     return [fail('ffmpeg', error.message, null), skip('sandbox', 'cannot be tried without a usable ffmpeg')];
   }
 }
 
+function listCheck(kind: keyof typeof NEEDED, listed: readonly string[]): CheckResult {
+  if (listed.length === 0) return warn(kind, `ffmpeg did not list its ${kind}`, `see what "ffmpeg -${kind}" prints`);
+  const missing = Object.entries(NEEDED[kind]).filter(([name]) => !listed.includes(name));
+  if (missing.length === 0) return pass(kind, Object.keys(NEEDED[kind]).join(', '));
+  const names = missing.map(([name, use]) => `${name} (for ${use})`).join(', ');
+  return warn(kind, `this ffmpeg lacks ${names}`, `use a full build: ${installHint()}`);
+}
+
 function sandboxCheck({ name, network, notTaken }: SandboxReport, mode: string): CheckResult {
-  const install =
-    process.platform === 'linux'
-      ? 'apt install bubblewrap, and allow unprivileged user namespaces; or util-linux 2.41 or newer for Landlock'
-      : 'there is none for this system; only the argv validator protects it';
+  const install = sandboxAdvice();
   const why = notTaken.length === 0 ? '' : ` (${notTaken.join('; ')})`;
   if (name === 'none' && mode === 'required')
     return fail(
@@ -53,6 +73,7 @@ export interface SandboxReport {
   network: Sandbox['network'];
   notTaken: readonly string[];
   programs: Programs;
+  capabilities: Capabilities;
 }
 
 /**
@@ -63,22 +84,16 @@ export async function reportSandbox(variables: Readonly<Record<string, string | 
   const scratch = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-report-'));
   const nextMarker = markerSequence(ownerMarker());
   try {
-    const programs = await findPrograms({ variables, nextMarker });
-    const fonts = await openFontSet(scratch);
-    const notTaken: string[] = [];
-    const { name, network } = await selectSandbox('auto', {
-      ffmpeg: programs.ffmpeg,
-      readable: { paths: [fonts.folder, fonts.fontconfigFile] },
-      environment: childEnvironment({
-        home: fonts.home,
-        temporary: fonts.home,
-        fontconfigFile: fonts.fontconfigFile,
-      }),
-      scratch,
-      nextMarker,
-      note: (mechanism, reason) => notTaken.push(`${mechanism}: ${reason}`),
-    });
-    return { name, network, notTaken, programs };
+    const gpu = { for: 'off', device: undefined } as const;
+    const toolchain = await openToolchain({ variables, nextMarker, scratch, mode: 'auto', gpu });
+    const { sandbox, programs, capabilities } = toolchain;
+    return {
+      name: sandbox.name,
+      network: sandbox.network,
+      notTaken: sandboxReasons(toolchain),
+      programs,
+      capabilities,
+    };
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

@@ -5,13 +5,14 @@
  */
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { requires } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type MediaKit, type MediaSession, openMediaKit } from './media-session.test-kit.js';
 
 const current = process.env['REELHOST_CURRENT_FFMPEG'];
 const builds: [string, Record<string, string | undefined>][] = [
   ['the ffmpeg of the tests', {}],
-  ...(current ? [['a current ffmpeg', { REELHOST_FFMPEG: current }] as [string, Record<string, string>]] : []),
+  ['a current ffmpeg', { REELHOST_FFMPEG: current }],
 ];
 /** A clip with cuts each second and a second of silence; every pipeline starts from it. */
 const SOURCE =
@@ -19,6 +20,8 @@ const SOURCE =
   "-af volume=0:enable='between(t,1,2.5)' -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 25 -c:a aac -shortest";
 
 describe.each(builds)('with %s', (_name, variables) => {
+  const isThere = !('REELHOST_FFMPEG' in variables) || requires('current-ffmpeg');
+  beforeEach(({ skip }) => skip(!isThere));
   let kit: MediaKit;
   let s: MediaSession;
   beforeAll(async () => {

@@ -8,6 +8,7 @@
  * scratch folder removed.
  */
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
@@ -66,8 +67,8 @@ export interface ExecutorHost<Table extends OptionTable = OptionTable> {
   readonly scratch: string;
   /** A marker for the next child process, see process/marker.ts. */
   nextMarker(): string;
-  /** Offers the tasks with these attributes from now on; undefined withdraws them. */
-  offer(attributes: JsonObject | undefined): void;
+  /** Offers the tasks with these attributes from now on; undefined withdraws them, and `reelhost health` shows `fault`. */
+  offer(attributes: JsonObject | undefined, fault?: ExecutorFault): void;
 }
 
 /** What `open` prepared. */
@@ -149,12 +150,14 @@ async function serve<Own extends object, Table extends OptionTable>(
     () => options['state-dir'],
     (now) => {
       hold.apply(now);
-      if (opened !== undefined) offer(offered);
+      if (opened !== undefined) offer(...offered);
     },
   );
-  let offered: JsonObject | undefined;
-  const offer = (attributes: JsonObject | undefined): void => {
-    offered = attributes;
+  let offered: Parameters<ExecutorHost['offer']> = [undefined];
+  const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
+    if (offered[1] !== undefined) executor?.removeTask(EXECUTOR_FAULT_TASK);
+    if (fault !== undefined) executor?.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
+    offered = [attributes, fault];
     // What is offered first comes from the answer of `open`.
     if (executor === undefined) return;
     const tasks = attributes === undefined ? {} : defineAll(attributes);
@@ -191,7 +194,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       ...(local && gate.current().isOpen && { [local.task]: localDefinition(local, services, log) }),
     });
     const attributes = opened?.attributes ?? {};
-    offered = attributes;
+    offered = [attributes];
     executor = createExecutor({
       socketPath: options.socket,
       runtimeId: options['runtime-id'],

@@ -2,6 +2,7 @@
  * `ffmpeg` and `ffprobe`: the argv is validated, rebuilt, and run in the session's folder behind the sandbox. The
  * validator looks at the files as they are now, not as they were staged.
  */
+import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
@@ -25,6 +26,10 @@ import type { MediaServices } from './services.js';
 export const STDERR_TAIL_BYTES = 64 * 1024;
 /** At most this many progress messages a second. */
 const REPORT_MS = 250;
+
+/** How the programs around ffmpeg report that they could not start it. ffmpeg starts a line so for a file of that name. */
+const WRAPPER_ERROR = /^(?:bwrap|setpriv|unshare|prlimit|sandbox-exec): /;
+const WRAPPER_ERROR_BYTES = 512;
 
 const mediaArgs = z.object({
   argv: z.array(z.string()),
@@ -125,7 +130,7 @@ export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices
   variables?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
-/** Runs a program in the session, behind the sandbox. */
+/** Runs a program in the session, behind the sandbox. @throws TaskError sandbox_unavailable, and those of `runProgram` */
 export async function execute(
   name: 'ffmpeg' | 'ffprobe',
   argv: readonly string[],
@@ -134,18 +139,41 @@ export async function execute(
   { onStdout, onStderr, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
-  const { sandbox, programs, environment, programLost } = op.services;
+  const { sandbox, programs, environment, programLost, findFault } = op.services;
   const inner = programs[name];
-  const sinks = { stdio, ...(onStdout && { onStdout }), ...(onStderr && { onStderr }) };
+  const logStart = new HeadBuffer(WRAPPER_ERROR_BYTES);
+  const keepLog = (chunk: Buffer): void => {
+    logStart.feed(chunk);
+    onStderr?.(chunk);
+  };
+  const sinks = { stdio, onStderr: keepLog, ...(onStdout && { onStdout }) };
   const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
   const merged = Object.entries({ ...wrapped.environment, ...variables });
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
+  let end: ProgramEnd;
   try {
-    return await runProgram(op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
+    end = await runProgram(op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
   } catch (error) {
-    if (error instanceof TaskError && error.code === `${name}_unavailable`) programLost(name, error.message);
+    if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
+    const fault = await findFault?.();
+    if (fault !== undefined) throw faultError(fault);
+    programLost(name, error.message);
     throw error;
   }
+  if (end.exitCode === 0) return end;
+  // A sandbox that cannot start exits with the same codes as ffmpeg. Only a trial without the job's input may withdraw
+  // the tasks, because that input can shape the log.
+  const fault = await findFault?.();
+  if (fault !== undefined) throw faultError(fault);
+  const [firstLine = ''] = Buffer.from(logStart.bytes()).toString('utf8').split('\n');
+  if (!WRAPPER_ERROR.test(firstLine) || argv.some((word) => WRAPPER_ERROR.test(`${word}: `))) return end;
+  throw faultError({ code: 'sandbox_unavailable', message: `the sandbox cannot start: ${firstLine}`, fix: null });
+}
+
+/** The error of a job that met a fault of the host. It may go to a gateway, so it names none of the owner's folders. */
+export function faultError({ code, message }: ExecutorFault): TaskError {
+  const cause = message.replace(/\/[^:;]*\//g, '');
+  return new TaskError(code, `${cause} (a fault of the host; see "reelhost health" there)`, { retryable: true });
 }
 
 function tailText(tail: TailBuffer, run: Pick<OpRun<MediaServices>, 'services' | 'sessionDir'>): string {

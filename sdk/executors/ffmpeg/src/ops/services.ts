@@ -1,4 +1,5 @@
 /** What the ops `ffmpeg` and `ffprobe` need besides the services of every session executor. */
+import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import type { Services } from '@reelhost/session-ops/ops/op';
 import type { Capabilities } from '../probe/capabilities.js';
 import type { Programs } from '../probe/programs.js';
@@ -22,6 +23,10 @@ export interface MediaOwnServices {
   gpu: GpuSettings;
   /** A program cannot be started any more: its tasks are withdrawn. */
   programLost(program: 'ffmpeg' | 'ffprobe', message: string): void;
+  /** Restores what the system has cleaned away. It may replace the fields above, so call it before reading them. */
+  prepare?(): Promise<ExecutorFault | undefined>;
+  /** Tests whether ffmpeg starts in its sandbox. A fault withdraws the tasks. */
+  findFault?(): Promise<ExecutorFault | undefined>;
 }
 
 /** All services of its ops. */

@@ -12,7 +12,7 @@ import type { GpuSettings } from '../ops/services.js';
 import type { Sandbox, ShownDevices } from '../sandbox/sandbox.js';
 import { gpuDevices } from './gpu-devices.js';
 import type { ProbeMemory } from './probe-memory.js';
-import { probeOutput } from './programs.js';
+import { type ProbeAnswer, probeAnswer } from './programs.js';
 
 /** What is advertised besides the version. */
 export interface Capabilities {
@@ -43,13 +43,18 @@ export interface CapabilityQuestion {
   /** Time limit of each question in ms; default PROBE_TIMEOUT_MS. */
   timeoutMs?: number;
   memory?: ProbeMemory;
+  /** Gets each hardware encoder that has a device here and does not work. */
+  note?(encoder: string, reason: string): void;
 }
 
 /** Never rejects. */
 export async function probeCapabilities(question: CapabilityQuestion): Promise<Capabilities> {
   const { ffmpeg, sandbox, memory } = question;
   const ask = async (list: string): Promise<string> => {
-    const run = () => answer(question, [list], question.timeoutMs);
+    const run = async (): Promise<string | undefined> => {
+      const answer = await askFfmpeg(question, [list], question.timeoutMs);
+      return answer.kind === 'printed' ? answer.output : undefined;
+    };
     return (await (memory?.recall(`${list} in ${sandbox.name}`, [ffmpeg], run) ?? run())) ?? '';
   };
   const [encoderTable, decoderTable, filterTable] = await Promise.all([
@@ -71,25 +76,29 @@ async function tryEncoders(question: CapabilityQuestion, names: readonly string[
   const working: string[] = [];
   const until = performance.now() + TRIALS_BUDGET_MS;
   for (const name of names) {
-    if (performance.now() > until) break;
     const kind = gpuKindOf(name);
     const devices = kind && gpuDevices(kind, question.gpu.device);
     if (devices === undefined) continue;
+    if (performance.now() > until) {
+      question.note?.(name, 'not tried, because the other trials took too long');
+      continue;
+    }
     const [device, filters] = kind === 'vaapi' ? [`-vaapi_device ${devices.nodes[0]} `, `-vf ${UPLOAD} `] : ['', ''];
     const trial = `${device}-v error -f lavfi -i color=size=256x256:rate=1 -frames:v 1 ${filters}-c:v ${name} -f null -`;
-    const output = await answer(question, trial.split(' '), TRIAL_TIMEOUT_MS, devices);
-    if (output !== undefined) working.push(name);
+    const answer = await askFfmpeg(question, trial.split(' '), TRIAL_TIMEOUT_MS, devices);
+    if (answer.kind === 'printed') working.push(name);
+    else question.note?.(name, answer.reason);
   }
   return working;
 }
 
-/** Standard output, or undefined when the program hung, flooded, failed or could not be started. */
-async function answer(
+/** Runs ffmpeg in the sandbox. Never rejects. */
+export async function askFfmpeg(
   question: CapabilityQuestion,
   argv: string[],
   timeoutMs?: number,
   devices?: ShownDevices,
-): Promise<string | undefined> {
+): Promise<ProbeAnswer> {
   const command = question.sandbox.wrap({
     program: question.ffmpeg,
     argv: ['-hide_banner', '-nostdin', ...argv],
@@ -99,7 +108,8 @@ async function answer(
   });
   const { environment, inputs } = command;
   const more = { marker: question.nextMarker(), environment, inputs, cwd: question.folder };
-  return probeOutput(command.program, command.argv, timeoutMs === undefined ? more : { ...more, timeoutMs }).catch(
-    () => undefined,
-  );
+  return probeAnswer(command.program, command.argv, { ...more, timeoutMs }).catch((error: Error) => ({
+    kind: 'failed',
+    reason: error.message,
+  }));
 }

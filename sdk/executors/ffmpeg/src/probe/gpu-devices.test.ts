@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires, requiresThat } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMediaKit } from '../media-session.test-kit.js';
 import { gpuDevices } from './gpu-devices.js';
@@ -35,7 +36,7 @@ function node(name: string): void {
 }
 const [INTEL, AMD, NVIDIA] = ['0x8086', '0x1002', '0x10de'];
 
-describe.runIf(process.platform === 'linux')('the nodes of an encoder', () => {
+describe.runIf(requires('linux'))('the nodes of an encoder', () => {
   const nodes = (...question: Parameters<typeof gpuDevices> extends [infer K, ...unknown[]] ? [K, string?] : never) =>
     gpuDevices(question[0], question[1], root)?.nodes.map((path) => path.slice(root.length));
 
@@ -60,6 +61,11 @@ describe.runIf(process.platform === 'linux')('the nodes of an encoder', () => {
     );
   });
 
+  it('WSL2 shows the card as dxg', () => {
+    node('dxg');
+    expect(nodes('nvenc')).toEqual(['/dev/dxg']);
+  });
+
   it('the owner may choose another card, and only one that is there', () => {
     card(128, INTEL ?? '');
     card(129, AMD ?? '');
@@ -81,33 +87,36 @@ const mayMakeNodes = (): boolean => {
   return canOpen;
 };
 
-it.runIf(process.platform === 'linux' && mayMakeNodes())(
-  'a sandbox shows the node to the argv that needs it, and to no other',
-  async () => {
-    card(128, INTEL ?? '');
-    const path = join(root, 'dev/dri/renderD128');
-    rmSync(path);
-    spawnSync('mknod', ['-m', '666', path, 'c', '1', '3']);
-    const devices = gpuDevices('vaapi', undefined, root);
-    const kit = await openMediaKit();
-    try {
-      const { dir } = await kit.session();
-      const write = (shown: typeof devices): number | null => {
-        const { sandbox, programs, environment } = kit.services;
-        const argv = ['-v', 'error', '-f', 'lavfi', '-i', 'anullsrc', '-t', '1', '-f', 'wav', '-y', path];
-        const program = programs.ffmpeg;
-        const command = sandbox.wrap({ program, argv, sessionDir: dir, environment, devices: shown });
-        const [input, filter] = command.inputs ?? [];
-        writeFileSync(join(root, 'args'), input ?? '');
-        writeFileSync(join(root, 'filter'), filter ?? '');
-        const script = `exec "$@" 3< '${join(root, 'args')}' 4< '${join(root, 'filter')}'`;
-        const words = ['-c', script, 'sh', command.program, ...command.argv];
-        return spawnSync('sh', words, { cwd: dir, env: command.environment }).status;
-      };
-      expect(write(devices)).toBe(0);
-      if (kit.services.sandbox.name !== 'none') expect(write(undefined)).not.toBe(0);
-    } finally {
-      await kit.close();
-    }
-  },
-);
+it.runIf(
+  requires('bubblewrap') &&
+    requiresThat(
+      'device-nodes',
+      mayMakeNodes() ? undefined : 'run as root, with a temporary folder that allows devices',
+    ),
+)('a sandbox shows the node to the argv that needs it, and to no other', async () => {
+  card(128, INTEL ?? '');
+  const path = join(root, 'dev/dri/renderD128');
+  rmSync(path);
+  spawnSync('mknod', ['-m', '666', path, 'c', '1', '3']);
+  const devices = gpuDevices('vaapi', undefined, root);
+  const kit = await openMediaKit();
+  try {
+    const { dir } = await kit.session();
+    const write = (shown: typeof devices): number | null => {
+      const { sandbox, programs, environment } = kit.services;
+      const argv = ['-v', 'error', '-f', 'lavfi', '-i', 'anullsrc', '-t', '1', '-f', 'wav', '-y', path];
+      const program = programs.ffmpeg;
+      const command = sandbox.wrap({ program, argv, sessionDir: dir, environment, devices: shown });
+      const [input, filter] = command.inputs ?? [];
+      writeFileSync(join(root, 'args'), input ?? '');
+      writeFileSync(join(root, 'filter'), filter ?? '');
+      const script = `exec "$@" 3< '${join(root, 'args')}' 4< '${join(root, 'filter')}'`;
+      const words = ['-c', script, 'sh', command.program, ...command.argv];
+      return spawnSync('sh', words, { cwd: dir, env: command.environment }).status;
+    };
+    expect(write(devices)).toBe(0);
+    expect(write(undefined)).not.toBe(0);
+  } finally {
+    await kit.close();
+  }
+});

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import type { GpuKind } from '../core/gpu.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
 
-const NVIDIA = /^nvidia(?:\d+|ctl|-uvm|-uvm-tools|-modeset)$/;
+/** Under WSL2 the card is `dxg`, and its driver lies in /usr/lib/wsl. */
+const NVIDIA = /^(?:nvidia(?:\d+|ctl|-uvm|-uvm-tools|-modeset)|dxg)$/;
 const RENDER = /^renderD\d+$/;
 
 /** PCI vendors that an interface serves. NVIDIA's own driver has no VAAPI. */
@@ -31,7 +32,7 @@ export function gpuDevices(kind: GpuKind, chosen?: string, root = ''): ShownDevi
   const reads = READS[kind].filter((path) => existsSync(path));
   if (kind === 'nvenc') {
     const names = namesIn(join(root, '/dev')).filter((name) => NVIDIA.test(name));
-    if (!names.includes('nvidiactl')) return undefined;
+    if (!names.includes('nvidiactl') && !names.includes('dxg')) return undefined;
     return { nodes: names.map((name) => join(root, '/dev', name)), reads, links: [] };
   }
   const fact = (name: string, path: string): string => {

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ProbeMemory } from './probe-memory.js';
 
@@ -27,14 +28,11 @@ async function start(answer: string | undefined): Promise<string | undefined> {
   return found;
 }
 
-it.runIf(process.platform === 'linux')(
-  'remembers an answer until its program changes, and never a failure',
-  async () => {
-    expect([await start(undefined), await start('1'), await start('other'), asked]).toEqual([undefined, '1', '1', 2]);
-    writeFileSync(program, '\x7fELF, version 22');
-    expect([await start('2'), await start('other'), asked]).toEqual(['2', '2', 3]);
-  },
-);
+it.runIf(requires('linux'))('remembers an answer until its program changes, and never a failure', async () => {
+  expect([await start(undefined), await start('1'), await start('other'), asked]).toEqual([undefined, '1', '1', 2]);
+  writeFileSync(program, '\x7fELF, version 22');
+  expect([await start('2'), await start('other'), asked]).toEqual(['2', '2', 3]);
+});
 
 it('asks each time about a script, and where other users could write the answers', async () => {
   chmodSync(folder, 0o755);

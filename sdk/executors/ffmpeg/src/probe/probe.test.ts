@@ -2,11 +2,14 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ownerMarker } from '@reelhost/session-ops/process/marker';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { hardwareEncoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
 import { noSandbox } from '../sandbox/sandbox.js';
+import { installHint } from './advice.js';
 import { probeCapabilities } from './capabilities.js';
-import { findPrograms, installHint, ProgramsMissing } from './programs.js';
+import { findPrograms, ProgramsMissing } from './programs.js';
+
+vi.mock('./gpu-devices.js', () => ({ gpuDevices: () => ({ nodes: [], reads: [], links: [] }) }));
 
 let folder: string;
 const owner = ownerMarker();
@@ -82,6 +85,24 @@ describe('the capabilities of an ffmpeg', () => {
       expect(await ask(await program('bad', script)), script).toEqual(nothing);
     }
     expect(await ask(join(folder, 'missing'))).toEqual(nothing);
+  });
+
+  it('leave out a hardware encoder that fails its trial, with the reason', async () => {
+    const script = `case "$*" in *-encoders) echo ' V..... h264_nvenc NVIDIA';; *nvenc*) echo 'cuInit(0) failed' >&2; exit 1;; esac`;
+    const note = vi.fn();
+    const gpu = { for: 'local', device: undefined } as const;
+    const ffmpeg = await program('gpu', script);
+    const found = await probeCapabilities({
+      ffmpeg,
+      sandbox: noSandbox,
+      environment: {},
+      folder,
+      nextMarker,
+      gpu,
+      note,
+    });
+    expect(found.hardwareEncoders).toEqual([]);
+    expect(note.mock.calls).toEqual([['h264_nvenc', 'cuInit(0) failed']]);
   });
 
   it('are read from its tables', () => {

@@ -11,6 +11,7 @@ import { HeadBuffer } from '@reelhost/session-ops/core/output-tail';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { isOlderThan, type ProgramVersion, parseVersion } from '../core/version.js';
+import { installHint } from './advice.js';
 import type { ProbeMemory } from './probe-memory.js';
 
 /** The oldest release that is accepted without being asked for. */
@@ -18,6 +19,8 @@ export const OLDEST = { major: 4, minor: 4 };
 /** A program that has not printed its version by then is not usable. */
 export const PROBE_TIMEOUT_MS = 10_000;
 const PROBE_OUTPUT_BYTES = 1 << 20;
+/** The start of the log names the cause; later lines are its effects. */
+const PROBE_LOG_BYTES = 400;
 
 /** A matching pair; paths are absolute and resolved. `version` is what `ffmpeg -version` calls itself. */
 export interface Programs {
@@ -65,21 +68,33 @@ export async function findPrograms(search: ProgramSearch): Promise<Programs> {
   return { ffmpeg: ffmpeg.path, ffprobe: ffprobe.path, version: parsed.text, parsed, warnings };
 }
 
-/**
- * Runs a program for its standard output; undefined when it hangs, floods or fails. Never longer than PROBE_TIMEOUT_MS.
- */
+/** How a probe is run. */
+export interface ProbeOptions {
+  marker: string;
+  /** Default: PROBE_TIMEOUT_MS. */
+  timeoutMs?: number | undefined;
+  environment?: Readonly<Record<string, string>>;
+  cwd?: string;
+  inputs?: readonly Uint8Array[] | undefined;
+}
+
+/** `stopped`: the program hung or flooded. */
+export type ProbeAnswer = { kind: 'printed'; output: string } | { kind: 'failed' | 'stopped'; reason: string };
+
+/** Runs a program for its standard output; undefined when it hangs, floods or fails. */
 export async function probeOutput(
   program: string,
   argv: readonly string[],
-  more: {
-    marker: string;
-    timeoutMs?: number;
-    environment?: Readonly<Record<string, string>>;
-    cwd?: string;
-    inputs?: readonly Uint8Array[] | undefined;
-  },
+  more: ProbeOptions,
 ): Promise<string | undefined> {
+  const answer = await probeAnswer(program, argv, more);
+  return answer.kind === 'printed' ? answer.output : undefined;
+}
+
+/** The same with the reason of a failure. @throws the system's error when the program cannot be started */
+export async function probeAnswer(program: string, argv: readonly string[], more: ProbeOptions): Promise<ProbeAnswer> {
   const head = new HeadBuffer(PROBE_OUTPUT_BYTES);
+  const log = new HeadBuffer(PROBE_LOG_BYTES);
   let stop: (reason: 'bound') => void = () => undefined;
   const outcome = await runChild({
     program,
@@ -93,14 +108,17 @@ export async function probeOutput(
     onStarted: (_pid, stopper) => {
       stop = stopper;
     },
+    onStderr: (chunk) => log.feed(chunk),
     onStdout: (chunk) => {
       head.feed(chunk);
       if (head.truncated) stop('bound');
     },
   });
   if (outcome.kind === 'not_started') throw Object.assign(new Error(outcome.message), { code: outcome.code });
-  if (outcome.stopped !== null || outcome.exitCode !== 0) return undefined;
-  return Buffer.from(head.bytes()).toString('utf8');
+  if (outcome.stopped !== null) return { kind: 'stopped', reason: 'it did not finish in time, or printed too much' };
+  if (outcome.exitCode === 0) return { kind: 'printed', output: Buffer.from(head.bytes()).toString('utf8') };
+  const said = Buffer.from(log.bytes()).toString('utf8').trim().replaceAll('\n', '; ');
+  return { kind: 'failed', reason: said || `exit code ${outcome.exitCode}` };
 }
 
 async function locate(
@@ -157,16 +175,4 @@ async function versionBanner(name: 'ffmpeg' | 'ffprobe', path: string, search: P
     throw new ProgramsMissing(`${path} -version failed or did not answer within ${PROBE_TIMEOUT_MS / 1000} s`);
   if (!output.startsWith(`${name} version `)) throw new ProgramsMissing(`${path} does not call itself ${name}`);
   return output;
-}
-
-/** The command that installs ffmpeg here. */
-export function installHint(platform: NodeJS.Platform = process.platform): string {
-  switch (platform) {
-    case 'darwin':
-      return 'install it with "brew install ffmpeg"';
-    case 'linux':
-      return 'install it with the package manager ("sudo apt install ffmpeg", "sudo dnf install ffmpeg", "sudo pacman -S ffmpeg", "sudo apk add ffmpeg")';
-    default:
-      return 'install ffmpeg 4.4 or newer and put it on PATH';
-  }
 }

@@ -1,36 +1,31 @@
 import { chmod, mkdir, mkdtemp, readFile, realpath, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { runChild } from '@reelhost/session-ops/process/child';
-import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
-import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { openFontSet } from '../fonts.js';
 import { reportSandbox } from '../host-checks.js';
-import { findPrograms } from '../probe/programs.js';
 import { openLoopbackTrap } from './loopback-trap.js';
 import { noSandbox, type Sandbox } from './sandbox.js';
+import { MAIN_SANDBOXES, runWrapped, selectionParts } from './sandbox.test-kit.js';
 import { seatbeltProfile } from './sandbox-exec.js';
 import { SandboxMissing, type SelectionParts, selectSandbox, usableSandboxes } from './select.js';
 import { selfTest } from './self-test.js';
 
-const nextMarker = markerSequence(ownerMarker());
-
-/** A folder with a setpriv that knows Landlock, for machines whose own is older. */
-const landlockPath = process.env['REELHOST_LANDLOCK_PATH'];
-if (landlockPath) process.env['REELHOST_SANDBOX_PATH'] = landlockPath;
+/** Named here and not found by the self-test, so that a broken sandbox fails its tests instead of losing them. */
+const EXPECTED: [string, boolean][] =
+  process.platform === 'darwin'
+    ? [['sandbox-exec', true]]
+    : [
+        ...MAIN_SANDBOXES,
+        // Where bubblewrap works, user namespaces do.
+        ['landlock in a network namespace', requires('landlock', 'bubblewrap')],
+        ['landlock', requires('landlock')],
+      ];
 
 const folder = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-'));
-const programs = await findPrograms({ variables: process.env, nextMarker });
-const fonts = await openFontSet(folder);
 const notes: string[] = [];
 const parts: SelectionParts = {
-  ffmpeg: programs.ffmpeg,
-  environment: childEnvironment({ home: fonts.home, temporary: fonts.home, fontconfigFile: fonts.fontconfigFile }),
-  scratch: folder,
-  readable: { paths: [fonts.folder, fonts.fontconfigFile] },
-  nextMarker,
+  ...(await selectionParts(folder)),
   note: (mechanism, reason) => notes.push(`${mechanism}: ${reason}`),
 };
 const sandboxes = await usableSandboxes(parts);
@@ -40,32 +35,23 @@ afterAll(() => {
   return rm(folder, { recursive: true, force: true });
 });
 
-describe.each([...sandboxes])('in %s', (name, sandbox) => {
+for (const [name, isThere] of EXPECTED) describe.runIf(isThere)(`in ${name}`, () => describeSandbox(name));
+
+function describeSandbox(name: string) {
+  const sandbox = sandboxes.get(name) as Sandbox;
   let home: string;
   let session: string;
   beforeAll(async () => {
+    expect(sandbox?.network, notes.join('\n')).toBe(name === 'landlock' ? 'open' : 'closed');
     home = join(folder, name.replaceAll(' ', '-'));
     session = join(home, 'session');
     await mkdir(session, { recursive: true });
   });
 
-  const ffmpeg = (by: Sandbox, ...argv: string[]) => run(by, programs.ffmpeg, '-nostdin', '-v', 'error', '-y', ...argv);
+  const ffmpeg = (by: Sandbox, ...argv: string[]) => run(by, parts.ffmpeg, '-nostdin', '-v', 'error', '-y', ...argv);
 
-  async function run(by: Sandbox, program: string, ...argv: string[]): Promise<{ exitCode: number; log: string }> {
-    const command = by.wrap({ program, argv, sessionDir: session, environment: parts.environment });
-    const tail = new TailBuffer(4096);
-    const outcome = await runChild({
-      program: command.program,
-      argv: command.argv,
-      env: command.environment,
-      cwd: session,
-      marker: nextMarker(),
-      timeoutMs: 20_000,
-      ...(command.inputs && { inputs: command.inputs }),
-      onStderr: (chunk) => tail.feed(chunk),
-    });
-    return { exitCode: outcome.kind === 'ended' ? outcome.exitCode : -1, log: Buffer.from(tail.bytes()).toString() };
-  }
+  const run = (by: Sandbox, program: string, ...argv: string[]) =>
+    runWrapped(by.wrap({ program, argv, sessionDir: session, environment: parts.environment }), session);
 
   it('runs ordinary work: encode, and text with the bundled font', async () => {
     const made = await ffmpeg(
@@ -92,6 +78,7 @@ describe.each([...sandboxes])('in %s', (name, sandbox) => {
       join(session, 'playlist.m3u8'),
       `#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:1,\n${outside}/private.ts\n#EXT-X-ENDLIST\n`,
     );
+    await writeFile(join(outside, 'private.txt'), 'private');
     await symlink(outside, join(session, 'link'));
     const attempts = [
       ['-i', `${outside}/private.ts`, '-c', 'copy', 'a.ts'],
@@ -99,7 +86,15 @@ describe.each([...sandboxes])('in %s', (name, sandbox) => {
       ['-i', 'link/private.ts', '-c', 'copy', 'c.ts'],
       ['-allowed_extensions', 'ALL', '-i', 'playlist.m3u8', '-c', 'copy', 'd.ts'],
       ['-f', 'lavfi', '-i', `movie=${outside}/private.ts`, '-frames:v', '1', 'e.png'],
-      ['-f', 'lavfi', '-i', `color=size=64x64:duration=1,drawtext=textfile=/etc/passwd`, '-frames:v', '1', 'f.png'],
+      [
+        '-f',
+        'lavfi',
+        '-i',
+        `color=size=64x64:duration=1,drawtext=textfile=${outside}/private.txt`,
+        '-frames:v',
+        '1',
+        'f.png',
+      ],
     ];
     for (const argv of attempts) {
       expect(await ffmpeg(noSandbox, ...argv), argv.join(' ')).toMatchObject({ exitCode: 0 });
@@ -115,9 +110,8 @@ describe.each([...sandboxes])('in %s', (name, sandbox) => {
     await expect(readFile(join(home, 'written.mp4'))).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
-  it.runIf(name === 'bubblewrap')(
-    'lets a taken-over program write to its session only, and shows it no path of the owner',
-    async () => {
+  if (name === 'bubblewrap')
+    it('lets a taken-over program write to its session only, and shows it no path of the owner', async () => {
       const script = `
       for at in /x /dev/x /dev/shm/x /proc/x /usr/x /session/x; do (: > $at) 2>/dev/null && echo "wrote $at" >&2; done
       read -r line < /proc/1/cmdline; echo "process 1: $line" >&2
@@ -128,8 +122,7 @@ describe.each([...sandboxes])('in %s', (name, sandbox) => {
       expect(log).not.toContain(folder);
       expect(log).toContain('filter 2');
       await rm(join(session, 'x'));
-    },
-  );
+    });
 
   it('cannot reach the network, or is reported as open', async () => {
     const trap = await openLoopbackTrap();
@@ -146,7 +139,7 @@ describe.each([...sandboxes])('in %s', (name, sandbox) => {
       await trap.close();
     }
   });
-});
+}
 
 describe('the choice of a sandbox', () => {
   it('falls on the first that passes its self-test, and reports why others failed', async () => {
@@ -158,7 +151,6 @@ describe('the choice of a sandbox', () => {
       name: first?.name ?? 'none',
       network: first?.network ?? 'open',
     });
-    if (landlockPath) expect([...sandboxes.keys()]).toContain('landlock with a call filter');
   });
 
   it('prefers what closes the network to what does not', () => {
@@ -166,7 +158,7 @@ describe('the choice of a sandbox', () => {
     expect(networks).toEqual([...networks].sort());
   });
 
-  it('does not trust one whose canary can be read, whose network can be reached, or that breaks the work', async () => {
+  it('does not trust one whose canary can be read, or that breaks the work', async () => {
     const trial = async (sandbox: Sandbox): Promise<string> => {
       const result = await selfTest(sandbox, parts);
       return result.holds ? 'holds' : result.reason;
@@ -184,8 +176,14 @@ describe('the choice of a sandbox', () => {
       wrap: (command) => ({ ...command, program: '/nowhere/bwrap' }),
     };
     expect(await trial(missing)).toContain('ENOENT');
-    const open = [...sandboxes.values()].find(({ network }) => network === 'open');
-    if (open) expect(await trial({ ...open, network: 'closed' })).toBe('the network could be reached by tcp and udp');
+  });
+
+  it.runIf(requires('landlock'))('does not trust one whose network can be reached', async () => {
+    const boasting: Sandbox = { ...(sandboxes.get('landlock') as Sandbox), network: 'closed' };
+    expect(await selfTest(boasting, parts)).toEqual({
+      holds: false,
+      reason: 'the network could be reached by tcp and udp',
+    });
   });
 
   it('refuses to go on without one where one is required', async () => {
@@ -209,6 +207,23 @@ describe('the choice of a sandbox', () => {
       else process.env['REELHOST_SANDBOX_PATH'] = before;
     }
     expect((await selectSandbox('off', parts)).name).toBe('none');
+  });
+
+  it('writes a Seatbelt profile that hides other processes and what lies around ffmpeg', async () => {
+    await mkdir(join(folder, 'ports/lib'), { recursive: true });
+    const profile = seatbeltProfile(join(folder, 'ports/bin/ffmpeg'), '/session', []);
+    const folders = [...profile.matchAll(/subpath "([^"]*)"/g)].map(([, path]) => `${path}/`);
+    const isReadable = (path: string) => folders.some((each) => path.startsWith(each));
+    const needed = [join(folder, 'ports/lib/x.dylib'), '/opt/homebrew/Cellar/x264/lib/x.dylib'];
+    const hidden = [
+      join(folder, 'ports/bin/tax.pdf'),
+      '/opt/homebrew/var/db',
+      '/usr/local/etc/key',
+      '/System/Volumes/Data/Users/a',
+    ];
+    expect([...needed, ...hidden].filter(isReadable)).toEqual(needed);
+    expect(profile).toContain('(deny process-info*)');
+    expect(profile).not.toContain('(allow sysctl-read)');
   });
 
   it('writes a Seatbelt profile that names the session and denies the network', () => {

@@ -7,6 +7,7 @@ import { access, writeFile } from 'node:fs/promises';
 import { release } from 'node:os';
 import { join } from 'node:path';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
+import { sandboxAdvice } from '../probe/advice.js';
 import type { ProbeMemory } from '../probe/probe-memory.js';
 import { probeOutput } from '../probe/programs.js';
 import { bubblewrap } from './bubblewrap.js';
@@ -100,7 +101,8 @@ interface Candidate {
   make(): Promise<Sandbox | string>;
 }
 
-function candidates(parts: SelectionParts): Candidate[] {
+/** The mechanisms of this platform, best first, none of them tested yet. */
+export function candidates(parts: SelectionParts): Candidate[] {
   if (process.platform === 'darwin') {
     return [
       {
@@ -215,5 +217,5 @@ async function runnable(path: string): Promise<boolean> {
 
 function hint(): string {
   const without = 'to run media from outside without one, on your own risk, start with --sandbox auto';
-  return process.platform === 'linux' ? `install bubblewrap ("sudo apt install bubblewrap"); ${without}` : without;
+  return `${sandboxAdvice()}; ${without}`;
 }

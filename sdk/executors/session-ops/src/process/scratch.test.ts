@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const STRANGER = 65534;
@@ -39,20 +40,23 @@ describe('the private folder of an executor', () => {
     expect(existsSync(alive)).toBe(true);
   });
 
-  it.runIf(isRoot)('leaves alone what another user has made under such a name, and is not kept from starting', () => {
-    const bait = join(shared, 'reelhost-ffmpeg-999999-1-x');
-    const taken = join(shared, `reelhost-${VICTIM}`);
-    const dead = join(taken, 'test-999999-1-x');
-    for (const folder of [bait, taken, dead]) {
-      mkdirSync(folder, { mode: 0o777 });
-      chmodSync(folder, 0o777);
-      chownSync(folder, STRANGER, STRANGER);
-      writeFileSync(join(folder, 'file'), 'x');
-    }
-    const opened = openAsVictim();
-    expect(opened.startsWith(join(shared, 'reelhost-test-'))).toBe(true);
-    for (const folder of [bait, taken, dead]) expect(existsSync(join(folder, 'file')), folder).toBe(true);
-  });
+  it.runIf(requires('root'))(
+    'leaves alone what another user has made under such a name, and is not kept from starting',
+    () => {
+      const bait = join(shared, 'reelhost-ffmpeg-999999-1-x');
+      const taken = join(shared, `reelhost-${VICTIM}`);
+      const dead = join(taken, 'test-999999-1-x');
+      for (const folder of [bait, taken, dead]) {
+        mkdirSync(folder, { mode: 0o777 });
+        chmodSync(folder, 0o777);
+        chownSync(folder, STRANGER, STRANGER);
+        writeFileSync(join(folder, 'file'), 'x');
+      }
+      const opened = openAsVictim();
+      expect(opened.startsWith(join(shared, 'reelhost-test-'))).toBe(true);
+      for (const folder of [bait, taken, dead]) expect(existsSync(join(folder, 'file')), folder).toBe(true);
+    },
+  );
 });
 
 function startTimeOf(pid: number): string {

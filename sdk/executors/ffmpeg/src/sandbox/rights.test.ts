@@ -1,0 +1,75 @@
+/** The rights that depend on the job or on the kernel. Perl makes the system calls that ffmpeg has no option for. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { requires, Scope } from '@reelhost/fixtures/harness';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { noSandbox, type Sandbox, type SandboxCommand } from './sandbox.js';
+import { MAIN_SANDBOXES, makeSandbox, runWrapped, selectionParts } from './sandbox.test-kit.js';
+import { selfTest } from './self-test.js';
+
+const scope = new Scope();
+afterAll(() => scope.close());
+const folder = await scope.tempDir('rights');
+const parts = await selectionParts(folder);
+const [sessionDir, outside] = [join(folder, 'session'), join(folder, 'outside.txt')];
+mkdirSync(sessionDir);
+
+async function allows(sandbox: Sandbox, call: string, more: Partial<SandboxCommand> = {}) {
+  const argv = ['-e', `print((${call}) ? "yes" : "no")`, outside];
+  const command = sandbox.wrap({ program: '/usr/bin/perl', argv, sessionDir, environment: {}, ...more });
+  const { out, log } = await runWrapped(command, sessionDir);
+  expect(out, log).toMatch(/^(yes|no)$/);
+  return out === 'yes';
+}
+
+describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
+  const test = it.runIf(isThere && requires('program:perl'));
+
+  test('gives a GPU job what CUDA needs to start', async () => {
+    const sandbox = await makeSandbox(name, parts);
+    const devices = { nodes: [], reads: [], links: [] };
+    const memfd = `syscall(${process.arch === 'x64' ? 319 : 279}, my $name = "x", 0) >= 0`;
+    expect(await allows(sandbox, memfd)).toBe(false);
+    expect(await allows(sandbox, memfd, { devices })).toBe(true);
+    expect(await allows(sandbox, 'open(F, ">", "/proc/self/task/$$/comm") && syswrite(F, "cuda")', { devices })).toBe(
+      true,
+    );
+    expect(await allows(sandbox, 'socket(S, 2, 1, 0)', { devices })).toBe(false);
+  });
+
+  test('shows extra paths read-only, and only to the job that has them', async () => {
+    const sandbox = await makeSandbox(name, parts);
+    writeFileSync(outside, 'kept');
+    const reads = [outside, join(folder, 'missing')];
+    expect(await allows(sandbox, 'open(F, "<", $ARGV[0])', { reads })).toBe(true);
+    expect(await allows(sandbox, 'open(F, ">>", $ARGV[0])', { reads })).toBe(false);
+    expect(await allows(sandbox, 'open(F, "<", $ARGV[0])')).toBe(false);
+  });
+});
+
+it.runIf(requires('landlock', 'program:perl')).each([
+  ['5.15', '*refer*|*truncate*'],
+  ['6.1', '*truncate*'],
+])('Landlock holds with the rights of Linux %s', async (_, unknown) => {
+  const real = join(process.env['REELHOST_LANDLOCK_PATH'] ?? '', 'setpriv');
+  const old = await scope.tempDir('old');
+  const script = `#!/bin/sh\nfor a; do case "$a" in -e) break;; fs|*ioctl-dev*|*resolve-unix*|${unknown}) exit 127;; esac; done\nexec "${real}" "$@"\n`;
+  writeFileSync(join(old, 'setpriv'), script, { mode: 0o755 });
+  vi.stubEnv('REELHOST_SANDBOX_PATH', old);
+  onTestFinished(() => void vi.unstubAllEnvs());
+
+  const sandbox = await makeSandbox('landlock with a call filter', parts);
+  expect(await selfTest(sandbox, parts)).toEqual({ holds: true, network: 'closed' });
+  // O_TRUNC with access modes 0, 1 and 3.
+  for (const call of [
+    'truncate($ARGV[0], 0)',
+    ...['01000', '01001', '01003'].map((flags) => `sysopen(F, $ARGV[0], ${flags})`),
+  ]) {
+    writeFileSync(outside, 'kept');
+    await allows(sandbox, call, { reads: [outside] });
+    expect(readFileSync(outside, 'utf8'), call).toBe('kept');
+    await allows(noSandbox, call);
+    expect(readFileSync(outside, 'utf8'), call).toBe('');
+  }
+  await expect(makeSandbox('landlock', parts)).rejects.toThrow('Linux 6.2');
+});

@@ -1,0 +1,148 @@
+/**
+ * Keeps the toolchain usable while the executor runs.
+ *
+ * Systems clean temporary folders, so missing scratch files are made again before a job. If ffmpeg or its sandbox
+ * cannot start, that is a fault of the host: it is reported, and the toolchain is opened anew until it works. A fault
+ * never opens files or a network that the sandbox had closed.
+ */
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { openScratch } from '@reelhost/session-ops/process/scratch';
+import { sandboxAdvice } from './probe/advice.js';
+import { askFfmpeg } from './probe/capabilities.js';
+import { ProgramsMissing } from './probe/programs.js';
+import { noSandbox, type Sandbox } from './sandbox/sandbox.js';
+import { openToolchain, sandboxReasons, type Toolchain, type ToolchainRequest } from './toolchain.js';
+
+/** Between two checks of a working toolchain, so that an idle host notices a fault too. */
+const CHECK_MS = 30_000;
+/** Between two attempts to end a fault. It doubles up to CHECK_MS. */
+const FIRST_RETRY_MS = 1_000;
+
+export interface ToolchainListener {
+  faulted(fault: ExecutorFault): void;
+  /** `ended` is the fault that this toolchain ends, if there was one. */
+  reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
+}
+
+export class ToolchainWatch {
+  #scratch: string;
+  #scratchFiles: readonly string[];
+  #fault: ExecutorFault | undefined;
+  #queue: Promise<void> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  /** `request` must have no probe memory: a remembered self-test proves nothing after a fault. */
+  constructor(
+    private toolchain: Toolchain,
+    private readonly request: ToolchainRequest,
+    private readonly listener: ToolchainListener,
+  ) {
+    this.#scratch = request.scratch;
+    this.#scratchFiles = readdirSync(request.scratch);
+    this.#checkIn(CHECK_MS);
+  }
+
+  /** Call before a job. Starts no process while all is well. @returns the fault that keeps the job from running */
+  async prepare(): Promise<ExecutorFault | undefined> {
+    return this.#isIntact() ? undefined : this.check();
+  }
+
+  /** Tests whether ffmpeg starts in its sandbox, or tries to end the fault. @returns the fault that remains */
+  async check(): Promise<ExecutorFault | undefined> {
+    this.#queue = this.#queue
+      .then(() => (this.#isIntact() ? this.#tryStart() : this.#reopen()))
+      .catch((error: Error) => this.report(faultOf(error)));
+    await this.#queue;
+    return this.#fault;
+  }
+
+  report(fault: ExecutorFault): void {
+    if (this.#fault !== undefined || this.#isClosed) return;
+    this.#fault = fault;
+    this.listener.faulted(fault);
+    this.#checkIn(FIRST_RETRY_MS);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    await this.#queue;
+    if (this.#ownsScratch()) await removeTree(this.#scratch);
+  }
+
+  #checkIn(delayMs: number): void {
+    clearTimeout(this.#timer);
+    if (this.#isClosed) return;
+    const timer = setTimeout(async () => {
+      const fault = await this.check();
+      // A new fault has set a timer of its own.
+      if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(CHECK_MS, delayMs * 2));
+    }, delayMs);
+    this.#timer = timer;
+  }
+
+  #isIntact(): boolean {
+    if (this.#fault !== undefined || !this.#ownsScratch()) return false;
+    return this.#scratchFiles.every((name) => existsSync(join(this.#scratch, name)));
+  }
+
+  /** Once the folder has been removed, another user can take its name. */
+  #ownsScratch(): boolean {
+    const seen = existsSync(this.#scratch) ? lstatSync(this.#scratch, { throwIfNoEntry: false }) : undefined;
+    return seen?.isDirectory() === true && seen.uid === process.getuid?.();
+  }
+
+  async #tryStart(): Promise<void> {
+    const { programs, environment, home, sandbox } = this.toolchain;
+    const problemIn = async (by: Sandbox): Promise<string | undefined> => {
+      const question = { ...this.request, ffmpeg: programs.ffmpeg, sandbox: by, environment, folder: home };
+      const answer = await askFfmpeg(question, ['-version']);
+      // An overloaded host is not a broken one.
+      return answer.kind === 'failed' ? answer.reason : undefined;
+    };
+    const inside = await problemIn(sandbox);
+    if (inside === undefined) return;
+    const outside = sandbox.name === 'none' ? inside : await problemIn(noSandbox);
+    this.report(outside === undefined ? sandboxFault(inside) : programFault('ffmpeg', outside));
+  }
+
+  async #reopen(): Promise<void> {
+    if (!this.#ownsScratch()) this.#scratch = await openScratch('ffmpeg');
+    const mode = this.request.mode === 'off' ? 'off' : 'auto';
+    const found = await openToolchain({ ...this.request, scratch: this.#scratch, mode });
+    if (strengthOf(found.sandbox) < strengthOf(this.toolchain.sandbox)) {
+      return this.report(sandboxFault(sandboxReasons(found).join('; ')));
+    }
+    const ended = this.#fault;
+    this.toolchain = found;
+    this.#scratchFiles = readdirSync(this.#scratch);
+    this.#fault = undefined;
+    if (!this.#isClosed) this.listener.reopened(found, ended);
+  }
+}
+
+export function programFault(program: 'ffmpeg' | 'ffprobe', reason: string): ExecutorFault {
+  const fix = 'install ffmpeg again; work resumes by itself';
+  return { code: `${program}_unavailable`, message: `${program} cannot start: ${reason}`, fix };
+}
+
+function sandboxFault(reason: string, fix: string = sandboxAdvice()): ExecutorFault {
+  return {
+    code: 'sandbox_unavailable',
+    message: `the sandbox cannot start: ${reason}`,
+    fix: `${fix}; work resumes by itself`,
+  };
+}
+
+function faultOf(error: Error): ExecutorFault {
+  if (error instanceof ProgramsMissing) return programFault('ffmpeg', error.message);
+  return sandboxFault(error.message, 'check that the temporary folder exists and has free space');
+}
+
+function strengthOf({ name, network }: Sandbox): number {
+  return Number(name !== 'none') + Number(network === 'closed');
+}

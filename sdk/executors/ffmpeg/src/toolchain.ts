@@ -1,0 +1,57 @@
+/** Finds out what jobs run with on this host: ffmpeg, its abilities, the fonts and the sandbox. Executor and `doctor` share it. */
+import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
+import { openFontSet } from './fonts.js';
+import type { GpuSettings } from './ops/services.js';
+import { type Capabilities, probeCapabilities } from './probe/capabilities.js';
+import { findPrograms, type ProgramSearch, type Programs } from './probe/programs.js';
+import type { Sandbox } from './sandbox/sandbox.js';
+import { selectSandbox } from './sandbox/select.js';
+
+export interface Toolchain {
+  readonly programs: Programs;
+  readonly capabilities: Capabilities;
+  readonly sandbox: Sandbox;
+  readonly environment: Readonly<Record<string, string>>;
+  /** A private folder that stands in for a session in probes. */
+  readonly home: string;
+  /** The mechanisms that come before `sandbox`, and why each failed. */
+  readonly unusableSandboxes: readonly { mechanism: string; reason: string }[];
+  readonly unusableEncoders: readonly { encoder: string; reason: string }[];
+}
+
+export interface ToolchainRequest extends ProgramSearch {
+  /** A private folder for the files that every job needs. */
+  scratch: string;
+  mode: 'auto' | 'required' | 'off';
+  gpu: GpuSettings;
+  /** Most processes and threads of one program. */
+  processes?: number;
+}
+
+/** @throws ProgramsMissing, SandboxMissing */
+export async function openToolchain(request: ToolchainRequest): Promise<Toolchain> {
+  const programs = await findPrograms(request);
+  const { folder, home, fontconfigFile } = await openFontSet(request.scratch);
+  const environment = childEnvironment({ home, temporary: home, fontconfigFile });
+  const parts = { ...request, ffmpeg: programs.ffmpeg, environment };
+  const unusableSandboxes: Toolchain['unusableSandboxes'][number][] = [];
+  const sandbox = await selectSandbox(request.mode, {
+    ...parts,
+    readable: { paths: [folder, fontconfigFile] },
+    note: (mechanism, reason) => unusableSandboxes.push({ mechanism, reason }),
+  });
+  const unusableEncoders: Toolchain['unusableEncoders'][number][] = [];
+  const capabilities = await probeCapabilities({
+    ...parts,
+    sandbox,
+    folder: home,
+    note: (encoder, reason) => unusableEncoders.push({ encoder, reason }),
+  });
+  request.memory?.save();
+  return { programs, capabilities, sandbox, environment, home, unusableSandboxes, unusableEncoders };
+}
+
+/** A sentence for each sandbox that was not taken. */
+export function sandboxReasons({ unusableSandboxes }: Toolchain): string[] {
+  return unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
+}
