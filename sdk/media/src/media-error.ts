@@ -17,6 +17,8 @@ export class MediaError extends Error {
   constructor(
     readonly code: MediaErrorCode,
     message: string,
+    /** `allowDamaged` would accept this input. */
+    readonly isSalvageable: boolean = false,
   ) {
     super(message);
   }

@@ -13,6 +13,8 @@ interface JobsFlags {
 
 interface RunFlags {
   preset?: string;
+  dryRun?: boolean;
+  allowDamaged?: boolean;
   replace?: boolean;
   detach?: boolean;
   unchecked?: boolean;
@@ -22,6 +24,7 @@ interface RunFlags {
 interface WatchFlags {
   out: string;
   preset?: string;
+  allowDamaged?: boolean;
   subfolders?: boolean;
   once?: boolean;
   retry?: boolean;
@@ -41,6 +44,8 @@ export function declareWorkCommands(maker: CommandMaker): void {
     )
     .argument('[words...]', 'after "--": the command; the word ffmpeg may be left out')
     .option('--preset <name>', 'a command by its name (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
+    .addOption(new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts('detach'))
+    .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
     .option('-y, --replace', 'replace an older output')
     .option('--detach', 'print the id of the job and do not wait')
     .option('--unchecked', 'run your own command although a rule refuses it: no sandbox, this job only')
@@ -59,6 +64,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .argument('[words...]', 'after "--": a command of your own; {in} is the film, {out} the result without extension')
     .requiredOption('--out <folder>', 'where the results go')
     .option('--preset <name>', 'a command by its name (see: reelhost presets)')
+    .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
     .option('--subfolders', 'films in subfolders too; the results get the same subfolders')
     .option('--once', 'end when all films that are there now are done')
     .option('--retry', 'try failed films again')

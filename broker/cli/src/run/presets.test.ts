@@ -69,6 +69,6 @@ it.each(PRESETS.map(({ name }) => name).filter((name) => name !== 'audio'))(
 it('audio keeps the sound alone, and says that a silent film has none', async () => {
   await reelhost('run', '--preset', 'audio', 'upright.mov', 'sound.m4a');
   expect(streams('sound.m4a')).toEqual(['aac']);
-  await expect(reelhost('run', '--preset', 'audio', 'odd silent.mkv')).rejects.toThrow(/matches no streams/);
+  await expect(reelhost('run', '--preset', 'audio', 'odd silent.mkv')).rejects.toThrow('odd silent.mkv has no audio');
   await expect(reelhost('run', '--preset', 'web-1080', 'upright.mov')).rejects.toThrow('did you mean web-1080p?');
 });

@@ -1,6 +1,9 @@
-/** The commands that most people want, by name. `{in}` and `{out}` stand for the film and for the result. */
+/** Presets on the command line. The job plans the real command from the input (@reelhost/media). */
+import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
+import type { PresetOrder } from '@reelhost/daemon/local-run';
 import { nearest } from '@reelhost/daemon/nearest';
+import { PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
@@ -8,6 +11,7 @@ import { print, printJson } from '../terminal/terminal.js';
 export interface Preset {
   readonly name: string;
   readonly purpose: string;
+  /** The command without a probe, for `presets --json` and executors that cannot plan. It has `{in}` and `{out}`. */
   readonly argv: readonly string[];
 }
 
@@ -18,47 +22,41 @@ function fit(long: number, short: number): string {
 }
 
 const words = (text: string): string[] => text.split(' ');
-const mp4 = (long: number, short: number, video: string, sound: string): string[] => [
-  ...words('-i {in} -map 0:v:0 -map 0:a:0? -vf'),
-  `${fit(long, short)},format=yuv420p`,
-  ...words(`-c:v libx264 ${video} -c:a aac -b:a ${sound} -ac 2 -movflags +faststart {out}.mp4`),
-];
+
+function fixedArgv({ video, audio, extension }: Target): string[] {
+  const scale = video?.fit ? fit(...video.fit) : 'scale=trunc(iw/2)*2:trunc(ih/2)*2';
+  const maps = video ? `-map 0:v:0 -map 0:a${audio.mode === 'aac' ? ':0' : ''}?` : '-map 0:a:0 -vn';
+  const videoOptions = video ? ['-vf', `${scale},format=${video.pixelFormat}`, ...video.options] : [];
+  const codec =
+    audio.mode === 'aac'
+      ? `aac -b:a ${audio.kbps}k${audio.surround ? '' : ' -ac 2'} -movflags +faststart`
+      : { pcm: 'pcm_s16le', lossless: 'copy' }[audio.mode];
+  return [...words(`-i {in} ${maps}`), ...videoOptions, ...words(`-c:a ${codec} {out}${extension}`)];
+}
 
 /** All of them. */
-export const PRESETS: readonly Preset[] = [
-  {
-    name: 'web-1080p',
-    purpose: 'for web pages, phones and mail: plays everywhere (H.264, MP4)',
-    argv: mp4(1920, 1080, '-preset fast -crf 22', '160k'),
-  },
-  {
-    name: 'small-720p',
-    purpose: 'for chats and slow lines: a smaller picture, a much smaller file (H.264, MP4)',
-    argv: mp4(1280, 720, '-preset medium -crf 24', '128k'),
-  },
-  {
-    name: 'archive-h265',
-    purpose: 'to keep: full size, all sound tracks, about half the room (H.265 10 bit, MKV)',
-    argv: [
-      ...words('-i {in} -map 0:v:0 -map 0:a? -vf scale=trunc(iw/2)*2:trunc(ih/2)*2,format=yuv420p10le'),
-      ...words('-c:v libx265 -preset medium -crf 22 -c:a copy {out}.mkv'),
-    ],
-  },
-  {
-    name: 'edit-proxy',
-    purpose: 'to cut smoothly on a slow computer: large files, light to play (ProRes Proxy, MOV)',
-    argv: [
-      ...words('-i {in} -map 0:v:0 -map 0:a? -vf'),
-      `${fit(1920, 1080)},format=yuv422p10le`,
-      ...words('-c:v prores_ks -profile:v 0 -vendor apl0 -c:a pcm_s16le {out}.mov'),
-    ],
-  },
-  {
-    name: 'audio',
-    purpose: 'only the sound (AAC, M4A)',
-    argv: words('-i {in} -map 0:a:0 -vn -c:a aac -b:a 192k -movflags +faststart {out}.m4a'),
-  },
-];
+export const PRESETS: readonly Preset[] = TARGETS.map((target) => ({
+  name: target.name,
+  purpose: target.purpose,
+  argv: fixedArgv(target),
+}));
+
+/** The flags of `run` and `watch` that concern presets. */
+export interface PresetFlags {
+  readonly preset?: string;
+  readonly dryRun?: boolean;
+  readonly allowDamaged?: boolean;
+}
+
+/** Undefined for the user's own command. @throws CommandError usage */
+export function presetOrder({ preset, dryRun = false, allowDamaged = false }: PresetFlags): PresetOrder | undefined {
+  if (preset !== undefined) return { name: findPreset(preset).name, dryRun, allowDamaged };
+  if (!dryRun && !allowDamaged) return undefined;
+  throw new CommandError(
+    ExitCode.usage,
+    `${dryRun ? '--dry-run' : '--allow-damaged'} needs --preset NAME (see: reelhost presets)`,
+  );
+}
 
 /** @throws CommandError usage, with the nearest name */
 export function findPreset(name: string): Preset {
@@ -81,15 +79,36 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
   const { argv } = findPreset(name);
   const [input, output, more] = files;
   if (input === undefined || more !== undefined) {
-    const advice = more === undefined ? 'name the film' : 'name one film; for many there is "reelhost watch --once"';
+    const advice = more === undefined ? 'name the input' : 'name one input; for many there is "reelhost watch --once"';
     throw new CommandError(
       ExitCode.usage,
       `${advice}: reelhost run --preset ${name} in.mov [out${extname(argv.at(-1) ?? '')}]`,
     );
   }
-  const beside = join(dirname(input), `${basename(input, extname(input))}-${name}`);
-  const filled = fillIn(argv, input, beside);
-  return output === undefined ? filled : filled.with(-1, output);
+  if (isFolder(input)) {
+    throw new CommandError(
+      ExitCode.usage,
+      `${input} is a folder; use: reelhost watch ${input} --once --out FOLDER --preset ${name}`,
+    );
+  }
+  const extension = extname(argv.at(-1) ?? '');
+  const place = output ?? `${dirname(input)}/`;
+  const path = isFolder(place) ? join(place, `${basename(input, extname(input))}-${name}${extension}`) : place;
+  if (extname(path) === '') {
+    throw new CommandError(
+      ExitCode.usage,
+      `${path} has no extension; write ${path}${extension} for a file, or ${path}/ for a folder`,
+    );
+  }
+  return fillIn(argv, unlikeOption(input), '').with(-1, unlikeOption(path));
+}
+
+function isFolder(path: string): boolean {
+  return path.endsWith('/') || (existsSync(path) && statSync(path).isDirectory());
+}
+
+function unlikeOption(path: string): string {
+  return path.startsWith('-') ? `./${path}` : path;
 }
 
 /** `reelhost presets`. */

@@ -11,7 +11,8 @@ import { fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fie
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { openHost, untilLost } from './local-host.js';
-import { presetCommand } from './presets.js';
+import { tellPresetResult } from './preset-result.js';
+import { type PresetFlags, presetCommand, presetOrder } from './presets.js';
 import { ProgressLine } from './progress-line.js';
 import { submit } from './submit.js';
 
@@ -21,10 +22,9 @@ const FOR_STRANGERS =
   /^(?:option(?!\.informational)|filter|params|bsf|demuxer|muxer|codec)\.|^path\.(?:scheme|absolute|parent)/;
 
 /** The options of `run`. */
-export interface RunOptions extends PathOptions {
+export interface RunOptions extends PathOptions, PresetFlags {
   readonly detach?: boolean;
   readonly unchecked?: boolean;
-  readonly preset?: string;
   /** An older output may be replaced. */
   readonly replace?: boolean;
   readonly json?: boolean;
@@ -32,6 +32,7 @@ export interface RunOptions extends PathOptions {
 
 /** @returns 0 when the output is there, 1 when the job failed, 130 after Ctrl-C */
 export async function run(words: readonly string[], options: RunOptions): Promise<number> {
+  const preset = presetOrder(options);
   const own = options.preset === undefined ? withoutProgram(words) : presetCommand(options.preset, words);
   const argv = options.replace === true ? ['-y', ...own] : own;
   if (own.length === 0) {
@@ -47,7 +48,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
   }
-  if (options.unchecked === true) {
+  if (options.unchecked === true && preset !== undefined) remark('--unchecked has no effect on a preset');
+  else if (options.unchecked === true) {
     remark(
       'unchecked: this command runs as plain ffmpeg would, without sandbox. It can read and write all your files,',
     );
@@ -55,7 +57,7 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   }
   let client = await openHost(options, remark);
   try {
-    let job = await submit(client, { argv, cwd: process.cwd(), unchecked: options.unchecked === true });
+    let job = await submit(client, { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset });
     if (options.detach === true) {
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id: job.jobId });
       else print(job.jobId);
@@ -116,13 +118,14 @@ async function follow(job: JobHandle, lost: Promise<undefined>, isJson: boolean)
 function resultOf(outcome: JobOutcome): object {
   if (outcome.state !== 'completed')
     return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
-  const { outputs, durationMs } = fieldsOf(outcome.result);
-  return { state: 'done', outputs, durationMs };
+  const { outputs, durationMs, notices, plan } = fieldsOf(outcome.result);
+  return { state: 'done', outputs, durationMs, notices, plan };
 }
 
 function tell(jobId: string, outcome: JobOutcome): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
+    if (tellPresetResult(result)) return;
     const outputs = listOf(result['outputs']).filter(isFields);
     const took = formatDuration(numberOf(result['durationMs']) ?? 0);
     const total = outputs.reduce((sum, { bytes }) => sum + (numberOf(bytes) ?? 0), 0);

@@ -91,7 +91,7 @@ export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
 /** @throws the fault, unless the user accepts a damaged input */
 export function rejectOrNote(fault: MediaError | undefined, allowDamaged: boolean): Notice[] {
   if (fault === undefined) return [];
-  if (!allowDamaged) throw fault;
+  if (!allowDamaged) throw new MediaError(fault.code, fault.message, true);
   return [{ code: fault.code, message: fault.message }];
 }
 

@@ -50,6 +50,7 @@ import { isDiskFull } from '../core/disk-full.js';
 import { devicesFor } from '../ops/gpu-access.js';
 import { execute, followFfmpeg } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
+import { type PresetEnd, runPreset } from '../preset/preset-run.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { areComplete, bringBeside, giveName } from './delivery.js';
 import { type LocalNames, realPath } from './local-names.js';
@@ -71,7 +72,7 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   if (order === null || sessionsDir === undefined) {
     throw new TaskError('not_local', 'this job was not ordered by the user of this executor, with "reelhost run"');
   }
-  if (order.unchecked) return runAsTyped(order, context, services);
+  if (order.unchecked && order.preset === undefined) return runAsTyped(order, context, services);
   const stateDir = dirname(sessionsDir);
   const finished = readFinished(stateDir, context.jobId);
   if (await areComplete(finished)) {
@@ -116,15 +117,16 @@ async function runRenamed(
     const message = withTypedNames(text, renamed);
     throw new TaskError('argv_not_allowed', message, { details: { rule } });
   }
-  const { found } = order;
+  const { found, preset } = order;
   const devices = devicesFor(verdict.model, services.gpu, true);
   const replaces = verdict.model.global.some(({ name }) => name === 'y');
-  const asks = found === undefined && !replaces;
+  const asks = found === undefined && !replaces && !preset?.dryRun;
   const taken = verdict.outputs.map((name) => realPath(names, name)).find((path) => asks && existsSync(path));
   if (taken !== undefined) throw new TaskError('output_exists', `${taken} exists already; add -y to replace it`);
 
   const [first] = verdict.outputs;
-  const beside = first === undefined ? services.environment['HOME'] : existing(dirname(realPath(names, first)));
+  const beside =
+    first === undefined || preset?.dryRun ? services.environment['HOME'] : existing(dirname(realPath(names, first)));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
   const mark = context.jobId.slice(0, 8);
   await sweepWorkFolders(stateDir);
@@ -134,15 +136,23 @@ async function runRenamed(
     makeFolder(folder, verdict);
     const shown = shownFiles(verdict, names);
     // Whoever may write in a watched folder could otherwise put a link to a private film there, or above it.
-    if (found !== undefined && (judged === undefined || standingOf(found) !== judged)) {
-      throw new TaskError('input_changed', `${found.path} is not the file any more that was found`);
-    }
+    const checkInput = (): void => {
+      if (found !== undefined && (judged === undefined || standingOf(found) !== judged)) {
+        throw new TaskError('input_changed', `${found.path} is not the file any more that was found`);
+      }
+    };
+    checkInput();
     if (!services.sandbox.showsFiles) for (const file of shown) linkFile(folder, file);
     const run = runIn(folder, stateDir, context, services);
-    const log = followFfmpeg(renamed.argv, verdict.expectedDurationUs, run);
-    const rebuilt = verdict.rebuild({ progress: true, vaapiDevice: devices?.vaapiDevice });
-    const end = await execute('ffmpeg', rebuilt, NO_LIMIT, run, log, { files: shown, devices });
-    const stderrTail = withTypedNames(log.end(end.exitCode), renamed);
+    const runOwn = async (): Promise<PresetEnd> => {
+      const log = followFfmpeg(renamed.argv, verdict.expectedDurationUs, run);
+      const rebuilt = verdict.rebuild({ progress: true, vaapiDevice: devices?.vaapiDevice });
+      const end = await execute('ffmpeg', rebuilt, NO_LIMIT, run, log, { files: shown, devices });
+      return { ...end, stderrTail: log.end(end.exitCode), report: {} };
+    };
+    const files = { names, input: verdict.inputs[0] ?? '', output: first ?? '', shown };
+    const end = await (preset === undefined ? runOwn() : runPreset({ preset, ...files, run, checkInput }));
+    const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
       if (!isDiskFull(end.exitCode, stderrTail)) throw failure(end.exitCode, stderrTail);
       throw new TaskError('disk_full', `no room is left on the disk of ${dirname(folder)}`);
@@ -161,7 +171,7 @@ async function runRenamed(
     }
     noteFinished(stateDir, context.jobId, finished);
     const outputs = await giveNames(finished);
-    return { exitCode: 0, outputs, stderrTail, durationMs: end.durationMs };
+    return { exitCode: 0, outputs, stderrTail, durationMs: end.durationMs, ...end.report };
   } finally {
     for (const { beside } of finished) await rm(beside, { force: true });
     await removeTree(folder).then(forget, () => undefined);

@@ -1,0 +1,181 @@
+/**
+ * Runs a preset in the work folder of a local job: probe, plan, encode, verify. Every program passes the validator and
+ * runs in the sandbox. The caller gives the output its final name only after this has returned.
+ */
+import { rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import type { PresetOrder } from '@reelhost/daemon/local-run';
+import {
+  type Ffprobe,
+  inputFault,
+  MediaError,
+  type Notice,
+  type Plan,
+  type PlanRequest,
+  planPreset,
+  probeMedia,
+  probeOutput,
+  verifyOutput,
+} from '@reelhost/media';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { HeadBuffer } from '@reelhost/session-ops/core/output-tail';
+import type { OpRun } from '@reelhost/session-ops/ops/op';
+import { judgeArgv } from '../argv-judge.js';
+import type { ArgvAllowance } from '../core/argv/check.js';
+import { isDiskFull } from '../core/disk-full.js';
+import { type LocalNames, realPath } from '../local/local-names.js';
+import { execute, followFfmpeg } from '../ops/media-ops.js';
+import type { MediaServices } from '../ops/services.js';
+import type { ShownFile } from '../sandbox/sandbox.js';
+
+/** `input` and `output` are names in the work folder. */
+export interface PresetJob {
+  readonly preset: PresetOrder;
+  readonly names: LocalNames;
+  readonly input: string;
+  readonly output: string;
+  readonly shown: readonly ShownFile[];
+  readonly run: OpRun<MediaServices>;
+  /** Throws if the input was swapped. Called before each program, because each opens it anew. */
+  checkInput(): void;
+}
+
+/** How the encode ended. `report` goes into the job's result. */
+export interface PresetEnd {
+  readonly exitCode: number;
+  readonly stderrTail: string;
+  readonly durationMs: number;
+  readonly report: JsonObject;
+}
+
+/** The broker's time limit applies instead. */
+const NO_LIMIT = 0;
+const PROBE_TIMEOUT_SEC = 300;
+/** How much of a program's output is read. */
+const MAX_CAPTURE_BYTES = 4 << 20;
+/** An error may have 16 KiB of details. */
+const LOG_CHARACTERS = 4_000;
+
+/** @throws TaskError with the code of a `MediaError` */
+export async function runPreset(job: PresetJob): Promise<PresetEnd> {
+  const { preset, names, input, output, run } = job;
+  let stderrTail = '';
+  try {
+    const request: PlanRequest = {
+      preset: preset.name,
+      probe: await probeMedia(input, prober(job, 'input'), basename(realPath(names, input))),
+      capabilities: { ...run.services.capabilities, version: run.services.programs.version },
+      input,
+      output,
+      allowDamaged: preset.allowDamaged === true,
+      temporaryPrefix: 'reelhost-cover-',
+    };
+    if (preset.dryRun === true) return dryRun(request, names);
+    const plan = planPreset(request);
+    const { log, ...end } = await encodeAll(plan, job);
+    stderrTail = end.stderrTail;
+    if (end.exitCode !== 0) {
+      const fault = plan.allowDamaged || isDiskFull(end.exitCode, stderrTail) ? undefined : inputFault(plan, log);
+      if (fault !== undefined) throw fault;
+      return { ...end, report: {} };
+    }
+    const found = verifyOutput(plan, await probeOutput(output, prober(job, 'output')), log);
+    return { ...end, report: reportOf([...plan.notices, ...found]) };
+  } catch (error) {
+    if (!(error instanceof MediaError)) throw error;
+    const advice = error.isSalvageable ? '; --allow-damaged encodes what is readable' : '';
+    const details = stderrTail === '' ? {} : { stderrTail: stderrTail.slice(-LOG_CHARACTERS) };
+    throw new TaskError(error.code, `${error.message}${advice}`, { details, cause: error });
+  }
+}
+
+/** Plans with the real paths, so that the printed commands run anywhere. */
+function dryRun(request: PlanRequest, names: LocalNames): PresetEnd {
+  const paths = { input: realPath(names, request.input), output: realPath(names, request.output) };
+  const { argv, before, notices, expected } = planPreset({ ...request, ...paths });
+  const plan = {
+    ...paths,
+    before: before.map((command) => command.argv),
+    argv,
+    streams: expected.streams.map(({ type, codec }) => ({ type, codec })),
+    durationSec: expected.durationSec || null,
+  };
+  return { exitCode: 0, stderrTail: '', durationMs: 0, report: { ...reportOf(notices), plan } };
+}
+
+function reportOf(notices: readonly Notice[]): JsonObject {
+  return { notices: notices.map(({ code, message }) => ({ code, message })) };
+}
+
+type Encoded = Omit<PresetEnd, 'report'> & { readonly log: string };
+
+async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Promise<Encoded> {
+  for (const command of before) {
+    const end = await encode(command.argv, 0, { ...job, run: { ...job.run, progress: () => undefined } });
+    if (end.exitCode !== 0) return end;
+  }
+  const end = await encode(argv, expected.durationSec, job);
+  for (const { file } of before) await rm(join(job.run.sessionDir, file), { force: true });
+  return end;
+}
+
+async function encode(argv: readonly string[], durationSec: number, job: PresetJob): Promise<Encoded> {
+  // The attached files are the plan's own. They are in the work folder, where the validator does not look.
+  const attaches = (word: string, at: number): boolean => word === '-attach' || argv[at - 1] === '-attach';
+  const allowed = await allow(
+    'ffmpeg',
+    argv.filter((word, at) => !attaches(word, at)),
+    job.names,
+    job,
+  );
+  const rebuilt = allowed.rebuild({ progress: true }).toSpliced(-1, 0, ...argv.filter(attaches));
+  const follower = followFfmpeg(argv, durationSec * 1e6 || undefined, job.run);
+  // A flood of warnings can push the one line that matters out of the tail.
+  const head = new HeadBuffer(MAX_CAPTURE_BYTES);
+  const onStderr: typeof follower.onStderr = (chunk) => {
+    head.feed(chunk);
+    follower.onStderr(chunk);
+  };
+  job.checkInput();
+  const { exitCode, durationMs } = await execute(
+    'ffmpeg',
+    rebuilt,
+    NO_LIMIT,
+    job.run,
+    { ...follower, onStderr },
+    { files: job.shown },
+  );
+  const stderrTail = follower.end(exitCode);
+  return { exitCode, durationMs, stderrTail, log: `${textOf(head)}\n${head.truncated ? stderrTail : ''}` };
+}
+
+function prober(job: PresetJob, file: 'input' | 'output'): Ffprobe {
+  return async (argv) => {
+    const allowed = await allow('ffprobe', argv, file === 'input' ? job.names : job.run.sessionDir, job);
+    const [out, log] = [new HeadBuffer(MAX_CAPTURE_BYTES), new HeadBuffer(MAX_CAPTURE_BYTES)];
+    const sinks = {
+      onStdout: (chunk: Uint8Array) => out.feed(chunk),
+      onStderr: (chunk: Uint8Array) => log.feed(chunk),
+    };
+    if (file === 'input') job.checkInput();
+    const files = file === 'input' ? job.shown : [];
+    const { exitCode } = await execute('ffprobe', allowed.rebuild(), PROBE_TIMEOUT_SEC, job.run, sinks, { files });
+    return { exitCode, stdout: textOf(out), stderrTail: textOf(log) };
+  };
+}
+
+async function allow(
+  tool: 'ffmpeg' | 'ffprobe',
+  argv: readonly string[],
+  session: LocalNames | string,
+  job: PresetJob,
+): Promise<ArgvAllowance> {
+  const verdict = await judgeArgv({ tool, argv, session, version: job.run.services.programs.version }, job.run.signal);
+  if (verdict.verdict === 'allow') return verdict;
+  job.checkInput();
+  throw new TaskError('argv_not_allowed', `the preset's ${tool} command is refused: ${verdict.message}`);
+}
+
+function textOf(buffer: HeadBuffer): string {
+  return Buffer.from(buffer.bytes()).toString('utf8');
+}
