@@ -1,6 +1,6 @@
 /**
  * Finds the films of a watched folder, and decides when one is complete: its size and time stand still, and no process
- * has it open for writing. Links are never followed, and hidden or partial names are skipped.
+ * has it open for writing. Links are never followed. file-kinds.ts decides which names count.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { markOf } from '@reelhost/daemon/local-run';
+import { isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
 /** A film as it lies there now. */
 export interface Film {
@@ -35,11 +36,19 @@ export interface Look {
   readonly links: readonly string[];
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
   readonly unnamed: readonly string[];
+  /** Everything else, except sidecar files and housekeeping. */
+  readonly skipped: readonly Skipped[];
 }
 
-const FILM =
-  /\.(?:3g2|3gp|aac|ac3|aif|aiff|amr|apng|asf|avi|dv|f4v|flac|flv|gif|m2t|m2ts|m2v|m4a|m4v|mka|mkv|mov|mp3|mp4|mpeg|mpg|mts|mxf|oga|ogg|ogm|ogv|opus|ts|vob|wav|webm|wma|wmv|y4m)$/i;
+/** A file or folder that is not encoded. */
+export interface Skipped {
+  readonly file: string;
+  readonly reason: string;
+}
+
 const MAX_DEPTH = 32;
+/** Keeps the command line of lsof within the limit of macOS. */
+const LSOF_BATCH = 200;
 /** Types of file systems whose files another computer may write: NFS, SMB, CIFS, SMB2, AFS, Ceph, 9p, FUSE. */
 const REMOTE = new Set([
   0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x5346414f, 0x6b414653, 0x00c36400, 0x01021997, 0x65735546,
@@ -56,31 +65,55 @@ export function look(folder: string, except: string, withSubfolders: boolean): L
   const films: Film[] = [];
   const links: string[] = [];
   const unnamed: string[] = [];
+  const skipped: Skipped[] = [];
+  /** @returns why the entry is skipped */
+  const take = (entry: Dirent, name: string, depth: number): string | undefined => {
+    const path = join(folder, name);
+    const seen = lstatSync(path, { bigint: true, throwIfNoEntry: false });
+    if (seen === undefined) {
+      if (name.includes('\ufffd')) unnamed.push(name);
+    } else if (seen.isSymbolicLink()) links.push(name);
+    else if (seen.isDirectory()) {
+      if (!withSubfolders) return 'it is a folder; add --subfolders';
+      if (depth >= MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
+      visit(name, depth + 1);
+    } else if (!seen.isFile()) return 'it is not a regular file';
+    else {
+      const reason = whyNotEncoded(entry.name) ?? (seen.size === 0n ? 'it is empty so far' : undefined);
+      if (reason !== undefined) return reason;
+      films.push({ name, path, ...factsOf(seen) });
+    }
+    return undefined;
+  };
   const visit = (within: string, depth: number): void => {
-    for (const entry of entriesOf(join(folder, within), depth === 0)) {
-      const name = within === '' ? entry.name : `${within}/${entry.name}`;
-      const path = join(folder, name);
-      if (entry.name.startsWith('.') || path === except) continue;
-      if (entry.isDirectory() && withSubfolders && depth < MAX_DEPTH) visit(name, depth + 1);
-      if (!FILM.test(entry.name)) continue;
-      if (entry.isSymbolicLink()) links.push(name);
-      const seen = entry.isFile() ? lstatSync(path, { bigint: true, throwIfNoEntry: false }) : undefined;
-      if (entry.isFile() && seen === undefined && name.includes('\ufffd')) unnamed.push(name);
-      if (seen?.isFile() === true && seen.size > 0n) films.push({ name, path, ...factsOf(seen) });
+    const found = readdirSync(join(folder, within), { withFileTypes: true });
+    const stems = new Set(
+      found
+        .map(({ name }) => name)
+        .filter(isMedia)
+        .map(stemOf),
+    );
+    for (const entry of found) {
+      const file = join(within, entry.name);
+      if (join(folder, file) === except || isHousekeeping(entry.name, entry.isDirectory())) continue;
+      if (!entry.isDirectory() && isSidecar(entry.name, stems)) continue;
+      try {
+        const reason = take(entry, file, depth);
+        if (reason !== undefined) skipped.push({ file, reason });
+      } catch (error) {
+        // A subfolder may vanish during a look, or belong to somebody else.
+        const { code } = error as NodeJS.ErrnoException;
+        if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})` });
+      }
     }
   };
   visit('', 0);
-  return { films: films.sort((a, b) => a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1)), links, unnamed };
-}
-
-/** A subfolder may vanish between two looks, or belong to somebody else. The watched folder itself must be there. */
-function entriesOf(path: string, isWatched: boolean): Dirent[] {
-  try {
-    return readdirSync(path, { withFileTypes: true });
-  } catch (error) {
-    if (isWatched) throw error;
-    return [];
-  }
+  return {
+    films: films.sort((a, b) => a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1)),
+    links,
+    unnamed,
+    skipped,
+  };
 }
 
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {
@@ -148,9 +181,15 @@ function entries(folder: string): string[] {
   }
 }
 
-function writtenByLsof(films: readonly Film[]): Set<string> {
-  const paths = films.map(({ path }) => path);
-  const { stdout } = spawnSync('lsof', ['-w', '-F', 'an', '--', ...paths], { encoding: 'utf8' });
-  const found = (stdout ?? '').matchAll(/^a[wu]\nn(.*)$/gm);
-  return new Set([...found].map(([, path = '']) => path));
+/** Compares device and inode, because lsof escapes names according to its locale. */
+export function writtenByLsof(films: readonly Film[]): Set<string> {
+  const written = new Set<string>();
+  for (let at = 0; at < films.length; at += LSOF_BATCH) {
+    const paths = films.slice(at, at + LSOF_BATCH).map(({ path }) => path);
+    const { stdout } = spawnSync('lsof', ['-w', '-n', '-F', 'aDi', '--', ...paths], { encoding: 'utf8' });
+    for (const [, device = '', inode] of (stdout ?? '').matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
+      written.add(`${BigInt(device)}:${inode}`);
+    }
+  }
+  return new Set(films.filter(({ device, inode }) => written.has(`${device}:${inode}`)).map(({ path }) => path));
 }

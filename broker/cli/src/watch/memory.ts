@@ -5,6 +5,11 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { CommandError, ExitCode } from '../exit-codes.js';
+
+/** A line of its own states it. A file without that line is version 1, and releases that wrote none pass over it. */
+const VERSION = 1;
+const HEADER = JSON.stringify({ version: VERSION });
 
 /** What became of a film. */
 export interface Memo {
@@ -22,8 +27,9 @@ export interface Memo {
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
   readonly #memos = new Map<string, Memo>();
+  readonly #added = new Set<string>();
 
-  /** @param retries failed films count as not tried */
+  /** @param retries failed films count as not tried @throws CommandError for the state of a newer release */
   constructor(
     private readonly file: string,
     retries: boolean,
@@ -32,13 +38,19 @@ export class WatchMemory {
     const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
     for (const line of lines) {
       const memo = parse(line);
-      if (memo !== undefined) this.#memos.set(memo.name, memo);
+      if ((memo?.version ?? VERSION) > VERSION) {
+        const cause = `${file} has version ${memo?.version}, and this reelhost reads up to ${VERSION}`;
+        throw new CommandError(ExitCode.unhealthy, `${cause}; upgrade reelhost`);
+      }
+      if (memo?.name !== undefined) this.#memos.set(memo.name, memo);
     }
+    // Appended, because a rewrite could lose a line that another watch is adding.
+    if (!lines.includes(HEADER)) appendFileSync(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`, { mode: 0o600 });
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
-    if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 1) return;
+    if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
     const text = [...this.#memos.values()].map((memo) => `${JSON.stringify(memo)}\n`).join('');
-    writeWhole(file, text);
+    writeWhole(file, `${HEADER}\n${text}`, { flush: true });
   }
 
   /** The last outcome of a film of this name. */
@@ -46,15 +58,21 @@ export class WatchMemory {
     return this.#memos.get(name);
   }
 
+  /** Whether the last outcome is a failure from before this watch began. */
+  failedEarlier(name: string): boolean {
+    return this.of(name)?.state === 'failed' && !this.#added.has(name);
+  }
+
   /** Adds an outcome. */
   add(memo: Memo): void {
     this.#memos.set(memo.name, memo);
+    this.#added.add(memo.name);
     // A kill may have cut the last line, so each one begins with a line break.
     appendFileSync(this.file, `\n${JSON.stringify(memo)}`, { mode: 0o600 });
   }
 }
 
-function parse(line: string): Memo | undefined {
+function parse(line: string): (Memo & { readonly version?: number }) | undefined {
   try {
     return line === '' ? undefined : (JSON.parse(line) as Memo);
   } catch {

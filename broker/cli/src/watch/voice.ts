@@ -1,5 +1,6 @@
 /** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
 import { basename, extname } from 'node:path';
+import type { Notice } from '@reelhost/media';
 import { ProgressLine } from '../run/progress-line.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -9,6 +10,7 @@ export type WatchEvent =
   | { readonly event: 'watching'; readonly folder: string; readonly out: string; readonly command: string }
   | { readonly event: 'arrived'; readonly file: string; readonly more: number }
   | { readonly event: 'link' | 'unnamed'; readonly file: string }
+  | { readonly event: 'skipped'; readonly file: string; readonly reason: string }
   | { readonly event: 'begins'; readonly file: string; readonly job: string; readonly waiting: number }
   | {
       readonly event: 'done';
@@ -16,10 +18,11 @@ export type WatchEvent =
       readonly job: string;
       readonly outputs: readonly { readonly path: string; readonly bytes: number }[];
       readonly durationMs: number;
+      readonly notices: readonly Notice[];
     }
   | { readonly event: 'failed'; readonly file: string; readonly job: string; readonly reason: string }
   | { readonly event: 'held'; readonly reason: string; readonly againInMs: number }
-  | { readonly event: 'idle'; readonly done: number; readonly failed: number }
+  | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
   | { readonly event: 'ends'; readonly running: number };
 
 /** The voice of one watch. */
@@ -37,6 +40,9 @@ export class Voice {
     const text = sentence(event);
     if (this.listener === 'up' || event.event === 'watching' || event.event === 'ends') print(text);
     else print(`${new Date().toTimeString().slice(0, 5)}  ${text}`);
+    if (event.event !== 'done') return;
+    for (const { message } of event.notices)
+      print(`${this.listener === 'up' ? event.file : '       note'}: ${message}`);
   }
 
   /** Draws how far a film is; only on a terminal. */
@@ -54,9 +60,11 @@ function sentence(event: WatchEvent): string {
     case 'arrived':
       return `${event.file}${event.more === 0 ? ' has' : ` and ${event.more} more have`} come in, and must be complete first`;
     case 'link':
-      return `${event.file} is a link, so it is left alone; copy the film itself`;
+      return `${event.file} is a link, so it is left alone; copy the file itself`;
     case 'unnamed':
       return `${event.file} is left alone, because its name is not UTF-8; rename it`;
+    case 'skipped':
+      return `${event.file} is skipped: ${event.reason}`;
     case 'begins':
       return `${event.file} begins${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}`;
     case 'done': {
@@ -70,14 +78,13 @@ function sentence(event: WatchEvent): string {
     case 'failed':
       return `${event.file} failed: ${event.reason} (its log: reelhost jobs ${event.job.slice(0, 8)} --log)`;
     case 'held':
-      return `no film can be encoded now: ${event.reason}; next try in ${formatDuration(event.againInMs)}`;
+      return `nothing can be encoded now: ${event.reason}; next try in ${formatDuration(event.againInMs)}`;
     case 'idle': {
-      if (event.done + event.failed === 0)
-        return 'there is no new film here; one that has failed before is tried again with --retry';
-      const failed = event.failed === 0 ? '' : `, ${event.failed} failed (touch a film to try it again)`;
-      return `all films are done: ${event.done} now${failed}`;
+      const skipped = event.skipped === 0 ? '' : `, ${event.skipped} skipped`;
+      if (event.done + event.failed === 0) return `nothing new to encode${skipped}`;
+      return `${event.done} done${skipped}${event.failed === 0 ? '' : `, ${event.failed} failed (--retry tries again)`}`;
     }
     case 'ends':
-      return event.running === 0 ? 'the watch ends' : 'the watch ends; the film in work goes on: reelhost jobs';
+      return event.running === 0 ? 'the watch ends' : 'the watch ends; running jobs go on: reelhost jobs';
   }
 }

@@ -13,14 +13,15 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { fileMark } from '@reelhost/daemon/local-run';
+import { fileMark, type PresetOrder } from '@reelhost/daemon/local-run';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchParentPipe } from '../host/parent-pipe.js';
 import { expandHome, type PathOptions, runningHost } from '../host/paths.js';
 import { openHost, untilLost } from '../run/local-host.js';
-import { fillIn, findPreset } from '../run/presets.js';
+import { noticesOf } from '../run/preset-result.js';
+import { fillIn, findPreset, presetOrder } from '../run/presets.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
@@ -51,6 +52,7 @@ const SOON_MS = 5_000;
 export interface WatchOptions extends PathOptions {
   readonly out: string;
   readonly preset?: string;
+  readonly allowDamaged?: boolean;
   readonly subfolders?: boolean;
   readonly once?: boolean;
   readonly retry?: boolean;
@@ -63,12 +65,13 @@ export interface WatchOptions extends PathOptions {
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const template = templateOf(words, options.preset);
+  const preset = presetOrder(options);
   const isSeen = process.stdout.isTTY === true && options.json !== true;
   const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
   const places = await findPlaces(folder, options, voice);
   const command = options.preset ?? 'with your command';
-  const watcher = new Watcher({ ...places, template, options, voice });
+  const watcher = new Watcher({ ...places, template, preset, options, voice });
   const endSignals = onStopSignal(() => watcher.stop());
   voice.tell({ event: 'watching', ...places, command });
   return watcher.run().finally(endSignals);
@@ -121,6 +124,7 @@ interface Setup {
   readonly folder: string;
   readonly out: string;
   readonly template: readonly string[];
+  readonly preset: PresetOrder | undefined;
   readonly options: WatchOptions;
   readonly voice: Voice;
 }
@@ -134,7 +138,7 @@ class Watcher {
   readonly #running = new Map<string, Promise<void>>();
   /** What was told last of each film and link. */
   readonly #named = new Map<string, string>();
-  readonly #tally = { done: 0, failed: 0 };
+  readonly #tally = { done: 0, failed: 0, skipped: 0 };
   #client: BrokerClient | undefined;
   #watch: ReturnType<typeof untilLost> | undefined;
   #heldUntil = 0;
@@ -210,9 +214,16 @@ class Watcher {
 
   #next(): { ready: Film[]; growing: number } {
     const { folder, out, options, voice } = this.setup;
-    const { films, links, unnamed } = look(folder, out, options.subfolders === true);
+    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true);
+    const earlier = films
+      .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
+      .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
     for (const file of links) if (this.#isNews(file, 'link')) voice.tell({ event: 'link', file });
     for (const file of unnamed) if (this.#isNews(file, 'unnamed')) voice.tell({ event: 'unnamed', file });
+    for (const { file, reason } of [...skipped, ...earlier]) {
+      if (this.#isNews(file, reason)) voice.tell({ event: 'skipped', file, reason });
+    }
+    this.#tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
     const open = films.filter((film) => !this.#running.has(film.name) && !this.#isSettled(film));
     const still = this.#stillness.sift(open, Date.now());
     const written = this.#running.size < options.atOnce ? writtenNow(still) : new Set();
@@ -241,7 +252,7 @@ class Watcher {
   }
 
   async #begin(film: Film, waiting: number): Promise<void> {
-    const { out, template, voice } = this.setup;
+    const { out, template, preset, voice } = this.setup;
     const { name, path, mark } = film;
     const identity = this.#identityOf(film);
     const known = this.#memory.of(name);
@@ -250,7 +261,7 @@ class Watcher {
     const argv = fillIn(template, path, join(out, name.slice(0, name.length - extname(name).length)));
     try {
       const found = { path, mark, results: memo.results };
-      const job = await submit(await this.#host(), { argv, cwd: out, found }, digest([identity, attempt]));
+      const job = await submit(await this.#host(), { argv, cwd: out, found, preset }, digest([identity, attempt]));
       this.#named.delete(HELD);
       voice.tell({ event: 'begins', file: name, job: job.jobId, waiting });
       const followed = this.#follow(job, memo).finally(() => {
@@ -285,7 +296,8 @@ class Watcher {
       const results = outputs.map(({ path }) => fileMark(path)).filter((mark) => mark !== undefined);
       this.#memory.add({ ...memo, state: 'done', results });
       this.#tally.done += 1;
-      return voice.tell({ event: 'done', ...about, outputs, durationMs: numberOf(result['durationMs']) ?? 0 });
+      const durationMs = numberOf(result['durationMs']) ?? 0;
+      return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
     }
     const { message } = outcome.error;
     const isCancelled = outcome.state === 'cancelled';
