@@ -1,4 +1,6 @@
 /** Transactions that share a COMMIT keep what each of them promises alone. */
+import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
 import { PostgresServer, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Database, DatabaseAway } from './database.js';
@@ -44,6 +46,20 @@ its('each gets its own rows, and only the faulty ones fail, with nothing written
     Array.from({ length: 10 }, () => ({ status: 'rejected', reason: expect.objectContaining({ code: '23505' }) })),
   );
   expect(await other.run(['SELECT count(*) AS seats FROM seats'])).toEqual([[{ seats: 90 }]]);
+});
+
+its('a transaction takes one round trip: it commits although no reply arrives', async () => {
+  const [folder, name] = [await scope.tempDir('relay'), '.s.PGSQL.5432'];
+  const upstream = connect(join(server.folder, name));
+  const relay = createServer((socket) => socket.pipe(upstream).pipe(socket)).listen(join(folder, name));
+  scope.defer('relay', () => void relay.close());
+  const deaf = scope.use(openPostgres(url.replace(encodeURIComponent(server.folder), encodeURIComponent(folder))));
+  await deaf.run(['DELETE FROM seats']);
+  upstream.pause();
+  const replies = deaf.run(['INSERT INTO seats VALUES (1)'], ['INSERT INTO seats VALUES (2) RETURNING id']);
+  await until(async () => (await other.run(['SELECT id FROM seats']))[0]?.length === 2);
+  upstream.resume();
+  expect(await replies).toEqual([[], [{ id: 2 }]]);
 });
 
 its('a transaction behind a faulty one succeeds, even if its statement was new to the server', async () => {
