@@ -24,6 +24,19 @@ test('gateways with one secret have one authority, so a computer that trusts one
   expect([privateAuthorityIn(one.issue(['x']).cert), privateAuthorityIn('')]).toEqual([undefined, undefined]);
 });
 
+test.each(['::1', 'fd00::7', 'fd00:1:2:3:4:5:6:7', '::ffff:10.0.0.7', '10.0.0.7'])(
+  'a certificate names %s',
+  (address) => {
+    const validity = { fromMs: Date.UTC(2049, 0) + 123, untilMs: Date.UTC(2051, 0) + 123 };
+    const leaf = new X509Certificate(createAuthority('test', 1).issue([address], validity).cert);
+    expect([leaf.checkIP(address), leaf.validFrom, leaf.validTo]).toEqual([
+      address,
+      'Jan  1 00:00:00 2049 GMT',
+      'Jan  1 00:00:00 2051 GMT',
+    ]);
+  },
+);
+
 test('after a restart of the gateway, computers still trust it by the certificate that they got before', async () => {
   const secret = randomBytes(32);
   const [before, after] = [

@@ -43,7 +43,12 @@ function extension(extnID: string, critical: boolean, value: object): x509.Exten
 }
 
 function alternativeNames(hosts: readonly string[]): x509.Extension {
-  const names = hosts.map((host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }));
+  // The encoder reads IPv6 only in hexadecimal groups, without a zone.
+  const plain = (ip: string): string =>
+    isIP(ip) === 4 ? ip : new URL(`http://[${ip.split('%')[0]}]`).hostname.slice(1, -1);
+  const names = hosts.map(
+    (host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: plain(host) }),
+  );
   return extension(x509.id_ce_subjectAltName, false, new x509.SubjectAlternativeName(names));
 }
 
