@@ -2,6 +2,7 @@
  * The metrics in Prometheus' text format. Names that begin with `reelbolt_runner_` are those of the document (Scaling
  * signal). A label has few values: of the job types that engines invent, the busiest have their own.
  */
+import { type Sample, series } from '@reelhost/daemon/prometheus';
 import { JOB_TYPES } from '@reelhost/reelbolt-protocol';
 import type { Context } from '../context.js';
 import { type Snapshot, viewOf } from '../core/fleet.js';
@@ -14,27 +15,19 @@ import type { Tally } from './tally.js';
 const MOST_TYPES = 20;
 const OTHER = 'other';
 
-type Sample = readonly [labels: Readonly<Record<string, string>>, value: number];
-
-function series(name: string, type: 'gauge' | 'counter', help: string, samples: readonly Sample[]): string {
-  const lines = samples.map(([labels, value]) => {
-    // Names come from engines. None may end its label.
-    const texts = Object.entries(labels).map(([label, text]) => `${label}="${text.replace(/[^\w.:/ -]/g, '_')}"`);
-    return `${name}${texts.length === 0 ? '' : `{${texts.join(',')}}`} ${value}`;
-  });
-  return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n');
-}
+/** Names come from engine clients. Those with the same label are counted together. */
+const labelOf = (jobType: string): string => jobType.slice(0, 64).replace(/[^\w.:/ -]/g, '_');
 
 /** The queue by target and job type. The document's types are always there. */
 function queueSamples({ queue }: Snapshot, now: number): { waiting: Sample[]; unserved: Sample[]; wait: Sample[] } {
   const busiest = [...queue].sort((a, b) => b.waiting + b.held - a.waiting - a.held).slice(0, MOST_TYPES);
-  const named = new Set<string>([...JOB_TYPES, ...busiest.map(({ jobType }) => jobType.slice(0, 64))]);
+  const named = new Set<string>([...JOB_TYPES, ...busiest.map(({ jobType }) => labelOf(jobType))]);
   const rows = new Map<string, { waiting: number; unserved: number; wait: number }>();
   for (const target of ['CloudPool', 'OrgRunner']) {
     for (const type of JOB_TYPES) rows.set(JSON.stringify([target, type]), { waiting: 0, unserved: 0, wait: 0 });
   }
   for (const { target, jobType, waiting, unserved, oldestAt } of queue) {
-    const type = jobType.slice(0, 64);
+    const type = labelOf(jobType);
     const key = JSON.stringify([target, named.has(type) ? type : OTHER]);
     const before = rows.get(key) ?? { waiting: 0, unserved: 0, wait: 0 };
     const wait = oldestAt === null ? 0 : Math.max(0, now - Date.parse(oldestAt)) / 1_000;
