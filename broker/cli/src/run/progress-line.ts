@@ -10,6 +10,8 @@ const BAR = 20;
 export class ProgressLine {
   readonly #redraws = canRedraw(process.stderr);
   #toldAt = 0;
+  #drawn = '';
+  #isHidden = false;
 
   /** @param hint what the person can do, at the end of the line */
   constructor(
@@ -22,12 +24,22 @@ export class ProgressLine {
     const stage = isPaused ? 'paused' : null;
     const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null });
     if (!this.#redraws) {
-      if (Date.now() - this.#toldAt < TELL_EVERY_MS) return;
+      if (this.#isHidden || Date.now() - this.#toldAt < TELL_EVERY_MS) return;
       this.#toldAt = Date.now();
       return remark(`${this.name}  ${facts}`);
     }
     const text = `${this.name}  ${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);
-    process.stderr.write(`\r${printable(`${text}  ${this.hint}`, (process.stderr.columns || 80) - 1)}\u001b[K`);
+    this.#drawn = `\r${printable(`${text}  ${this.hint}`, (process.stderr.columns || 80) - 1)}\u001b[K`;
+    if (!this.#isHidden) process.stderr.write(this.#drawn);
+  }
+
+  /** Makes way for other lines, and comes back below them. */
+  async around(write: () => Promise<void>): Promise<void> {
+    this.clear();
+    this.#isHidden = true;
+    await write();
+    this.#isHidden = false;
+    process.stderr.write(this.#drawn);
   }
 
   /** Leaves an empty line for other text. */

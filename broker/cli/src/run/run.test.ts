@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { refusingPort, requires } from '@reelhost/fixtures/harness';
 import { BrokerClient, type JobOutcome, type JsonObject } from '@reelhost/sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Answer, isGone, REELHOST } from '../../tests/host.js';
@@ -87,7 +88,7 @@ describe('a command of the person at this computer', () => {
     await endLocalHost(join(home, 'new/state'));
   });
 
-  it('names its mistakes, and is not told to go on without rules because of them', () => {
+  it('names its mistakes, and is not told to go on without rules because of them', async () => {
     const missing = reelhost('run', '--', '-i', 'nowhere.mov', 'x.mp4');
     expect(missing).toMatchObject({ code: 1, err: expect.stringContaining('there is no file nowhere.mov in') });
     const dashed = reelhost('run', '--', '-i', 'in.mov', '-out.mp4');
@@ -95,8 +96,8 @@ describe('a command of the person at this computer', () => {
     const itself = reelhost('run', '--', '-y', '-i', 'in.mov', '-t', '1', join(films, 'in.mov'));
     expect(itself).toMatchObject({ code: 1, err: expect.stringContaining('would overwrite a file that ffmpeg reads') });
     expect(missing.err + dashed.err + itself.err).not.toContain('--unchecked');
-    const remote = reelhost('run', '--', '-i', 'https://films.example/a.mp4', 'x.mp4');
-    expect(remote).toMatchObject({ code: 1, err: expect.stringContaining('download the film first') });
+    const remote = reelhost('run', '--', '-i', `http://127.0.0.1:${await refusingPort()}/a.mp4`, 'x.mp4');
+    expect(remote).toMatchObject({ code: 1, err: expect.stringContaining('--unchecked') });
     const alone = reelhost('run', 'in.mov', 'x.mp4');
     expect(alone).toMatchObject({ code: 2, err: expect.stringContaining('name it with -i, or use a preset') });
   });
@@ -110,7 +111,7 @@ describe('a command of the person at this computer', () => {
   });
 
   it('may use an option that is refused to strangers, when the person says so', () => {
-    const words = [...SOURCE, '-t', '1', '-vstats_file', join(films, 'stats.log'), 'free.mp4'];
+    const words = [...SOURCE, '-t', '1', '-vf', `curves=vintage:plot=${join(films, 'stats.log')}`, 'free.mp4'];
     const refused = reelhost('run', '--', ...words);
     expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('reelhost run --unchecked') });
     expect(size('free.mp4')).toBe(-1);
@@ -157,20 +158,17 @@ describe('a command of the person at this computer', () => {
   });
 });
 
-it.runIf(existsSync('/usr/bin/script') && process.platform === 'linux')(
-  'on a terminal one line is drawn again, and fits into 80 columns',
-  () => {
-    const command = `"${process.execPath}" "${REELHOST}" run ffmpeg -i in.mov -stream_loop 9 -i in.mov -map 1 terminal.mp4`;
-    const { CI: _, ...env } = environment();
-    const options = { cwd: films, env: { ...env, TERM: 'xterm' }, encoding: 'utf8' } as const;
-    const { stdout, status } = spawnSync('/usr/bin/script', ['-qec', command, '/dev/null'], options);
-    const drawn = stdout.split('\r').filter((line) => line.includes('Ctrl-C cancels'));
-    expect(status).toBe(0);
-    expect(drawn.length).toBeGreaterThan(0);
-    for (const line of drawn) expect(line.replace('\u001b[K', '').length).toBeLessThan(80);
-    expect(stdout).toContain('terminal.mp4, ');
-  },
-);
+it.runIf(requires('linux', 'program:script'))('on a terminal one line is drawn again, and fits into 80 columns', () => {
+  const command = `"${process.execPath}" "${REELHOST}" run ffmpeg -i in.mov -stream_loop 9 -i in.mov -map 1 terminal.mp4`;
+  const { CI: _, ...env } = environment();
+  const options = { cwd: films, env: { ...env, TERM: 'xterm' }, encoding: 'utf8' } as const;
+  const { stdout, status } = spawnSync('/usr/bin/script', ['-qec', command, '/dev/null'], options);
+  const drawn = stdout.split('\r').filter((line) => line.includes('Ctrl-C cancels'));
+  expect(status).toBe(0);
+  expect(drawn.length).toBeGreaterThan(0);
+  for (const line of drawn) expect(line.replace('\u001b[K', '').length).toBeLessThan(80);
+  expect(stdout).toContain('terminal.mp4, ');
+});
 
 describe('what a gateway and other users of the socket cannot do', () => {
   const task = 'reelbolt.video.compile.v1';

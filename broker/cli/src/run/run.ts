@@ -4,22 +4,23 @@
  */
 import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
+import { jobFile } from '@reelhost/daemon/local-run';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
-import { fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
-import { formatDuration, formatSize } from '../terminal/amounts.js';
+import { type PathOptions, runningHost } from '../host/paths.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { meantFfmpeg } from './environment.js';
 import { openHost, untilLost } from './local-host.js';
-import { tellPresetResult } from './preset-result.js';
+import { LogFollower } from './log-follower.js';
+import { ffmpegExitCode, resultOf, tell } from './outcome.js';
+import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { type PresetFlags, presetCommand, presetOrder } from './presets.js';
 import { ProgressLine } from './progress-line.js';
-import { submit } from './submit.js';
+import { hasSource, isQuiet } from './streams.js';
+import { type Command, newJobId, stateDirOf, submit } from './submit.js';
 
 const CANCEL_WITHIN_MS = 10_000;
-/** Rules that a person may set aside. All others name a mistake, such as an output that would replace its input. */
-const FOR_STRANGERS =
-  /^(?:option(?!\.informational)|filter|params|bsf|demuxer|muxer|codec)\.|^path\.(?:scheme|absolute|parent)/;
+const INTERRUPTED = 130;
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags {
@@ -30,7 +31,13 @@ export interface RunOptions extends PathOptions, PresetFlags {
   readonly json?: boolean;
 }
 
-/** @returns 0 when the output is there, 1 when the job failed, 130 after Ctrl-C */
+interface Ended {
+  readonly outcome: JobOutcome;
+  /** By Ctrl-C here. */
+  readonly isCancelled: boolean;
+}
+
+/** @returns 0 when the output is there, ffmpeg's exit code when it failed, 1 for other failures, 130 after Ctrl-C */
 export async function run(words: readonly string[], options: RunOptions): Promise<number> {
   const preset = presetOrder(options);
   const own = options.preset === undefined ? withoutProgram(words) : presetCommand(options.preset, words);
@@ -38,7 +45,7 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   if (own.length === 0) {
     throw new CommandError(ExitCode.usage, 'the command is missing: reelhost run -- ffmpeg -i in.mov out.mp4');
   }
-  const unread = own.includes('-i') ? undefined : own.find((word) => existsSync(word));
+  const unread = hasSource(own) ? undefined : own.find((word) => existsSync(word));
   if (unread !== undefined) {
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
     throw new CommandError(ExitCode.usage, `ffmpeg would write to ${unread} and not read it; ${advice}`);
@@ -48,6 +55,9 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
   }
+  refuseLostStreams(argv, options);
+  if (process.env['FFREPORT'] && options.unchecked !== true)
+    remark('reelhost: FFREPORT needs --unchecked and is ignored');
   if (options.unchecked === true && preset !== undefined) remark('--unchecked has no effect on a preset');
   else if (options.unchecked === true) {
     remark(
@@ -55,24 +65,50 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     );
     remark('and an unfinished output stays. Do this only with media and a command that you trust.');
   }
-  let client = await openHost(options, remark);
+  const ffmpeg = meantFfmpeg(words[0] ?? '');
+  return runJob({ argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg }, options);
+}
+
+async function runJob(command: Command, options: RunOptions): Promise<number> {
+  const isSilent = isQuiet(command.argv) && !process.stderr.isTTY;
+  const id = newJobId();
+  let client = await openHost(options, isSilent ? () => undefined : remark);
+  let pipes: Pipes | undefined;
   try {
-    let job = await submit(client, { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset });
+    const stateDir = stateDirOf(client);
+    const argv = await savePipedLists(command.argv, stateDir, id);
+    pipes = await openPipes(argv, stateDir, runningHost(options).socket);
+    let job = await submit(client, { ...command, argv, pipes: pipes.order }, id);
     if (options.detach === true) {
-      if (options.json === true) printJson({ schema: 'reelhost.run/1', id: job.jobId });
-      else print(job.jobId);
+      if (options.json === true) printJson({ schema: 'reelhost.run/1', id });
+      else print(id);
       return ExitCode.done;
     }
+    const line = new ProgressLine(id.slice(0, 8), 'Ctrl-C cancels');
+    const log = new LogFollower(jobFile(stateDir, id, 'log'), line);
+    let ended: Ended | undefined;
     for (;;) {
       const { lost, end } = untilLost(client);
-      const code = await follow(job, lost, options.json === true).finally(end);
-      if (code !== undefined) return code;
+      ended = await follow(job, lost, isSilent ? undefined : line).finally(end);
+      if (ended !== undefined) break;
+      line.clear();
       remark('the host has gone: starting it again');
       await client.close();
       client = await openHost(options, remark);
-      job = client.attach(job.jobId);
+      job = client.attach(id);
     }
+    const { outcome, isCancelled } = ended;
+    if (!isCancelled) await pipes.drained();
+    const isLogShown = await log.finish();
+    line.clear();
+    const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
+    if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome) });
+    else tell(id, outcome, { isOwnCommand: options.preset === undefined, isLogShown, summary });
+    if (outcome.state === 'completed') return ExitCode.done;
+    if (isCancelled) return INTERRUPTED;
+    return (options.preset === undefined && ffmpegExitCode(outcome)) || ExitCode.unexpected;
   } finally {
+    pipes?.close();
     await client.close();
   }
 }
@@ -88,61 +124,28 @@ function missingInput(argv: readonly string[]): string | undefined {
 /** The words after `ffmpeg`, which may be left out. @throws CommandError for another program */
 export function withoutProgram(words: readonly string[]): string[] {
   const program = /^(?:.*\/)?(ffmpeg|ffprobe)$/.exec(words[0] ?? '')?.[1];
-  if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg can be run');
+  if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg runs as a job; run ffprobe directly');
   return words.slice(program === undefined ? 0 : 1);
 }
 
 /** @returns undefined when the host is lost */
-async function follow(job: JobHandle, lost: Promise<undefined>, isJson: boolean): Promise<number | undefined> {
+async function follow(
+  job: JobHandle,
+  lost: Promise<undefined>,
+  line: ProgressLine | undefined,
+): Promise<Ended | undefined> {
   let isCancelled = false;
   const cancel = (): void => {
     isCancelled = true;
     void job.cancel({ waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
   };
   process.once('SIGINT', cancel).once('SIGTERM', cancel);
-  const line = new ProgressLine(job.jobId.slice(0, 8), 'Ctrl-C cancels');
   const shown = (async () => {
-    for await (const { stage, percent, detail } of job.progress()) line.show(percent, detail, stage === 'paused');
+    for await (const { stage, percent, detail } of job.progress()) line?.show(percent, detail, stage === 'paused');
   })().catch(() => undefined);
-  line.show(undefined, undefined);
+  line?.show(undefined, undefined);
   const outcome = await Promise.race([job.outcome, lost]);
   if (outcome !== undefined) await shown;
-  line.clear();
   process.off('SIGINT', cancel).off('SIGTERM', cancel);
-  if (outcome === undefined) return undefined;
-  if (isJson) printJson({ schema: 'reelhost.run/1', id: job.jobId, ...resultOf(outcome) });
-  else tell(job.jobId, outcome);
-  return outcome.state === 'completed' ? ExitCode.done : isCancelled ? 130 : ExitCode.unexpected;
-}
-
-function resultOf(outcome: JobOutcome): object {
-  if (outcome.state !== 'completed')
-    return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
-  const { outputs, durationMs, notices, plan } = fieldsOf(outcome.result);
-  return { state: 'done', outputs, durationMs, notices, plan };
-}
-
-function tell(jobId: string, outcome: JobOutcome): void {
-  if (outcome.state === 'completed') {
-    const result = fieldsOf(outcome.result);
-    if (tellPresetResult(result)) return;
-    const outputs = listOf(result['outputs']).filter(isFields);
-    const took = formatDuration(numberOf(result['durationMs']) ?? 0);
-    const total = outputs.reduce((sum, { bytes }) => sum + (numberOf(bytes) ?? 0), 0);
-    const path = textOf(outputs[0]?.['path']);
-    const here = `${process.cwd()}/`;
-    const short = path?.startsWith(here) ? path.slice(here.length) : path;
-    const name = outputs.length > 1 ? `${outputs.length} files` : (short ?? 'done');
-    print(`${name}${outputs.length === 0 ? '' : `, ${formatSize(total)}`}, ${took}`);
-    return;
-  }
-  const { type, message, details } = outcome.error;
-  if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; no output was written`);
-  const log = textOf(fieldsOf(details)['stderrTail']);
-  if (log !== null) remark(log.trimEnd());
-  remark(`reelhost: ${message}`);
-  if (type === 'argv_not_allowed' && FOR_STRANGERS.test(textOf(fieldsOf(details)['rule']) ?? '')) {
-    remark('This rule protects you from commands of strangers. To run your own one as it is, for this job only:');
-    remark('  reelhost run --unchecked -- ffmpeg …');
-  }
+  return outcome && { outcome, isCancelled };
 }

@@ -1,9 +1,16 @@
 /** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
 import { randomBytes } from 'node:crypto';
 import { basename, dirname } from 'node:path';
-import { type FoundFile, LOCAL_RUN_TASK, type PresetOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
+import {
+  type FoundFile,
+  LOCAL_RUN_TASK,
+  type LocalPipes,
+  type PresetOrder,
+  writeLocalOrder,
+} from '@reelhost/daemon/local-run';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { passedVariables } from './environment.js';
 
 /** The longest time that the broker lets a job run. */
 const TIMEOUT_MS = 86_400_000;
@@ -16,20 +23,32 @@ export interface Command {
   readonly unchecked?: boolean;
   readonly found?: FoundFile;
   readonly preset?: PresetOrder | undefined;
+  readonly pipes?: LocalPipes | undefined;
+  readonly ffmpeg?: string | undefined;
 }
 
 /** Enqueues a job. The same id again makes no second job. @throws CommandError, BrokerError */
 export async function submit(
   client: BrokerClient,
-  { argv, cwd, unchecked = false, found, preset }: Command,
-  id: string = randomBytes(16).toString('hex'),
+  { argv, cwd, unchecked = false, found, preset, pipes, ffmpeg }: Command,
+  id: string = newJobId(),
 ): Promise<JobHandle> {
-  const { sessionsDir } = client.terms;
-  if (sessionsDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not one of reelhost');
-  const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, preset, umask: process.umask() } as const;
-  writeLocalOrder(dirname(sessionsDir), id, found === undefined ? order : { ...order, found });
+  const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
+  const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, preset, pipes, ffmpeg, ...user } as const;
+  writeLocalOrder(stateDirOf(client), id, found === undefined ? order : { ...order, found });
   const args = { title: titleOf(argv) };
   return client.enqueue({ id, task: LOCAL_RUN_TASK, args, timeoutMs: TIMEOUT_MS });
+}
+
+/** A random id. */
+export function newJobId(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/** The host's state directory. @throws CommandError for another Tay broker */
+export function stateDirOf({ terms: { sessionsDir } }: BrokerClient): string {
+  if (sessionsDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not one of reelhost');
+  return dirname(sessionsDir);
 }
 
 /** `ffmpeg in.mov → out.mp4`: the last word is nearly always the output. */

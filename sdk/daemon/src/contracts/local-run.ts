@@ -40,6 +40,33 @@ export interface LocalRunOrder {
   readonly found?: FoundFile;
   /** The executor plans the command for this input. `argv` then only names the input and the output. */
   readonly preset?: PresetOrder | undefined;
+  /** The user's group, which `newgrp` may have changed. */
+  readonly gid?: number | undefined;
+  /** The part of the user's environment that ffmpeg gets. */
+  readonly variables?: Readonly<Record<string, string>>;
+  /** The ffmpeg that the user's shell would run, without links. It is compared, never started. */
+  readonly ffmpeg?: string | undefined;
+  readonly pipes?: LocalPipes | undefined;
+}
+
+/** The Unix sockets at which a waiting `reelhost run` serves its standard streams, and its process. */
+export interface LocalPipes {
+  readonly stdin?: string;
+  readonly stdout?: string;
+  /** The regular file that standard input is redirected from. */
+  readonly stdinFile?: string | undefined;
+  readonly pid: number;
+  readonly mark: string | null;
+}
+
+/** Whether ffmpeg takes this input name for standard input. */
+export function isStdin(name: string): boolean {
+  return ['-', 'pipe:', 'pipe:0', 'fd:', '/dev/stdin', '/dev/fd/0'].includes(name);
+}
+
+/** Whether ffmpeg takes this output name for standard output. */
+export function isStdout(name: string): boolean {
+  return ['-', 'pipe:', 'pipe:1', 'fd:', '/dev/stdout', '/dev/fd/1'].includes(name);
 }
 
 /** A preset, and how to apply it. */
@@ -81,11 +108,21 @@ const JOB_ID = /^[0-9a-f]{32}$/;
 
 /** Writes an order before its job is enqueued. @throws the error of the file system */
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
-  const folder = join(stateDir, FOLDER);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const folder = openOrders(stateDir);
   removeOldOrders(folder);
   // Two watches of one folder order the same job.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
+}
+
+/** Creates the private folder of the orders. @returns its path */
+export function openOrders(stateDir: string): string {
+  mkdirSync(join(stateDir, FOLDER), { recursive: true, mode: 0o700 });
+  return join(stateDir, FOLDER);
+}
+
+/** A file that is kept as long as the job's order. */
+export function jobFile(stateDir: string, jobId: string, kind: 'log' | 'stdout' | 'report' | `${number}.list`): string {
+  return join(stateDir, FOLDER, `${jobId}.${kind}`);
 }
 
 function removeOldOrders(folder: string): void {
@@ -94,7 +131,8 @@ function removeOldOrders(folder: string): void {
     return Date.now() - (seen?.mtimeMs ?? 0);
   };
   if (ageMs(SWEPT) < SWEEP_EVERY_MS) return;
-  for (const name of readdirSync(folder)) if (ageMs(name) > KEPT_MS) rmSync(join(folder, name), { force: true });
+  for (const name of readdirSync(folder))
+    if (ageMs(name) > KEPT_MS) rmSync(join(folder, name), { force: true, recursive: true });
   writeFileSync(join(folder, SWEPT), '', { mode: 0o600 });
 }
 

@@ -6,47 +6,84 @@
  * (@reelhost/daemon/local-run) → each gets its name. A job that was killed after that does not run ffmpeg again: it
  * gives the remaining names.
  */
-import { constants, statSync } from 'node:fs';
-import { chmod, copyFile, link, mkdir, open, rename, rm } from 'node:fs/promises';
-import { extname, parse } from 'node:path';
+import { constants, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { chmod, copyFile, link, open, rename, rm } from 'node:fs/promises';
+import { dirname, extname, parse, resolve } from 'node:path';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
 
 /** What is allowed, and what tells the names of this job from others. */
 export interface DeliveryTerms {
   /** It may replace an older file. */
   readonly replaces: boolean;
-  readonly mode: number;
+  readonly creator: Creator;
   readonly mark: string;
+  /** The folder whose default ACL the file was created under. */
+  readonly madeIn: string;
+  /** Receives each way in which the result differs from a file written in place. */
+  notice(code: string, message: string): void;
 }
 
-/** Brings a complete file beside its target. */
+/** The file that a write to `path` would reach. @throws when the kernel would not follow a link, as in a loop */
+export function behindLinks(path: string): string {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path;
+  statSync(path, { throwIfNoEntry: false });
+  return behindLinks(resolve(realpathSync(dirname(path)), readlinkSync(path)));
+}
+
+/** Brings a complete file beside its target, with the permissions of a new file there or of the one it replaces. */
 export async function bringBeside(from: string, to: string, terms: DeliveryTerms): Promise<FinishedFile> {
   const { dir, name, ext } = parse(to);
   const beside = `${dir}/.reelhost-${terms.mark}${extname(to)}`;
-  await chmod(from, terms.mode);
-  await mkdir(dir, { recursive: true });
-  // A power cut must not leave an empty file under the final name.
-  await flush(from);
+  const there = lstatSync(to, { throwIfNoEntry: false });
+  const replaces = terms.replaces && (there?.isFile() ?? true);
+  const old = replaces ? there : undefined;
+  await rm(beside, { force: true });
+  const created = createAs(beside, terms.creator);
   try {
-    await rename(from, beside);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
-    try {
-      await copyFile(from, beside, constants.COPYFILE_FICLONE);
-      await flush(beside);
-    } catch (failed) {
-      await rm(beside, { force: true });
-      throw failed;
+    if (created !== undefined) {
+      terms.notice('folder_created', `created the folder ${dir}`);
+      for (let folder = dir; folder.length >= created.length; folder = dirname(folder))
+        await flushFolder(dirname(folder));
     }
+    const permissions = old ?? permissionsOfNew(beside, terms.creator);
+    await move(from, beside, dirname(created ?? to) === terms.madeIn);
+    if (old !== undefined) await copyAttributes(to, beside);
+    if (!(await applyPermissions(beside, permissions)))
+      terms.notice('permissions', `${to} could not get owner ${permissions.uid} and group ${permissions.gid}`);
+    if (old !== undefined && old.nlink > 1) terms.notice('hard_link', `other hard links to ${to} keep the old content`);
+    // A power cut must not leave an empty file under the final name.
+    await flushFile(beside);
+  } catch (error) {
+    await rm(beside, { force: true });
+    throw error;
   }
   const id = idOf(beside);
   if (id === undefined) throw new Error(`${beside} has vanished`);
   const { size: bytes } = statSync(beside);
-  return { beside, to, instead: `${dir}/${name}-${terms.mark}${ext}`, replaces: terms.replaces, id, bytes };
+  return { beside, to, instead: `${dir}/${name}-${terms.mark}${ext}`, replaces, id, bytes };
+}
+
+/** A renamed file keeps its ACL. So a file from another folder is copied into the one that was created in place. */
+async function move(from: string, to: string, hasSameAcl: boolean): Promise<void> {
+  // Private until it has its final permissions. Not every file system has modes.
+  await chmod(from, 0o600).catch(() => undefined);
+  if (hasSameAcl) return rename(from, to);
+  await copyFile(from, to, constants.COPYFILE_FICLONE);
+  await rm(from);
+}
+
+/** Gives the final names and makes them durable. */
+export async function giveNames(finished: readonly FinishedFile[]): Promise<{ path: string; bytes: number }[]> {
+  const outputs: { path: string; bytes: number }[] = [];
+  for (const file of finished) outputs.push({ path: await giveName(file), bytes: file.bytes });
+  for (const folder of new Set(outputs.map(({ path }) => dirname(path)))) await flushFolder(folder);
+  return outputs;
 }
 
 /** Gives the final name. When it was taken meanwhile, the file gets another one. @returns the final path */
-export async function giveName({ beside, to, instead, replaces, id }: FinishedFile): Promise<string> {
+async function giveName({ beside, to, instead, replaces, id }: FinishedFile): Promise<string> {
   const given = [to, instead].find((path) => idOf(path) === id);
   if (given !== undefined) {
     await rm(beside, { force: true });
@@ -80,11 +117,6 @@ export async function areComplete(files: readonly FinishedFile[]): Promise<boole
   if (files.length > 0 && places.every((paths) => paths.length > 0)) return true;
   for (const path of places.flat()) await rm(path, { force: true });
   return false;
-}
-
-async function flush(path: string): Promise<void> {
-  const file = await open(path, 'r');
-  await file.datasync().finally(() => file.close());
 }
 
 function idOf(path: string): string | undefined {

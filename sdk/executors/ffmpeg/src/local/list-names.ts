@@ -3,28 +3,23 @@
  * copy has the new names. Everything else in it is left to the validator.
  */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { MAX_LIST_BYTES, parseConcatList } from '../core/argv/concat-list.js';
 import { pathProblem } from '../core/argv/path-rules.js';
-import { type NewNames, safeExtension } from './local-names.js';
+import { isUrl, type NewNames } from './local-names.js';
 
 /** Writes the copy to `target`. @returns its path, or undefined when the list can be used as it is */
-export function renameInList(path: string, target: string, label: string, names: NewNames): string | undefined {
+export function renameInList(path: string, target: string, names: NewNames): string | undefined {
   if (statSync(path).size > MAX_LIST_BYTES) return undefined;
   const text = readFileSync(path, 'utf8');
   const list = parseConcatList(text);
   if (!list.ok || list.files.every(({ name }) => isPlain(name))) return undefined;
   const lines = text.split(/\r\n|\n|\r/);
-  const folders = new Map<string, string>();
-  for (const { name, line } of list.files) {
-    const file = resolve(dirname(path), name.replace(/^file:/, ''));
-    const [folder, base] = [dirname(file), basename(file)];
-    let safe: string;
-    if (isPlain(base)) {
-      const known = folders.get(folder) ?? names.giveFile(`${label}-${folders.size}`, folder, folder);
-      folders.set(folder, known);
-      safe = `${known}/${base}`;
-    } else safe = names.giveFile(`${label}-${line}${safeExtension(file)}`, file, name);
+  for (const { name, line } of list.files.filter(({ name }) => !isUrl(name))) {
+    // An entry with a protocol is not relative to the list.
+    const file = names.pathOf(name, name.startsWith('file:') ? names.cwd : dirname(path));
+    const base = basename(file);
+    const safe = isPlain(base) ? `${names.folder(dirname(file))}/${base}` : names.file(file, name);
     lines[line - 1] = `file '${safe}'`;
   }
   writeFileSync(target, lines.join('\n'), { mode: 0o600 });

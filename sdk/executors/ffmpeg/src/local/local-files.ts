@@ -3,6 +3,7 @@
  * the person named them. Only a local run ever gets this view.
  */
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import type { SessionFiles } from '../core/argv/session-files.js';
 import { type LocalNames, realPath } from './local-names.js';
 
@@ -39,7 +40,8 @@ export function localFiles(names: LocalNames): SessionFiles {
     },
     names(folder) {
       try {
-        return readdirSync(realPath(names, folder));
+        // ffmpeg writes in a folder of its own, so a socket in the user's folder is not in its way.
+        return readdirSync(realPath(names, folder)).filter((name) => facts(join(folder, name)).kind !== 'other');
       } catch {
         return [];
       }

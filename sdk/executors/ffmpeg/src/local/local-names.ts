@@ -1,8 +1,11 @@
 /** The names that a local run gives to the person's files, each with what the person typed. */
-import { existsSync, statSync } from 'node:fs';
-import { basename, dirname, extname, join, resolve } from 'node:path';
-import { FILE_OPTIONS } from '../core/argv/filter-review.js';
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
+import { isStdin, isStdout } from '@reelhost/daemon/local-run';
 import { pathProblem } from '../core/argv/path-rules.js';
+
+/** From this number on the sandbox exposes the folder of a sequence or list, because a mount for each file is slow. */
+export const MANY_FILES = 32;
 
 /** Which file each name stands for; it can be sent to a thread. */
 export interface LocalNames {
@@ -19,60 +22,97 @@ export function realPath({ cwd, given }: LocalNames, path: string): string {
   return known === undefined ? join(cwd, path) : join(given[known] ?? '', path.slice(known.length));
 }
 
-/** A filter or option that names a file, and a path outside the folder as most people write it: without escapes. */
-const PATH_IN_GRAPH = /\b(\w+)=('?)((?:\.\.)?\/[^':,;[\]\\]+)\2/g;
-const NAMES_A_FILE = new Set(
-  Object.entries(FILE_OPTIONS).flatMap(([filter, options]) => [filter, ...Object.keys(options)]),
-);
+/** These stay as they are, for the validator to refuse. Any other name with a colon is a file. */
+const PROTOCOL =
+  /^(?:[a-z][a-z0-9+.-]*:\/\/|(?:async|bluray|cache|concatf?|crypto|data|fd|md5|pipe|rtp|srt|tcp|tee|udp|unix|zmq):|subfile,)/i;
+const PATTERN = /[%*?[\]{}]/;
 
-/** Collects the names that were given. */
+/** Collects the names that were given. Each method takes what the user typed and returns the name to use. */
 export class NewNames implements LocalNames {
   readonly given: Record<string, string> = {};
   readonly typed = new Map<string, string>();
+  readonly #folders = new Map<string, string>();
+  #count = 0;
 
   constructor(readonly cwd: string) {}
 
-  /** Gives a name that nothing in the folder has. */
-  giveFile(wanted: string, path: string, typed: string): string {
-    const isTaken = existsSync(join(this.cwd, wanted)) || Object.hasOwn(this.given, wanted);
-    if (isTaken) return this.giveFile(`_${wanted}`, path, typed);
-    this.given[wanted] = path;
-    this.typed.set(wanted, typed);
-    return wanted;
+  /** The absolute path. As in the kernel, `..` after a link leads to the parent of its target. */
+  pathOf(typed: string, base = this.cwd): string {
+    const name = typed.replace(/^file:/, '');
+    const whole = isAbsolute(name) ? name : `${base}/${name}`;
+    const climbs = name.split('/').includes('..') && existsSync(dirname(whole));
+    return climbs ? join(realpathSync.native(dirname(whole)), basename(whole)) : resolve(whole);
   }
 
-  /**
-   * Names what the person typed. A playlist, a sequence, a log or an output may have further files beside it, so there
-   * its folder is renamed.
-   */
-  give(label: string, typed: string, name = typed, isInput = true): string {
-    const path = resolve(this.cwd, name);
-    const extension = safeExtension(path);
-    if (isInput && isFile(path)) return this.giveFile(`${label}${extension}`, path, typed);
-    const base = basename(path);
-    const folder = this.giveFile(label, dirname(path), dirname(typed));
-    const isSafe = pathProblem(base) === undefined;
-    const safe = `${folder}/${isSafe ? base : `${label}${extension}`}`;
-    if (!isSafe) this.given[safe] = path;
-    this.typed.set(safe, typed);
-    return safe;
+  /** A file or an image sequence to read. */
+  input(typed: string): string {
+    if (isStdin(typed)) return 'pipe:0';
+    if (typed === '' || isUrl(typed) || (pathProblem(typed) === undefined && !PATTERN.test(typed))) return typed;
+    const path = this.pathOf(typed);
+    return isFile(path) || !PATTERN.test(basename(path)) ? this.file(path, typed) : this.inFolder(typed);
   }
 
-  /** Paths outside the folder that a filtergraph names: subtitles, fonts, tables of colours. */
-  inGraph(graph: string): string {
-    return graph.replace(PATH_IN_GRAPH, (all, option: string, quote: string, path: string) =>
-      NAMES_A_FILE.has(option) ? `${option}=${quote}${this.give('filter', path)}${quote}` : all,
-    );
+  /** A file to read that keeps its base name and its neighbours. */
+  inFolder(typed: string): string {
+    const path = this.pathOf(typed);
+    return this.#below('in', dirname(path), basename(path), typed, !isFile(path));
+  }
+
+  /** A file to write. `keepsName`: ffmpeg derives other names from it, or writes it into a playlist. */
+  output(typed: string, keepsName = false): string {
+    if (isStdout(typed)) return 'pipe:1';
+    if (typed === '/dev/stderr') return 'pipe:2';
+    if (typed === '' || typed === '/dev/null' || isUrl(typed) || pathProblem(typed) === undefined) return typed;
+    const path = this.pathOf(typed);
+    let folder = dirname(path);
+    // A muxer fills in the folders of a template such as v%v/index.m3u8.
+    while (keepsName && folder.includes('%') && !existsSync(folder)) folder = dirname(folder);
+    return this.#below('out', folder, path.slice(folder.length).replace(/^\//, ''), typed, keepsName);
+  }
+
+  /** A folder. Inputs and outputs get different names for it, so that the inputs' can be mounted read-only. */
+  folder(typed: string, use: 'in' | 'out' = 'in'): string {
+    const path = this.pathOf(typed);
+    const name = this.#folders.get(`${use}:${path}`) ?? this.#give(path, typed, '');
+    this.#folders.set(`${use}:${path}`, name);
+    return name;
+  }
+
+  /** One file, under a new name with the same extension. */
+  file(path: string, typed: string): string {
+    return this.#give(path, typed, safeExtension(path));
+  }
+
+  #below(use: 'in' | 'out', folder: string, rest: string, typed: string, keepsName: boolean): string {
+    const parent = this.folder(folder, use);
+    if (typed.endsWith(rest)) this.typed.set(`${parent}/`, typed.slice(0, typed.length - rest.length));
+    if (keepsName || pathProblem(`${parent}/${rest}`) === undefined) return `${parent}/${rest}`;
+    return this.#give(join(folder, rest), typed, safeExtension(rest), `${parent}/`);
+  }
+
+  /** The name is unusual, because it is replaced wherever it appears in the log. */
+  #give(path: string, typed: string, extension: string, parent = ''): string {
+    this.#count += 1;
+    const name = `${parent}reelhost_${this.#count}_${extension}`;
+    if (existsSync(realPath(this, name))) return this.#give(path, typed, extension, parent);
+    this.given[name] = path;
+    this.typed.set(name, typed);
+    return name;
   }
 }
 
+/** Whether ffmpeg would open it with another protocol than `file`. */
+export function isUrl(name: string): boolean {
+  return PROTOCOL.test(name) && !name.startsWith('file:');
+}
+
 /** The extension, if ffmpeg can only read it as one. */
-export function safeExtension(path: string): string {
+function safeExtension(path: string): string {
   const extension = extname(path);
   return /^\.\w{1,10}$/.test(extension) ? extension : '';
 }
 
 /** Whether it is a regular file, or a link to one. */
 export function isFile(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
+  return existsSync(path) && statSync(path).isFile();
 }

@@ -1,66 +1,111 @@
 /**
- * Gives the files of a command that a person typed names inside its working folder.
+ * Gives the files of a user's command names inside its work folder.
  *
  * The validator knows session paths only. A relative name stays as it is, and stands for the same file below the
- * person's folder. A file elsewhere, or with a name that ffmpeg would misread (`12:30.mov`), gets another name. The
- * validator's own parser finds inputs, outputs and options; list-names.ts does the same inside concat lists.
+ * user's folder. A file elsewhere, or with a name that ffmpeg would misread (`12:30.mov`), gets another name. The
+ * validator's own parsers find the names; list-names.ts and graph-names.ts look inside concat lists and filtergraphs.
  */
-import { join, resolve } from 'node:path';
-import { type GivenFile, splitFfmpeg } from '../core/argv/command-line.js';
-import { pathProblem } from '../core/argv/path-rules.js';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { checkAvOption } from '../core/argv/av-options.js';
+import { type GivenFile, type GivenOption, splitFfmpeg } from '../core/argv/command-line.js';
+import { MAX_GRAPH_CHARACTERS } from '../core/argv/filtergraph.js';
+import { outputKind } from '../core/argv/format-policy.js';
+import { STATS_PARAMETER, splitTeeTarget } from '../core/argv/local-policy.js';
+import { extensionOf } from '../core/argv/path-rules.js';
+import { columnsFor } from '../core/argv/version.js';
+import { renameInGraph } from './graph-names.js';
 import { renameInList } from './list-names.js';
 import { isFile, type LocalNames, NewNames } from './local-names.js';
 
-/** An argv with safe names. `typed` has the person's word for each new name. */
+/** An argv with safe names. `typed` has the user's name for each new one. */
 export interface RenamedArgv {
   readonly argv: readonly string[];
   readonly names: LocalNames;
   readonly typed: ReadonlyMap<string, string>;
 }
 
-/** Options whose value is a filtergraph. */
-const GRAPHS = new Set(['vf', 'af', 'filter', 'filter_complex', 'lavfi']);
-/** Other options whose value names files. */
-const NAMING = new Set(['passlogfile', 'filter_script', 'filter_complex_script', '/filter', '/vf', '/filter_complex']);
+interface Renaming {
+  readonly names: NewNames;
+  /** A folder for rewritten lists and scripts. */
+  readonly scratch: string;
+  readonly columns: readonly number[];
+}
 
-/**
- * Renames what must be renamed. An argv that the validator cannot read stays as it is, and is refused there. `scratch`
- * is a folder for rewritten lists.
- */
-export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: string): RenamedArgv {
+/** Renames what must be renamed. An argv that the validator cannot read stays as it is, and is refused there. */
+export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: string, version: string): RenamedArgv {
   const argv = [...typedArgv];
   const names = new NewNames(cwd);
-  const split = splitFfmpeg(argv);
+  const renaming = { names, scratch, columns: columnsFor(version) };
+  const split = splitFfmpeg(argv, true);
   const { files, global } = split.ok ? split.line : { files: [], global: [] };
-  for (const { name, value, index } of [...global, ...files.flatMap(({ options }) => options)]) {
-    if (value === undefined) continue;
-    if (GRAPHS.has(name)) argv[index + 1] = names.inGraph(value);
-    else if (NAMING.has(name) && pathProblem(value) !== undefined) argv[index + 1] = names.give('named', value);
-  }
-  for (const [at, file] of files.entries()) {
-    const option = file.options.findLast(({ name }) => name === 'f');
-    const format = option?.value;
-    const label = `${file.kind}${at}`;
-    const name = file.name.replace(/^file:/, '');
-    if (file.kind === 'output' && name === '/dev/null' && option !== undefined) {
-      // What goes there needs no format, and the validator knows no devices.
-      argv[option.index + 1] = 'null';
-      argv[file.index] = '-';
-    } else if (file.kind === 'input' && format === 'lavfi') argv[file.index] = names.inGraph(file.name);
-    else if (file.kind === 'input' && format === 'concat' && isFile(resolve(cwd, name))) {
-      const list = renameInList(resolve(cwd, name), join(scratch, `${label}.txt`), label, names);
-      if (list !== undefined) argv[file.index] = names.giveFile(`${label}.txt`, list, file.name);
-      else if (needsName(file, name, cwd)) argv[file.index] = names.give(label, file.name, name, false);
-    } else if (needsName(file, name, cwd)) {
-      argv[file.index] = names.give(label, file.name, name, file.kind === 'input');
-    }
-  }
+  for (const option of [...global, ...files.flatMap(({ options }) => options)])
+    if (option.value !== undefined) argv[option.index + 1] = renameValue(option, option.value, renaming);
+  for (const file of files)
+    argv[file.index] = file.kind === 'input' ? renameInput(file, renaming) : renameOutput(file, names);
   return { argv, names: { cwd, given: names.given }, typed: names.typed };
 }
 
-function needsName(file: GivenFile, name: string, cwd: string): boolean {
-  if (name === '' || name === '-' || /^(?:[a-z][a-z0-9+.-]*:\/\/|(?:pipe|fd):)/i.test(name)) return false;
-  if (name !== file.name || pathProblem(name) !== undefined) return true;
-  // ffmpeg may take such a name for a pattern, although a file is called so.
-  return file.kind === 'input' && /[%*?[\]{}]/.test(name) && isFile(resolve(cwd, name));
+/** Puts the user's names back into a message or log. Longer names first: one may begin with another. */
+export function withTypedNames(text: string, { typed }: Pick<RenamedArgv, 'typed'>): string {
+  const names = [...typed].sort(([a], [b]) => b.length - a.length);
+  return names.reduce((shown, [name, word]) => shown.replaceAll(name, () => word), text);
+}
+
+function renameValue({ name, rule, index }: GivenOption, value: string, renaming: Renaming): string {
+  const { names, scratch, columns } = renaming;
+  if (rule === 'av') {
+    const verdict = checkAvOption(name, value);
+    return verdict?.ok === true && verdict.named?.use === 'output' ? names.output(value, true) : value;
+  }
+  const kind = rule.arity === 1 ? rule.value : undefined;
+  if (kind === 'graph') return renameInGraph(value, names, columns);
+  if (kind === 'write-file' || kind === 'passlog') return names.output(value, kind === 'passlog');
+  // An attachment is stored under its base name.
+  if (kind === 'read-file') return names.inFolder(value);
+  if (kind === 'params-with-stats')
+    return value.replace(STATS_PARAMETER, (_all, log: string) => `stats=${names.output(log, true)}`);
+  if (kind !== 'graph-script') return value;
+  const path = names.pathOf(value);
+  const script = isFile(path) && statSync(path).size <= MAX_GRAPH_CHARACTERS ? readFileSync(path, 'utf8') : '';
+  const graph = renameInGraph(script, names, columns);
+  if (graph === script) return names.input(value);
+  const copy = join(scratch, `${index}.txt`);
+  writeFileSync(copy, graph, { mode: 0o600 });
+  return names.file(copy, value);
+}
+
+function renameInput(file: GivenFile, { names, scratch, columns }: Renaming): string {
+  const { name } = file;
+  const format = formatOf(file);
+  if (format === 'lavfi') return renameInGraph(name, names, columns);
+  const path = names.pathOf(name);
+  if (!isFile(path)) {
+    if (!name.startsWith('concat:')) return names.input(name);
+    const parts = name.slice('concat:'.length).split('|');
+    return `concat:${parts.map((part) => names.input(part)).join('|')}`;
+  }
+  if (format === 'concat') {
+    const list = renameInList(path, join(scratch, `${file.index}.txt`), names);
+    if (list !== undefined) return names.file(list, name);
+  }
+  const namesOthers = format === 'concat' || format === 'hls' || extensionOf(name) === 'm3u8';
+  return namesOthers ? names.inFolder(name) : names.input(name);
+}
+
+function renameOutput(file: GivenFile, names: NewNames): string {
+  const format = formatOf(file);
+  // The null muxer opens nothing, whatever the name: /dev/null, NUL.
+  if (format === 'null') return '-';
+  if (format === 'tee') {
+    const targets = file.name.split('|').map(splitTeeTarget);
+    return targets.map(({ options, name }) => options + names.output(name, true)).join('|');
+  }
+  const choice = outputKind(format, extensionOf(file.name));
+  const isPlaylist = choice.ok && choice.kind !== 'file' && choice.kind !== 'image';
+  return names.output(file.name, isPlaylist || /%\d{0,3}[dYHMSs]/.test(file.name));
+}
+
+function formatOf({ options }: GivenFile): string | undefined {
+  return options.findLast(({ name }) => name === 'f')?.value;
 }

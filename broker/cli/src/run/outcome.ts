@@ -1,0 +1,64 @@
+/** Tells how a job of `reelhost run` has ended. */
+import type { JobOutcome } from '@reelhost/sdk';
+import { fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { formatDuration, formatSize } from '../terminal/amounts.js';
+import { print, remark } from '../terminal/terminal.js';
+import { noticesOf, tellPresetResult } from './preset-result.js';
+
+/** What the user has seen already, and where there is room for more. */
+export interface Telling {
+  readonly isOwnCommand: boolean;
+  readonly isLogShown: boolean;
+  readonly summary: 'stdout' | 'stderr' | 'none';
+}
+
+/** Rules that name a mistake, such as an output that would replace its input. --unchecked is no fix for them. */
+const MISTAKES = /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\.(?:value-missing|no-file))$/;
+/** How ffmpeg fails on a format or device that only the sandbox withholds. */
+const WITHHELD = /not on whitelist|Device creation failed|No device available|Read-only file system/;
+
+/** ffmpeg's own exit code, if that is why the job failed. */
+export function ffmpegExitCode(outcome: JobOutcome): number | null {
+  return outcome.state === 'completed' ? null : numberOf(fieldsOf(outcome.error.details)['exitCode']);
+}
+
+/** The fields of --json. */
+export function resultOf(outcome: JobOutcome): object {
+  if (outcome.state !== 'completed')
+    return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
+  const { outputs, omittedOutputs, durationMs, notices, plan } = fieldsOf(outcome.result);
+  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan };
+}
+
+/** The same as text. */
+export function tell(jobId: string, outcome: JobOutcome, { isOwnCommand, isLogShown, summary }: Telling): void {
+  if (outcome.state === 'completed') {
+    const result = fieldsOf(outcome.result);
+    // At a low log level the errors are all that was shown, and need no pointer.
+    const notices = noticesOf(result).filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none');
+    if (tellPresetResult({ ...result, notices })) return;
+    if (summary !== 'none') (summary === 'stdout' ? print : remark)(summaryOf(result));
+    return;
+  }
+  const { type, message, details } = outcome.error;
+  if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; no output was written`);
+  const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
+  if (type === 'ffmpeg_failed' && log !== '' && !isLogShown) remark(log.trimEnd());
+  remark(`reelhost: ${message}`);
+  const isRefused = type === 'argv_not_allowed' && !MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
+  if (isOwnCommand && (isRefused || WITHHELD.test(log))) {
+    remark('If you trust the command and its media, run it without validator and sandbox:');
+    remark('  reelhost run --unchecked -- ffmpeg …');
+  }
+}
+
+function summaryOf(result: ReturnType<typeof fieldsOf>): string {
+  const outputs = listOf(result['outputs']).filter(isFields);
+  const omitted = fieldsOf(result['omittedOutputs']);
+  const count = outputs.length + (numberOf(omitted['count']) ?? 0);
+  const total = [...outputs, omitted].reduce((sum, { bytes }) => sum + (numberOf(bytes) ?? 0), 0);
+  const path = textOf(outputs[0]?.['path']);
+  const here = `${process.cwd()}/`;
+  const name = count > 1 ? `${count} files` : path?.startsWith(here) ? path.slice(here.length) : path;
+  return `${count === 0 ? 'done' : `${name}, ${formatSize(total)}`}, ${formatDuration(numberOf(result['durationMs']) ?? 0)}`;
+}

@@ -1,0 +1,119 @@
+/** Connects the standard input and output of `reelhost run` to the job's ffmpeg, through private Unix sockets. */
+import { once } from 'node:events';
+import { createReadStream, createWriteStream, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isStdin, jobFile, type LocalPipes, openOrders } from '@reelhost/daemon/local-run';
+import { processMark } from '@reelhost/daemon/processes';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { operandsOf, streamsOf } from './streams.js';
+
+/** The sockets of one job. */
+export interface Pipes {
+  readonly order: LocalPipes | undefined;
+  /** Resolves when all of ffmpeg's output is written. Call it after the job has ended. */
+  drained(): Promise<void>;
+  close(): void;
+}
+
+/** A descriptor of this process, as `<(…)` makes one. It would mean something else in the executor. */
+const DESCRIPTOR = /^(?:\/dev\/fd\/|\/proc\/self\/fd\/|pipe:)(?:[3-9]|\d{2,4})$/;
+/** A socket's path may have 103 bytes on macOS. */
+const MAX_SOCKET_FOLDER_BYTES = 80;
+const WAITING_AFTER_MS = 30_000;
+const WAITING =
+  'note: still queued. Jobs that pipe into each other must run at once: start fewer, or raise "concurrency"';
+
+/** @throws CommandError usage, when a stream of the command could not arrive */
+export function refuseLostStreams(argv: readonly string[], flags: { detach?: boolean; json?: boolean }): void {
+  const refuse = (message: string): never => {
+    throw new CommandError(ExitCode.usage, message);
+  };
+  const { stdin, stdout } = streamsOf(argv);
+  if (flags.detach && (stdin || stdout))
+    refuse(`a detached job has no standard ${stdin ? 'input' : 'output'}; name a file, or leave out --detach`);
+  if (flags.json && stdout) refuse('ffmpeg and --json both need standard output; name a file, or leave out --json');
+  for (const { name, isInput, format } of operandsOf(argv)) {
+    if (DESCRIPTOR.test(name) && !(isInput && format === 'concat' && name.startsWith('/')))
+      refuse(`a job cannot use ${name} of your shell; name a file, or use "-" with a pipe`);
+    // ffmpeg would seek in it to complete the header.
+    if (!isInput && format !== undefined && /^(?:\/dev\/stdout|fd:)$/.test(name) && fileBehind('/dev/stdout'))
+      refuse(`${name} is redirected to a file; name that file, or use "-"`);
+  }
+}
+
+/** Saves concat lists that come from a pipe: the files in them must be known before ffmpeg starts. */
+export async function savePipedLists(argv: readonly string[], stateDir: string, jobId: string): Promise<string[]> {
+  const saved = [...argv];
+  for (const { at, name, isInput, format } of operandsOf(argv)) {
+    if (!isInput || format !== 'concat' || !(isStdin(name) || DESCRIPTOR.test(name))) continue;
+    openOrders(stateDir);
+    const copy = jobFile(stateDir, jobId, `${at}.list`);
+    await pipeline(isStdin(name) ? process.stdin : createReadStream(name), createWriteStream(copy, { mode: 0o600 }));
+    saved[at] = copy;
+  }
+  return saved;
+}
+
+/** Listens for the streams that the command uses. Standard input is not read otherwise. */
+export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
+  const uses = streamsOf(argv);
+  if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => undefined, close: () => undefined };
+  // The temporary folder comes last: a service may have one of its own.
+  const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_FOLDER_BYTES;
+  const folder = mkdtempSync(join([openOrders(stateDir), dirname(brokerSocket)].find(fits) ?? tmpdir(), 'pipes-'));
+  const closers = [(): unknown => rmSync(folder, { recursive: true, force: true })];
+  const close = (): void => {
+    for (const closer of closers.splice(0).reverse()) closer();
+  };
+  process.once('exit', close);
+  const waiting = setTimeout(() => remark(WAITING), WAITING_AFTER_MS).unref();
+  const listen = async (name: string, use: (socket: Socket) => void): Promise<string> => {
+    const server = createServer((socket) => {
+      server.close();
+      clearTimeout(waiting);
+      closers.push(() => socket.destroy());
+      // ffmpeg may end before its input does.
+      use(socket.on('error', () => undefined));
+    });
+    closers.push(() => server.close());
+    await once(server.listen(join(folder, name)), 'listening');
+    return join(folder, name);
+  };
+  let received: Promise<unknown> | undefined;
+  const send = (socket: Socket): void => {
+    closers.push(() => process.stdin.destroy());
+    process.stdin.pipe(socket);
+  };
+  const receive = (socket: Socket): void => {
+    received = new Promise((resolve) => socket.once('close', resolve));
+    socket.pipe(process.stdout, { end: false });
+  };
+  const order: LocalPipes = {
+    pid: process.pid,
+    mark: processMark(process.pid),
+    ...(uses.stdin && { stdin: await listen('in', send), stdinFile: fileBehind('/dev/stdin') }),
+    ...(uses.stdout && { stdout: await listen('out', receive) }),
+  };
+  const drained = async (): Promise<void> => {
+    // The connection of a short job may arrive in the same turn as its outcome.
+    await nextTurn();
+    await received;
+    await new Promise((resolve) => process.stdout.write('', resolve));
+  };
+  return { order, drained, close };
+}
+
+/** The regular file that a stream is redirected to, where the system tells. */
+function fileBehind(stream: string): string | undefined {
+  try {
+    const path = realpathSync(stream);
+    return statSync(path).isFile() && !path.startsWith('/dev/fd/') ? path : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Runs a user's own ffmpeg command with the streams and environment that it would have in the user's shell. ffmpeg
+ * reads and writes the sockets of `reelhost run` directly, so a slow reader slows it down as a pipe would. Progress has
+ * a descriptor of its own.
+ */
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { jobFile, type LocalRunOrder } from '@reelhost/daemon/local-run';
+import { hasProcessEnded } from '@reelhost/daemon/platform';
+import { failureReason } from '@reelhost/media';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { abortReason, type OpRun } from '@reelhost/session-ops/ops/op';
+import { type ChildRequest, PROGRESS_FD, runChild } from '@reelhost/session-ops/process/child';
+import { yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import type { ProgramEnd } from '@reelhost/session-ops/process/program';
+import type { LocalContext } from '@reelhost/session-ops/serve';
+import type { ArgvAllowance } from '../core/argv/check.js';
+import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
+import { devicesFor } from '../ops/gpu-access.js';
+import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
+import type { MediaServices } from '../ops/services.js';
+import type { PresetEnd as CommandEnd } from '../preset/preset-run.js';
+import type { ShownFile } from '../sandbox/sandbox.js';
+import { CommandLog, Spool } from './command-log.js';
+import { realPath } from './local-names.js';
+import type { RenamedArgv } from './names.js';
+import { withUmask } from './permissions.js';
+import { otherProgram } from './refusals.js';
+import { userReads, userVariables } from './user-environment.js';
+
+/** A job of `run` or `watch`. */
+export interface LocalJob {
+  readonly order: LocalRunOrder;
+  readonly stateDir: string;
+  readonly context: LocalContext;
+  readonly services: MediaServices;
+}
+
+/** A validated command in its work folder. */
+export interface PreparedCommand {
+  readonly verdict: ArgvAllowance;
+  readonly renamed: RenamedArgv;
+  readonly shown: readonly ShownFile[];
+  readonly run: OpRun<MediaServices>;
+}
+
+type Sinks = Required<Pick<ChildRequest, 'onStdout' | 'onStderr' | 'stdio'>>;
+
+interface Launch {
+  readonly meter: ReturnType<typeof followFfmpeg>;
+  readonly typed?: RenamedArgv['typed'];
+  readonly progressFile?: Spool | undefined;
+  readonly notices?: readonly JsonObject[];
+  start(sinks: Sinks): Promise<ProgramEnd>;
+}
+
+/** The broker's time limit counts: it waits while the work is held. */
+const NO_LIMIT = 0;
+const PROGRESS = `pipe:${PROGRESS_FD}`;
+/** The streams are sockets, which cannot be opened by path. */
+const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/${name}`, `pipe:${fd}`]));
+
+/** Runs the command in the sandbox. @throws TaskError stream_lost, and those of `execute` */
+export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
+  const { order, services } = job;
+  const { verdict, renamed, shown, run } = command;
+  const { global, files } = verdict.model;
+  const devices = devicesFor(verdict.model, services.gpu, true);
+  const target = global.findLast(({ name }) => name === 'progress')?.words[1];
+  const isStreamed = target !== undefined && STREAM_OUTPUTS.has(target);
+  // Another program reads a progress file while ffmpeg runs, so it cannot wait for the delivery.
+  const progressFile = target === undefined || isStreamed ? undefined : new Spool(realPath(renamed.names, target));
+  if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile.path, ''));
+  const argv = verdict.rebuild({ progress: !isStreamed && PROGRESS, vaapiDevice: devices?.vaapiDevice });
+  // ffmpeg would ask before it overwrites the device. Nothing else exists in the work folder.
+  if (files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n')) argv.unshift('-y');
+  const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
+  if (devices === undefined && files.some(({ options }) => options.some(({ name }) => name === 'hwaccel')))
+    notices.push({ code: 'no_gpu', message: '-hwaccel gets the GPU only beside a GPU encoder, or with --unchecked' });
+  const { ffmpeg } = services.programs;
+  const variables = userVariables(order.variables, ffmpeg);
+  const reads = await userReads(order.variables ?? {}, ffmpeg, argv);
+  return attend(job, {
+    meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
+    typed: renamed.typed,
+    progressFile,
+    notices,
+    start: (sinks) => execute('ffmpeg', argv, NO_LIMIT, run, sinks, { files: shown, devices, reads, variables }),
+  });
+}
+
+/** Runs the command without validator, sandbox and work folder. */
+export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
+  const { order, context, services } = job;
+  const run = { progress: context.progress, services, sessionDir: order.cwd };
+  const program = services.programs.ffmpeg;
+  const variables = Object.entries({ ...services.environment, ...userVariables(order.variables, program) });
+  const child = {
+    program,
+    argv: ['-nostdin', '-hide_banner', '-progress', PROGRESS, ...order.argv.map((word) => DEVICES.get(word) ?? word)],
+    cwd: order.cwd,
+    env: Object.fromEntries(variables.filter((entry): entry is [string, string] => entry[1] !== undefined)),
+    umask: order.umask,
+    marker: services.nextMarker(),
+    signal: context.signal,
+  };
+  const start = async (sinks: Sinks): Promise<ProgramEnd> => {
+    let endHold = (): void => undefined;
+    const onStarted: ChildRequest['onStarted'] = (pid, _stop, tree) => {
+      yieldToOthers(pid, services.priority);
+      yieldSessions([pid], services.priority);
+      endHold = services.hold.attend(tree, { ...run, timeLimitMs: Number.POSITIVE_INFINITY });
+    };
+    const end = await runChild({ ...child, ...sinks, onStarted }, services.guardian);
+    endHold();
+    if (end.kind === 'not_started') throw new TaskError('ffmpeg_unavailable', `ffmpeg cannot be started (${end.code})`);
+    if (end.stopped !== null) throw abortReason(context.signal);
+    return end;
+  };
+  return attend(job, { meter: followFfmpeg(order.argv, undefined, run), start });
+}
+
+async function attend({ order, stateDir, context, services }: LocalJob, launch: Launch): Promise<CommandEnd> {
+  const { meter, progressFile } = launch;
+  const { pipes } = order;
+  const log = new CommandLog(new Spool(jobFile(stateDir, context.jobId, 'log')), launch.typed ?? new Map());
+  const unread = new Spool(jobFile(stateDir, context.jobId, 'stdout'));
+  let stdin: Socket | undefined;
+  let stdout: Socket | undefined;
+  try {
+    stdin = await openPipe(pipes?.stdin);
+    stdout = await openPipe(pipes?.stdout);
+    const onProgress = (chunk: Buffer): void => {
+      meter.onStdout(chunk);
+      progressFile?.write(chunk);
+    };
+    const { exitCode, durationMs } = await launch.start({
+      stdio: { stdin, stdout, onProgress },
+      onStdout: (chunk) => unread.write(chunk),
+      onStderr(chunk) {
+        meter.onStderr(chunk);
+        log.feed(chunk);
+      },
+    });
+    // To ffmpeg, a killed `reelhost run` looks like the end of the input.
+    if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
+    const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
+    const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';
+    const notices = [
+      ...(launch.notices ?? []),
+      ...otherProgram(order, services.programs.ffmpeg),
+      ...noticesOf(log, unread),
+    ];
+    return { exitCode, durationMs, stderrTail: pointer + meter.end(exitCode), report: { notices } };
+  } finally {
+    log.end();
+    stdin?.destroy();
+    stdout?.destroy();
+  }
+}
+
+function noticesOf({ damage, spool }: CommandLog, unread: Spool): JsonObject[] {
+  const notices: JsonObject[] = [];
+  if (damage !== undefined)
+    notices.push({ code: 'ffmpeg_errors', message: `ffmpeg reported errors: ${failureReason(damage) ?? damage}` });
+  if (spool.isCut) notices.push({ code: 'log_cut', message: 'the log was too long to keep; its end is missing' });
+  if (unread.bytes > 0) {
+    const part = unread.isCut ? 'the beginning of ' : '';
+    notices.push({ code: 'stdout_saved', message: `${part}ffmpeg's standard output is in ${unread.path}` });
+  }
+  return notices;
+}
+
+/** Each socket accepts one connection, so a job that starts again cannot repeat or skip bytes. */
+async function openPipe(path: string | undefined): Promise<Socket | undefined> {
+  if (path === undefined) return undefined;
+  // Paused from the start: a byte that Node reads is lost to ffmpeg.
+  const socket = connect(path).pause();
+  await once(socket, 'connect').catch((cause: unknown) => {
+    throw streamLost(cause);
+  });
+  return socket.on('error', () => undefined);
+}
+
+function streamLost(cause?: unknown): TaskError {
+  const message = 'the job was interrupted, and a pipe cannot be replayed; run the command again';
+  return new TaskError('stream_lost', message, { cause });
+}

@@ -1,0 +1,61 @@
+/** Gives an output the owner, group, mode and ACL that it would have if the user's ffmpeg had written it in place. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, type Stats, statSync, writeFileSync } from 'node:fs';
+import { chmod, chown } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
+
+/** What decides the permissions of a process's new files. */
+export interface Creator {
+  readonly umask: number;
+  readonly gid?: number | undefined;
+}
+
+const SETGID = 0o2000;
+
+/** Runs synchronous file calls under the user's umask. Only the kernel knows whether a default ACL overrides it. */
+export function withUmask<T>(umask: number, create: () => T): T {
+  const own = process.umask(umask);
+  try {
+    return create();
+  } finally {
+    process.umask(own);
+  }
+}
+
+/** Creates an empty file, and its missing folders, as the user would. @returns the topmost new folder */
+export function createAs(path: string, { umask }: Creator): string | undefined {
+  return withUmask(umask, () => {
+    const created = mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, '', { flag: 'wx' });
+    return created;
+  });
+}
+
+/** The permissions of a file from {@link createAs}. After `newgrp` the user's group is not the executor's. */
+export function permissionsOfNew(path: string, { gid }: Creator): Permissions {
+  const seen = statSync(path);
+  const inherits = process.platform !== 'linux' || (statSync(dirname(path)).mode & SETGID) !== 0;
+  const isOurs = !inherits && seen.gid === process.getegid?.();
+  return { uid: seen.uid, gid: isOurs ? (gid ?? seen.gid) : seen.gid, mode: seen.mode };
+}
+
+/** Owner, group and mode. */
+export type Permissions = Pick<Stats, 'uid' | 'gid' | 'mode'>;
+
+/** Sets what this user may set. FAT and many network shares refuse all of it. @returns whether the file has them now */
+export async function applyPermissions(path: string, { uid, gid, mode }: Permissions): Promise<boolean> {
+  await chown(path, uid, gid)
+    .catch(() => chown(path, -1, gid))
+    .catch(() => undefined);
+  await chmod(path, mode & 0o777).catch(() => undefined);
+  const now = statSync(path);
+  return now.uid === uid && now.gid === gid && (now.mode & 0o777) === (mode & 0o777);
+}
+
+/** Copies the ACL and extended attributes. Node has no call for them; without GNU cp they are not kept. */
+export async function copyAttributes(from: string, to: string): Promise<void> {
+  if (process.platform !== 'linux') return;
+  const argv = ['--attributes-only', '--preserve=mode,xattr', '--', from, to];
+  await promisify(execFile)('/bin/cp', argv, { env: {} }).catch(() => undefined);
+}

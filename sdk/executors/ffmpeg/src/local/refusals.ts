@@ -1,0 +1,67 @@
+/** Says why a local job does not run or has failed, in the user's terms. */
+import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import { failureReason } from '@reelhost/media';
+import { TaskError } from '@reelhost/sdk';
+import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
+import type { CommandModel } from '../core/argv/model.js';
+import type { Denial } from '../core/argv/verdict.js';
+import { type LocalNames, realPath } from './local-names.js';
+import { type RenamedArgv, withTypedNames } from './names.js';
+
+/** End of the log that a failure carries; an error may have 16 KiB of details. */
+const LOG_CHARACTERS = 4_000;
+
+/** The validator addresses engine clients, and a user knows no session. */
+export function refusal({ rule, argument, message }: Denial, renamed: RenamedArgv): TaskError {
+  if (rule === 'path.missing') {
+    const name = /"([^"]*)" does not exist/.exec(message)?.[1] ?? argument;
+    const typed = withTypedNames(name, renamed);
+    const absent = `there is no file ${typed}${isAbsolute(typed) ? '' : ` in ${renamed.names.cwd}`}`;
+    const isThere = existsSync(realPath(renamed.names, name));
+    return new TaskError('input_missing', isThere ? `you may not read ${typed}` : absent);
+  }
+  const text =
+    rule === 'path.scheme'
+      ? 'the sandbox allows no URLs or protocols; use a local file'
+      : message.replaceAll(' of the session', '').replace(/^argv\[\d+\] | \(rule [\w.-]+\)$/g, '');
+  return new TaskError('argv_not_allowed', withTypedNames(text, renamed), { details: { rule } });
+}
+
+/** ffmpeg ran and exited with an error. */
+export function failure(exitCode: number, log: string): TaskError {
+  const cause = failureReason(log) ?? 'it logged no reason';
+  const details = { exitCode, stderrTail: log.slice(-LOG_CHARACTERS) };
+  return new TaskError('ffmpeg_failed', `ffmpeg ended with exit code ${exitCode}: ${cause}`, { details });
+}
+
+/** The outputs that ffmpeg overwrites only with -y. It never asks about playlists, segments and statistics. */
+export function guardedOutputs({ files }: CommandModel, names: LocalNames): string[] {
+  return files
+    .filter(
+      ({ role, kind, name }) => role === 'output' && ['file', 'image'].includes(kind) && !STREAM_OUTPUTS.has(name),
+    )
+    .map(({ name }) => realPath(names, name));
+}
+
+/** @throws TaskError output_exists, before any time is spent on encoding */
+export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void {
+  const has = (flag: string): boolean => model.global.some(({ name }) => name === flag);
+  for (const path of guardedOutputs(model, names).filter((path) => existsSync(path))) {
+    const advice = has('n') ? 'use -y instead of -n' : 'add -y';
+    if (!has('y')) throw new TaskError('output_exists', `${path} exists already; ${advice} to replace it`);
+    try {
+      accessSync(path, constants.W_OK);
+    } catch (cause) {
+      throw new TaskError('output_exists', `${path} is write-protected; name another output`, { cause });
+    }
+  }
+}
+
+/** A notice if the user's shell would run another ffmpeg than this host does. */
+export function otherProgram({ ffmpeg }: LocalRunOrder, own: string): { code: string; message: string }[] {
+  if (ffmpeg === undefined || (existsSync(own) && realpathSync(own) === ffmpeg)) return [];
+  const fix = `to switch, run "reelhost stop" and set REELHOST_FFMPEG=${ffmpeg}`;
+  return [{ code: 'other_ffmpeg', message: `this host runs ${own}; ${fix}` }];
+}

@@ -1,0 +1,64 @@
+/** What a user's own command needs of the host to render as bare ffmpeg does: time zone, locale and fonts. */
+import { execFile } from 'node:child_process';
+import { existsSync, realpathSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, isAbsolute, join } from 'node:path';
+import { promisify } from 'node:util';
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+const DRAWS_TEXT = /\b(?:drawtext|subtitles|ass|showcqt)\b/;
+const FONTCONFIG_TIMEOUT_MS = 30_000;
+const MAX_FONT_LIST_BYTES = 16 * 1024 * 1024;
+
+/** The user's variables, to lay over the executor's. On a host without fontconfig the bundled fonts stay. */
+export function userVariables(own: Variables | undefined, ffmpeg: string): Variables {
+  if (own === undefined) return {};
+  const hasFonts = prefixesOf(ffmpeg).some((prefix) => existsSync(join(prefix, 'etc/fonts/fonts.conf')));
+  const usesOwnFonts = hasFonts || own['FONTCONFIG_PATH'] !== undefined;
+  return { LANG: undefined, LC_ALL: undefined, ...(usesOwnFonts && { FONTCONFIG_FILE: undefined }), ...own };
+}
+
+/** The paths that the sandbox must expose read-only for those variables. Fonts only if the command draws text. */
+export async function userReads(own: Variables, ffmpeg: string, argv: readonly string[]): Promise<string[]> {
+  const zones = ['/etc/localtime', '/usr/share/zoneinfo', own['TZDIR'], own['TZ']?.replace(/^:/, '')];
+  const fonts = argv.some((word) => DRAWS_TEXT.test(word)) ? await fontPaths(own, ffmpeg) : [];
+  const found = [...zones, ...fonts].filter((path): path is string => isAbsolute(path ?? '') && existsSync(path ?? ''));
+  // Fonts and configuration are often links into a package store or a dotfiles repository.
+  const paths = new Set(found.flatMap((path) => [path, realpathSync(path)]));
+  const isCovered = (path: string): boolean => path !== '/' && (paths.has(dirname(path)) || isCovered(dirname(path)));
+  return [...paths].filter((path) => !isCovered(path));
+}
+
+async function fontPaths(own: Variables, ffmpeg: string): Promise<(string | undefined)[]> {
+  const home = own['HOME'] ?? homedir();
+  const system = ['etc/fonts', 'fonts', 'share/fonts', 'share/fontconfig', 'var/cache/fontconfig'];
+  const [files, configuration] = await Promise.all([
+    ask('fc-list', ['--format', '%{file}\n'], own),
+    ask('fc-conflist', [], own),
+  ]);
+  return [
+    ...prefixesOf(ffmpeg).flatMap((prefix) => system.map((name) => join(prefix, name))),
+    ...['.fonts', '.fonts.conf', '.fonts.conf.d', 'Library/Fonts'].map((name) => join(home, name)),
+    join(own['XDG_DATA_HOME'] || join(home, '.local/share'), 'fonts'),
+    join(own['XDG_CONFIG_HOME'] || join(home, '.config'), 'fontconfig'),
+    join(own['XDG_CACHE_HOME'] || join(home, '.cache'), 'fontconfig'),
+    own['FONTCONFIG_FILE'],
+    ...(own['FONTCONFIG_PATH']?.split(':') ?? []),
+    ...files.flatMap((file) => [file, dirname(file)]),
+    ...configuration.map((line) => /^\+ ([^:]+):/.exec(line)?.[1]),
+  ];
+}
+
+/** A build from conda or Homebrew brings its own fontconfig. */
+function prefixesOf(ffmpeg: string): string[] {
+  return ['/', '/usr', '/usr/local', '/opt/homebrew', dirname(dirname(ffmpeg))];
+}
+
+/** The configuration may name any folder, so fontconfig's own tools are asked, where they are installed. */
+async function ask(program: string, argv: string[], own: Variables): Promise<string[]> {
+  const env = { ...own, PATH: process.env['PATH'] };
+  const options = { env, timeout: FONTCONFIG_TIMEOUT_MS, maxBuffer: MAX_FONT_LIST_BYTES };
+  const answer = await promisify(execFile)(program, argv, options).catch(() => undefined);
+  return answer?.stdout.split('\n') ?? [];
+}

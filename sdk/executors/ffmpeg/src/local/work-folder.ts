@@ -1,0 +1,102 @@
+/** The hidden folder in which a local job runs: what ffmpeg sees there, and what it has written. */
+import { copyFileSync, existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { walkTree } from '@reelhost/daemon/folder-tree';
+import { TaskError } from '@reelhost/sdk';
+import type { ArgvAllowance } from '../core/argv/check.js';
+import { STATS_PARAMETER } from '../core/argv/local-policy.js';
+import { normalPath, parentOf } from '../core/argv/path-rules.js';
+import type { Sandbox, ShownFile } from '../sandbox/sandbox.js';
+import { type LocalNames, MANY_FILES, realPath } from './local-names.js';
+
+/** bubblewrap takes 9,000 arguments, three for each file. */
+const MAX_SHOWN_FILES = 2_500;
+/** What ffmpeg and its encoders add to the prefix of a two-pass log. */
+const PASS_LOG = /^(?:-\d+)?\.log(?:\.mbtree|\.cutree)?$/;
+
+/** The folder itself, or the nearest one above it: the others are made when the output is complete. */
+export function existing(folder: string): string {
+  return existsSync(folder) ? folder : existing(dirname(folder));
+}
+
+/** Creates the folder. It inherits the group and default ACL of its parent. @returns the files that ffmpeg may read */
+export function prepareFolder(
+  folder: string,
+  verdict: ArgvAllowance,
+  names: LocalNames,
+  sandbox: Sandbox,
+): ShownFile[] {
+  try {
+    mkdirSync(folder, { mode: 0o700 });
+    for (const name of verdict.outputs) {
+      const parts = parentOf(name).split('/');
+      // A muxer makes the folders of a template itself.
+      const isTemplate = (part: string): boolean => /%\d{0,3}[A-Za-z]/.test(part);
+      const end = existsSync(realPath(names, parentOf(name))) ? -1 : parts.findIndex(isTemplate);
+      mkdirSync(join(folder, ...(end < 0 ? parts : parts.slice(0, end))), { recursive: true });
+    }
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new TaskError('output_folder', `cannot write in ${dirname(folder)} (${code})`, { cause: error });
+  }
+  // Pass 3 rewrites the logs that it reads.
+  for (const name of passLogs('3', verdict, names)) copyFileSync(realPath(names, name), join(folder, name));
+  const read = new Set([...inputsOf(verdict, names), ...passLogs('2', verdict, names)]);
+  if (read.size > MAX_SHOWN_FILES) {
+    const message = `the sandbox can expose ${MAX_SHOWN_FILES} separate files; put them in one folder, without links`;
+    throw new TaskError('argv_not_allowed', message, { details: { rule: 'demand.inputs' } });
+  }
+  const shown = [...read].map((name) => ({ name, path: realpathSync(realPath(names, name)) }));
+  for (const { name, path } of sandbox.showsFiles ? [] : shown) {
+    mkdirSync(join(folder, parentOf(name)), { recursive: true });
+    symlinkSync(path, join(folder, name));
+  }
+  return shown;
+}
+
+/** The files that the command reads, or their folder if they are many. */
+function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames): string[] {
+  const counts = new Map<string, number>();
+  for (const name of inputs) counts.set(parentOf(name), (counts.get(parentOf(name)) ?? 0) + 1);
+  // A link or a renamed file would not be found in its folder.
+  const isApart = (name: string): boolean =>
+    Object.hasOwn(names.given, name) || lstatSync(realPath(names, name)).isSymbolicLink();
+  const apart = [...outputs, ...inputs.filter(isApart)];
+  const whole = [...counts]
+    .filter(([folder, count]) => count >= MANY_FILES && !apart.some((name) => name.startsWith(`${folder}/`)))
+    .map(([folder]) => folder)
+    .sort();
+  return inputs.map((name) => whole.find((folder) => name.startsWith(`${folder}/`)) ?? name);
+}
+
+/** What an earlier pass has written, if the command runs this pass. The validator lists the prefixes as outputs. */
+function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalNames): string[] {
+  const options = model.files.flatMap((file) => file.options);
+  const parameters = options.filter(({ name }) => /params$|opts$/.test(name)).map(({ words }) => words[1] ?? '');
+  const isPass =
+    options.some(({ name, words }) => name === 'pass' && words[1] === pass) ||
+    parameters.some((text) => text.split(':').includes(`pass=${pass}`));
+  if (!isPass) return [];
+  const named = parameters
+    .flatMap((text) => [...text.matchAll(STATS_PARAMETER)])
+    .flatMap(([, log = '']) => ['', '.mbtree', '.cutree'].map((ending) => normalPath(log) + ending));
+  const derived = outputs.flatMap((prefix) => {
+    const path = realPath(names, prefix);
+    return (existsSync(dirname(path)) ? readdirSync(dirname(path)) : [])
+      .filter((name) => name.startsWith(basename(path)) && PASS_LOG.test(name.slice(basename(path).length)))
+      .map((name) => join(parentOf(prefix), name));
+  });
+  return [...named.filter((name) => existsSync(realPath(names, name))), ...derived];
+}
+
+/** The regular files that ffmpeg has written. The sandbox leaves an empty file for each file that it shows. */
+export async function madeFiles(folder: string, shown: readonly ShownFile[]): Promise<string[]> {
+  const inputs = new Set(shown.map(({ name }) => name));
+  const isShown = (name: string): boolean => name !== '' && (inputs.has(name) || isShown(parentOf(name)));
+  const made: string[] = [];
+  await walkTree(folder, { entries: Number.POSITIVE_INFINITY, depth: 64 }, ({ path, stats }) => {
+    const name = Buffer.from(path, 'latin1').toString('utf8');
+    if (stats.isFile() && !isShown(name)) made.push(name);
+  });
+  return made.sort();
+}
