@@ -6,22 +6,20 @@
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type MediaKit, type MediaSession, openMediaKit } from './media-session.test-kit.js';
 
-const current = process.env['REELHOST_CURRENT_FFMPEG'];
-const builds: [string, Record<string, string | undefined>][] = [
-  ['the ffmpeg of the tests', {}],
-  ['a current ffmpeg', { REELHOST_FFMPEG: current }],
-];
 /** A clip with cuts each second and a second of silence; every pipeline starts from it. */
 const SOURCE =
   "-f lavfi -i color=c=red:size=320x180:rate=25:duration=4,drawbox=c=blue:t=fill:enable='mod(floor(t),2)' -f lavfi -i sine=frequency=440:sample_rate=48000:duration=4 " +
   "-af volume=0:enable='between(t,1,2.5)' -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 25 -c:a aac -shortest";
 
-describe.each(builds)('with %s', (_name, variables) => {
-  const isThere = !('REELHOST_FFMPEG' in variables) || requires('current-ffmpeg');
-  beforeEach(({ skip }) => skip(!isThere));
+describe('with the ffmpeg of the tests', () => describePipelines({}));
+describe.runIf(requires('current-ffmpeg'))('with a current ffmpeg', () =>
+  describePipelines({ REELHOST_FFMPEG: process.env['REELHOST_CURRENT_FFMPEG'] }),
+);
+
+function describePipelines(variables: Record<string, string | undefined>) {
   let kit: MediaKit;
   let s: MediaSession;
   beforeAll(async () => {
@@ -212,4 +210,4 @@ describe.each(builds)('with %s', (_name, variables) => {
       await rm(s.dir, { recursive: true });
     });
   });
-});
+}
