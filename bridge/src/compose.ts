@@ -65,6 +65,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   const work = new BrokerLink({
     socketPath: options.socketPath,
     owner: `${identity.kind}:${identity.name}@${gateway.host}`,
+    earlierOwner: `${identity.kind}:${identity.name}`,
     queue: 'reelbolt',
     version,
     emit,

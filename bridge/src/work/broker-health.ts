@@ -30,10 +30,10 @@ export async function probeBroker(client: BrokerClient | null): Promise<BrokerHe
   }
 }
 
-/** Closes the open sessions of `owner` that `isHeld` does not know. Returns their number. @throws BrokerError */
+/** Closes the open sessions of `owners` that `isHeld` does not know. Returns their number. @throws BrokerError */
 export async function sweepSessions(
   client: BrokerClient,
-  owner: string,
+  owners: readonly unknown[],
   isHeld: (localId: string) => boolean,
 ): Promise<number> {
   let swept = 0;
@@ -41,7 +41,7 @@ export async function sweepSessions(
   do {
     const page = await client.inspect('sessions', { state: 'open', limit: 500, cursor });
     for (const session of page.data as Inspected[]) {
-      if (session?.labels?.owner !== owner || isHeld(session.session_id)) continue;
+      if (session === null || !owners.includes(session.labels?.owner) || isHeld(session.session_id)) continue;
       await client.closeSession(session.session_id, { graceMs: 0 });
       swept += 1;
     }

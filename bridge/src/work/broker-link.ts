@@ -8,12 +8,12 @@
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { redactLine } from '@reelhost/protocol';
-import { BrokerClient, BrokerError, type JobHandle, RawJson } from '@reelhost/sdk';
+import { BrokerClient, BrokerError, type JobHandle, RawJson, submissionJobId } from '@reelhost/sdk';
 import type { OpOutcome, OpRef, WorkEvent, WorkOrder } from '../core/work.js';
 import { type BrokerHealth, type Inspected, probeBroker, sweepSessions } from './broker-health.js';
 import {
   codeOf,
-  jobIdOf,
+  earlierSubmissionIdOf,
   LOST,
   outcomeOf,
   PASSING,
@@ -38,6 +38,8 @@ export type BrokerLinkOptions = {
   readonly socketPath: string | undefined;
   /** Names our sessions and ops at the broker. The same after a restart, different for another bridge. */
   readonly owner: string;
+  /** The owner as release d1403b0 wrote it. Its sessions are ours after an upgrade. */
+  readonly earlierOwner: string;
   readonly version: string;
   readonly queue: string;
   readonly emit: (event: WorkEvent) => void;
@@ -63,8 +65,13 @@ export class BrokerLink {
   readonly #awaited = new Map<string, symbol>();
   /** The newest enqueue of each session. Resolves with the reply, for a repeated op when its outcome is reported. */
   readonly #enqueuing = new Map<string, Promise<void>>();
+  /** Open sessions with the label `earlierOwner`. */
+  readonly #inherited = new Set<string>();
+  readonly #owners: readonly unknown[];
 
-  constructor(private readonly options: BrokerLinkOptions) {}
+  constructor(private readonly options: BrokerLinkOptions) {
+    this.#owners = [options.owner, options.earlierOwner];
+  }
 
   /** Connects, however long that takes. */
   start(): void {
@@ -96,11 +103,15 @@ export class BrokerLink {
         return this.#enqueueInTurn(order);
       case 'cancelOp':
         this.#awaited.delete(keyOf(order.ref));
-        this.#client?.cancel(jobIdOf(this.options.owner, order.ref)).catch(() => undefined);
+        this.#client?.cancel(submissionJobId(this.#submissionId(order.ref))).catch(() => undefined);
         return;
       case 'recallOp':
         return void this.#recall(order);
     }
+  }
+
+  #submissionId(ref: OpRef): string {
+    return this.#inherited.has(ref.localId) ? earlierSubmissionIdOf(ref) : submissionIdOf(this.options.owner, ref);
   }
 
   async #connect(): Promise<void> {
@@ -139,8 +150,8 @@ export class BrokerLink {
 
   async #greet(client: BrokerClient): Promise<void> {
     try {
-      const { owner, ownsSession, log } = this.options;
-      const swept = await within(sweepSessions(client, owner, ownsSession), SWEEP_TIMEOUT_MS);
+      const { ownsSession, log } = this.options;
+      const swept = await within(sweepSessions(client, this.#owners, ownsSession), SWEEP_TIMEOUT_MS);
       if (swept > 0) log('info', 'sessions.swept', { count: swept });
     } catch (error) {
       this.options.log('warn', 'sweep.failed', { code: codeOf(error) });
@@ -182,11 +193,18 @@ export class BrokerLink {
     const { jobId, epoch, localId } = ref;
     const refuse = (why: 'used' | 'lost' | 'full', message: string): void =>
       this.options.emit({ kind: 'sessionRefused', ref, why, message });
-    if (this.#client === null) return;
+    const client = this.#client;
+    if (client === null) return;
+    const openAs = (owner: string): ReturnType<BrokerClient['openSession']> =>
+      client.openSession({ sessionId: localId, task, labels: { owner, jobId, epoch: String(epoch) } });
     try {
-      const labels = { owner: this.options.owner, jobId, epoch: String(epoch) };
-      const session = await this.#client.openSession({ sessionId: localId, task, labels });
+      const { owner, earlierOwner } = this.options;
+      const session = await openAs(owner).catch((error: unknown) => {
+        if (codeOf(error) !== 'session_conflict') throw error;
+        return openAs(earlierOwner);
+      });
       if (session.labels['jobId'] === jobId && session.labels['epoch'] === String(epoch)) {
+        if (session.labels['owner'] === earlierOwner) this.#inherited.add(localId);
         this.options.emit({ kind: 'sessionOpened', ref, dir: session.dir });
         return;
       }
@@ -207,11 +225,12 @@ export class BrokerLink {
       const { data } = await this.#client.inspect('session', { id: localId });
       // Another bridge has a session of this name: there is nothing of ours to close.
       gone =
-        (data as Inspected)?.labels?.owner !== this.options.owner ||
+        !this.#owners.includes((data as Inspected)?.labels?.owner) ||
         (await this.#client.closeSession(localId, { graceMs })).stopped;
     } catch (error) {
       gone = codeOf(error) === 'session_not_found';
     }
+    if (gone) this.#inherited.delete(localId);
     this.options.emit({ kind: 'sessionClosed', localId, gone });
   }
 
@@ -220,7 +239,7 @@ export class BrokerLink {
     let outcome: OpOutcome | null = null;
     await this.#enqueuing.get(ref.localId);
     try {
-      outcome = await recalledOutcome(this.#client, jobIdOf(this.options.owner, ref));
+      outcome = await recalledOutcome(this.#client, submissionJobId(this.#submissionId(ref)));
     } catch (error) {
       this.options.log('warn', 'op.recall_failed', { jobId: ref.jobId, opId: ref.opId, code: codeOf(error) });
     }
@@ -255,7 +274,7 @@ export class BrokerLink {
         task,
         args: new RawJson(argsText),
         sessionId: ref.localId,
-        submissionId: submissionIdOf(this.options.owner, ref),
+        submissionId: this.#submissionId(ref),
         timeoutMs,
         queue: this.options.queue,
         secrets: Object.keys(secrets).length === 0 ? undefined : secrets,

@@ -3,7 +3,7 @@
  * there.
  */
 import { hash } from 'node:crypto';
-import { type JobError, redactLine, submissionJobId } from '@reelhost/protocol';
+import { type JobError, redactLine } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import type { OpOutcome, OpRef } from '../core/work.js';
 
@@ -28,8 +28,9 @@ export function submissionIdOf(owner: string, { localId, opId }: OpRef): string 
   return `op:${hash('sha256', JSON.stringify([owner, localId, opId]))}`;
 }
 
-export function jobIdOf(owner: string, ref: OpRef): string {
-  return submissionJobId(submissionIdOf(owner, ref));
+/** The same in a session that release d1403b0 opened. With another id, a repeated op would run again. */
+export function earlierSubmissionIdOf({ localId, opId }: OpRef): string {
+  return `op:${hash('sha256', `${localId}|${opId}`)}`;
 }
 
 export function outcomeOf(outcome: JobOutcome): OpOutcome {

@@ -5,7 +5,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, lstatSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { flushFolderSync } from '@reelhost/daemon/platform';
 import { Refusal } from '@reelhost/daemon/refusal';
 import SQLite from 'better-sqlite3';
 import type { Identity, StoredState } from '../core/index.js';
@@ -128,6 +129,7 @@ export function closeJournal(opened: OpenedJournal, inPlace: boolean, stamp: str
   if (!saved) return null;
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return draft;
   renameSync(draft, path);
+  flushFolderSync(dirname(path));
   mark.remove();
   return path;
 }

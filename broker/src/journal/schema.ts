@@ -49,6 +49,14 @@ const MIGRATIONS: readonly string[] = [
    UPDATE outcomes SET failure = 'its program ended with an error' WHERE state = 4
      AND ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) GLOB '*"exitCode":[1-9]*';
    CREATE INDEX outcomes_by_failure ON outcomes (completed_at) WHERE failure IS NOT NULL;`,
+  // Migration 4 matched `exitCode` at any depth and missed negative ones. Only the top level counts.
+  `UPDATE outcomes SET failure = (
+     SELECT CASE WHEN NOT json_valid(text) THEN NULL
+       WHEN json_type(text, '$.exitCode') IN ('integer', 'real') AND json_extract(text, '$.exitCode') <> 0
+       THEN 'its program ended with an error' END
+     FROM (SELECT ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) AS text))
+   WHERE state = 4 AND (failure = 'its program ended with an error' OR (failure IS NULL
+     AND ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) GLOB '*"exitCode":-[1-9]*'));`,
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */

@@ -7,6 +7,7 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
+import { flushFolder } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { expandHome } from './paths.js';
@@ -39,6 +40,7 @@ export async function createDeviceKey(out: string): Promise<DevicePublicKey> {
     } finally {
       await handle.close();
     }
+    await flushFolder(dirname(file));
   } catch (error) {
     const { code, path } = error as NodeJS.ErrnoException;
     if (code === 'EEXIST' && path === file) {

@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
 import { COMMAND_FILE } from '../command-file.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -15,6 +14,7 @@ import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
 import { type PathOptions, type RunningHost, runningHost } from '../host/paths.js';
 import { fieldsOf, numberOf } from '../status/json-fields.js';
 
+const JOURNAL_FILE = 'broker.sqlite';
 const CONNECT_WITHIN_MS = 2_000;
 const ANSWER_WITHIN_MS = 10_000;
 const LOOK_EVERY_MS = 20;
@@ -38,7 +38,7 @@ export async function withBroker<T>(
   try {
     client = await reach(host.socket);
     const runs = client !== undefined;
-    if (client === undefined && (host.hint !== null || !existsSync(join(host.stateDir, HOST_FILES.brokerAddress)))) {
+    if (client === undefined && (host.hint !== null || !existsSync(join(host.stateDir, JOURNAL_FILE)))) {
       const advice = host.hint ?? 'begin with: reelhost run --preset web-1080p in.mov';
       throw new CommandError(
         ExitCode.notRunning,

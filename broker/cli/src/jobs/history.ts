@@ -6,6 +6,7 @@
  * entry needs, so a page of them answers for many entries.
  */
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { jobTypeOfTask } from '@reelhost/sdk';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
 
@@ -47,6 +48,11 @@ export interface JobEntry {
   readonly reason: string | null;
   readonly failedOps: number;
   readonly ops: readonly OpEntry[];
+}
+
+export interface Notice {
+  readonly code: string;
+  readonly message: string;
 }
 
 /** Which entries are wanted; the newest come first. */
@@ -159,6 +165,17 @@ export async function readLog(client: Pick<BriefClient, 'inspect' | 'result'>, j
   return textOf(stderrTail) ?? textOf(stderr);
 }
 
+/** What a preset decided that its user should know, from the result of a local job. */
+export async function readNotices(client: Pick<BriefClient, 'result'>, job: JobEntry): Promise<Notice[]> {
+  if (job.state !== 'done' || job.ops[0]?.id !== job.id) return [];
+  const { notices } = fieldsOf(await readResult(client, job.id));
+  return listOf(notices)
+    .map(fieldsOf)
+    .flatMap(({ code, message }) =>
+      typeof code === 'string' && typeof message === 'string' ? [{ code, message }] : [],
+    );
+}
+
 async function readResult(client: Pick<BriefClient, 'result'>, id: string): Promise<unknown> {
   try {
     return (await client.result(id)).result;
@@ -192,7 +209,7 @@ function entryOf(jobs: readonly Fields[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
   const { id, task, title, session_id, session } = jobs[0] ?? {};
   const jobId = textOf(fieldsOf(fieldsOf(session)['labels'])['jobId']);
-  const jobType = /^reelbolt\.(.+)\.v1$/.exec(String(task))?.[1];
+  const jobType = jobTypeOfTask(String(task));
   const failed = ops.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => ops.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';

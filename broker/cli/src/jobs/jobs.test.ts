@@ -13,7 +13,7 @@ const op = async (args, { signal }) => {
 };
 const executor = createExecutor({ tasks: {
   'reelbolt.video.compile.v1': { handler: op, sessions: 'host' },
-  'demo.v1': (args) => { if (args.fails) throw new TaskError('no_luck', 'the dice said no\\u001b[2J'); return {}; },
+  'demo.v1': (args) => { if (args.fails) throw new TaskError('no_luck', 'the dice said no\\u001b[2J'); return args; },
 } });
 process.once('SIGTERM', () => executor.stop());
 await executor.start();
@@ -92,7 +92,9 @@ it('cancel ends what runs, and says when there is nothing to end', async () => {
     out: 'abcd1234 is cancelled; the gateway decides how its job goes on\n',
   });
   expect(await job.outcome).toMatchObject({ state: 'cancelled' });
-  expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 2, err: expect.stringContaining('no op of it runs now') });
+  // No bridge holds this session.
+  expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 0, out: expect.stringContaining('is closed') });
+  expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 2, err: expect.stringContaining('it has ended already') });
   await client.close();
 });
 
@@ -108,4 +110,14 @@ it('when no host runs, the journal answers, and what waits can be cancelled', as
   expect(ask('cancel', jobId).code).toBe(0);
   expect(ask('jobs', jobId).out).toContain('cancelled');
   expect(ask('status').code).toBe(3);
+});
+
+it('shows the notices in the result of a local job', async () => {
+  const client = await startHost();
+  const notices = [{ code: 'tone_mapped', message: 'HDR became SDR' }];
+  const job = await client.enqueue({ task: 'demo.v1', args: { notices: [...notices, 7] } });
+  await job.outcome;
+  expect(ask('jobs', job.jobId).out).toContain('note: HDR became SDR');
+  expect(JSON.parse(ask('jobs', job.jobId, '--json').out).notices).toEqual(notices);
+  await client.close();
 });

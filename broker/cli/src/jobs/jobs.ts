@@ -7,7 +7,15 @@ import { progressText } from '../terminal/progress-text.js';
 import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { withBroker } from './broker-access.js';
-import { findEntries, type JobEntry, type JobState, type OpEntry, readHistory, readLog } from './history.js';
+import {
+  findEntries,
+  type JobEntry,
+  type JobState,
+  type OpEntry,
+  readHistory,
+  readLog,
+  readNotices,
+} from './history.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
@@ -77,10 +85,11 @@ function interrupted(job: JobEntry): JobEntry {
 async function show(client: BriefClient, id: string, options: JobsOptions, hostRuns: boolean): Promise<number> {
   const known = await one(client, id);
   const job = hostRuns ? known : interrupted(known);
+  const notices = await readNotices(client, job);
   const logs = options.log === true ? await Promise.all(job.ops.map((op) => readLog(client, op.id))) : [];
   if (options.json === true) {
     const ops = options.log === true ? job.ops.map((op, at) => ({ ...op, log: logs[at] ?? null })) : job.ops;
-    printJson({ schema: 'reelhost.job/1', ...job, ops });
+    printJson({ schema: 'reelhost.job/1', ...job, ops, notices });
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
@@ -89,6 +98,7 @@ async function show(client: BriefClient, id: string, options: JobsOptions, hostR
   print(`${colors.bold(job.what)}${from}`, `job ${job.id}`);
   print(`began ${formatMoment(new Date(job.createdAt))}${took === '' ? '' : `, took ${took}`}`);
   print(`${paint(job.state, colors)(job.state)}${job.reason === null ? '' : `: ${job.reason}`}`);
+  for (const { message } of notices) print(`note: ${message}`);
   if (job.ops.length > 1) {
     const rows = job.ops.map((op) => [new Date(op.createdAt).toTimeString().slice(0, 8), op.op ?? '?', tookText(op)]);
     const lines = table(['when', 'op', 'took'], rows);

@@ -118,7 +118,11 @@ const Guest = z.strictObject({
 
 const Broker = z.strictObject({ enabled: z.boolean().default(true), args: z.array(z.string()).default([]) });
 
+/** The format of the file. A file without `version` has format 1. */
+const CONFIG_VERSION = 1;
+
 const Config = z.strictObject({
+  version: z.int().min(1).optional(),
   state_dir: z.string().optional(),
   socket: z.string().optional(),
   log_level: LogLevel.default('info'),
@@ -170,7 +174,7 @@ function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
 /** Checks the text of a configuration; see {@link readConfig}. */
 export function checkConfig(text: string, places: HostPaths): UpConfig {
   const { config: file } = places;
-  let json: unknown;
+  let json: Record<string, unknown>;
   try {
     json = parse(asMeant(text));
   } catch (error) {
@@ -179,6 +183,12 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     throw new CommandError(ExitCode.badConfig, `${file}, line ${error.line}, column ${error.column}: ${first}`, {
       cause: error,
     });
+  }
+  const { version } = json;
+  // Checked first: the keys of a newer format would be reported as mistakes.
+  if (Number.isInteger(version) && Number(version) > CONFIG_VERSION) {
+    const message = `${file} has version ${version}, this release reads version ${CONFIG_VERSION}; update reelhost`;
+    throw new CommandError(ExitCode.badConfig, message);
   }
   const parsed = Config.safeParse(json);
   if (!parsed.success) {
