@@ -40,6 +40,8 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['pino'] },
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
   { dir: 'sdk/engine', ours: ['@reelhost/media'], onlyExternal: [] },
+  { dir: 'sdk/compat/log', ours: ['@reelhost/daemon'], onlyExternal: [] },
+  { dir: 'sdk/compat/bridge-protocol', ours: ['@reelhost/reelbolt-protocol'], onlyExternal: ['zod'] },
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/daemon', '@reelhost/sdk'] },

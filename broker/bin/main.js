@@ -1,2 +1,2 @@
 'use strict';
-exports.run = require('../dist/bundle.cjs').run;
+module.exports = require('../dist/bundle.cjs');

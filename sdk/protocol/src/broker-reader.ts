@@ -34,7 +34,7 @@ function rawOf(envelope: Envelope, name: string): RawJson {
 }
 
 /** Reads the error of a job. Missing fields get defaults. */
-function readJobError(value: JsonValue | undefined): JobError {
+export function readJobError(value: JsonValue | undefined): JobError {
   const error = isObject(value) ? value : {};
   const message = typeof error['message'] === 'string' ? error['message'] : '';
   return {

@@ -9,7 +9,7 @@ import { DEFAULT_QUEUE, REQUEST_LIMITS, type RequestLimits } from './limits.js';
 import type { EnqueueOptions } from './request-messages.js';
 
 /** The options of a request without any. */
-const DEFAULT_OPTIONS: EnqueueOptions = {
+export const DEFAULT_OPTIONS: EnqueueOptions = {
   retries: REQUEST_LIMITS.defaultRetries,
   timeout_ms: REQUEST_LIMITS.defaultTimeoutMs,
   queue: DEFAULT_QUEUE,

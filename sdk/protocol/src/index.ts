@@ -20,6 +20,7 @@ export type {
 } from './broker-messages.js';
 export { JOB_STATES, SESSION_STATES } from './broker-messages.js';
 export { ProtocolViolation, type Push, readPush, readWireError } from './broker-reader.js';
+export * from './deprecated.js';
 export { type OptionsResult, readOptions } from './enqueue-options.js';
 export {
   Envelope,

@@ -33,7 +33,7 @@ export interface RequestContext {
 }
 
 /** The types only a `reelhost.1` connection may use. */
-const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
+export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'open_session',
   'close_session',
   'watch',

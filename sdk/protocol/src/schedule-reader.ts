@@ -22,7 +22,7 @@ function invalid(message: string): RequestResult {
 }
 
 /** Minutes east of UTC of `UTC`, `Z`, `±HH` or `±HH:MM`; undefined when it is none of these. */
-function timezoneOffsetMinutes(timezone: string): number | undefined {
+export function timezoneOffsetMinutes(timezone: string): number | undefined {
   if (timezone === 'UTC' || timezone === 'Z') return 0;
   const match = /^([+-])(\d\d)(?::(\d\d))?$/.exec(timezone);
   if (match === null) return undefined;

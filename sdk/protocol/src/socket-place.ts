@@ -14,14 +14,16 @@ import { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
 
 /** What the decision depends on. */
 export interface SocketPathHost {
+  /** @deprecated Not read: the environment is an argument of its own. */
+  readonly env?: Environment;
   readonly uid: number;
   /** The user's home directory, if there is one. */
-  readonly home: string | undefined;
+  readonly home?: string | undefined;
   isDirectory(path: string): boolean;
   /** Whether this process may create files in a directory. */
   isUsable(path: string): boolean;
   /** The entry at a path, links not followed. */
-  entry(path: string): Owned | undefined;
+  entry?(path: string): Owned | undefined;
 }
 
 /** Where the socket is or will be. */

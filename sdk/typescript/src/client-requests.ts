@@ -19,8 +19,8 @@ export interface EnqueueRequest {
   readonly runAt?: number | undefined;
   /** Further runs after a failure; default 0. */
   readonly retries?: number | undefined;
-  /** How long one run may take. There is no default, because the broker's 30 s are too short for media. */
-  readonly timeoutMs: number;
+  /** How long one run may take. The broker's default of 30 s is too short for most media work. */
+  readonly timeoutMs?: number | undefined;
   readonly queue?: string | undefined;
   /**
    * The broker replaces strings `reelhost-secret:<name>` in the arguments when the job starts. It never stores secrets.
@@ -58,7 +58,6 @@ function rawArgs(args: JsonObject | RawJson): RawJson {
 /** The fields of `enqueue`. `id` is undefined for a request with a submission id. */
 export function enqueueFields(request: EnqueueRequest, id: string | undefined, extension: boolean): MessageFields {
   const { task, sessionId, secrets, submissionId, delayMs, runAt, retries, timeoutMs, queue } = request;
-  if (timeoutMs === undefined) throw new BrokerError('invalid_enqueue', 'timeoutMs is missing: name a time limit');
   const options = {
     id,
     submission_id: submissionId,

@@ -40,7 +40,7 @@ export {
 export type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
 export type { ConnectionTerms } from './hello-reply.js';
 export type { CancelReply, JobHandle } from './job-handle.js';
-export { createExecutor, DEFAULT_ABORT_GRACE_MS } from './local-executor.js';
+export { createExecutor, DEFAULT_ABORT_GRACE_MS, DEFAULT_STOP_GRACE_MS } from './local-executor.js';
 export type { SessionOp, SessionOps } from './session-task.js';
 export type { TaskContext } from './task-context.js';
 export {

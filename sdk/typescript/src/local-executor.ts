@@ -32,7 +32,7 @@ import { type TaskDefinition, type TaskHandler, taskDeclaration, taskDefinition 
 /** How many quick jobs may wait here for a slot. */
 const PREFETCH = 32;
 /** How long running jobs may go on after `stop`, in milliseconds. */
-const DEFAULT_STOP_GRACE_MS = 10_000;
+export const DEFAULT_STOP_GRACE_MS = 10_000;
 /** How long a handler may take to end after its abort signal, in milliseconds. */
 export const DEFAULT_ABORT_GRACE_MS = 10_000;
 /**

@@ -31,7 +31,13 @@ export type GatewayDraft = DraftOf<'gatewayToRunner'>;
 /** The text to send, or why it cannot be sent. `detail` names fields and rules, never a value. */
 export type Written =
   | { readonly ok: true; readonly text: string; readonly payloadBytes: number }
-  | { readonly ok: false; readonly reason: 'bad_message' | 'payload_too_large'; readonly detail: string };
+  | { readonly ok: false; readonly reason: 'bad_message'; readonly detail: string }
+  | {
+      readonly ok: false;
+      readonly reason: 'payload_too_large';
+      readonly detail: string;
+      readonly payloadBytes: number;
+    };
 
 function bad(detail: string): Written {
   return { ok: false, reason: 'bad_message', detail };
@@ -75,7 +81,7 @@ export function writeOutbound<D extends Direction>(draft: DraftOf<D>, direction:
   const payloadBytes = utf8Bytes(payloadText, MAX_PAYLOAD_BYTES);
   if (payloadBytes > MAX_PAYLOAD_BYTES) {
     const detail = `payload: ${payloadBytes} bytes or more, ${MAX_PAYLOAD_BYTES} are allowed`;
-    return { ok: false, reason: 'payload_too_large', detail };
+    return { ok: false, reason: 'payload_too_large', detail, payloadBytes };
   }
   const head = JSON.stringify({ v: ENVELOPE_VERSION, type, id, jobId, sessionId });
   return { ok: true, text: `${head.slice(0, -1)},"payload":${payloadText}}`, payloadBytes };

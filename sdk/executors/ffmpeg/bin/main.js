@@ -1,2 +1,5 @@
 'use strict';
-exports.run = require('../dist/bundle.cjs').run;
+const { run, FFMPEG_EXECUTOR } = require('../dist/bundle.cjs');
+const { TASKS } = require('../dist/deprecated.js');
+
+module.exports = { run, FFMPEG_EXECUTOR, TASKS };

@@ -11,6 +11,8 @@ export type JsonValue = null | boolean | number | string | JsonValue[] | JsonObj
 /** A JSON object. */
 export type JsonObject = { [key: string]: JsonValue };
 
+const BRAND = Symbol.for('@reelhost/protocol.RawJson');
+
 /** One JSON value as its text. */
 export class RawJson {
   readonly text: string;
@@ -20,6 +22,15 @@ export class RawJson {
     const excess = checkJson(text, VALUE_LIMITS_EXTENSION);
     if (excess !== undefined) throw new RangeError(`JSON can not be carried: ${excess.replaceAll('_', ' ')}`);
     this.text = text;
+  }
+
+  static {
+    Object.defineProperty(RawJson.prototype, BRAND, { value: true });
+  }
+
+  /** The SDK's tarball has its own copy of this package. A value made by another copy must not be sent as an object. */
+  static [Symbol.hasInstance](value: unknown): boolean {
+    return typeof value === 'object' && value !== null && BRAND in value;
   }
 
   /** Wraps a text without a check, e.g. a part of a checked frame. */

@@ -63,7 +63,7 @@ export function send(turn: Turn, draft: RunnerDraft): Written | null {
   const written = writeOutbound(draft, 'runnerToGateway');
   if (written.ok && written.payloadBytes > link.maxPayloadBytes) {
     const detail = `payload: the gateway takes ${link.maxPayloadBytes} bytes`;
-    return { ok: false, reason: 'payload_too_large', detail };
+    return { ok: false, reason: 'payload_too_large', payloadBytes: written.payloadBytes, detail };
   }
   if (!written.ok) {
     log(turn, 'error', 'message.refused', { type: draft.type, messageId: draft.id, detail: written.detail });

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { JobType } from './names.js';
 
-const MAX_INLINE_READ_BYTES = 4_194_304;
+export const MAX_INLINE_READ_BYTES = 4_194_304;
 
 const count = z.int().min(0);
 const sha256Hex = z.string().regex(/^[0-9a-f]{64}$/);

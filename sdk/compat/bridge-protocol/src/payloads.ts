@@ -1,0 +1,56 @@
+/** One name for each schema of `PAYLOADS`. `…Out` is the strict schema for writing. */
+import { type Auth, type GatewayDraft, PAYLOADS, type RunnerDraft } from '@reelhost/reelbolt-protocol';
+import type { z } from 'zod';
+
+const { gatewayToRunner, runnerToGateway } = PAYLOADS;
+type Drafted<Type> = Extract<GatewayDraft | RunnerDraft, { type: Type }>['payload'];
+
+export const { read: welcome, write: welcomeOut } = gatewayToRunner.welcome;
+export const { read: gatewayHeartbeat, write: gatewayHeartbeatOut } = gatewayToRunner.heartbeat;
+export const { read: assign, write: assignOut } = gatewayToRunner.assign;
+export const { read: opRequest, write: opRequestOut } = gatewayToRunner['op.request'];
+export const { read: cancel, write: cancelOut } = gatewayToRunner.cancel;
+export const { read: hello, write: helloOut } = runnerToGateway.hello;
+export const { read: runnerHeartbeat, write: runnerHeartbeatOut } = runnerToGateway.heartbeat;
+export const { read: ready, write: readyOut } = runnerToGateway.ready;
+export const { read: accept, write: acceptOut } = runnerToGateway.accept;
+export const { read: reject, write: rejectOut } = runnerToGateway.reject;
+export const { read: progress, write: progressOut } = runnerToGateway.progress;
+export const { read: opResponse, write: opResponseOut } = runnerToGateway['op.response'];
+export const { read: complete, write: completeOut } = runnerToGateway.complete;
+export const { read: fail, write: failOut } = runnerToGateway.fail;
+export const { read: drain, write: drainOut } = runnerToGateway.drain;
+export const { read: bye, write: byeOut } = runnerToGateway.bye;
+export const gatewayDrain = gatewayToRunner.drain.read;
+export const gatewayBye = gatewayToRunner.bye.read;
+export const { auth, capabilities } = hello.shape;
+export const heldJob = runnerHeartbeat.shape.running.element;
+export const opError = opResponse.options[1].shape.error;
+
+export type DeviceAuth = Extract<Auth, { kind: 'device' }>;
+export type PoolAuth = Extract<Auth, { kind: 'pool' }>;
+export type OpRequest = z.infer<typeof opRequest>;
+export type GatewayDrain = z.infer<typeof gatewayDrain>;
+export type GatewayBye = z.infer<typeof gatewayBye>;
+export type HeldJob = z.infer<typeof heldJob>;
+export type RunnerHeartbeat = z.infer<typeof runnerHeartbeat>;
+export type Ready = z.infer<typeof ready>;
+export type Accept = z.infer<typeof accept>;
+export type Reject = z.infer<typeof reject>;
+export type Progress = z.infer<typeof progress>;
+export type OpResponse = z.infer<typeof opResponse>;
+export type Complete = z.infer<typeof complete>;
+export type Fail = z.infer<typeof fail>;
+export type Drain = z.infer<typeof drain>;
+export type Bye = z.infer<typeof bye>;
+export type WelcomeOut = Drafted<'welcome'>;
+export type AssignOut = Drafted<'assign'>;
+export type OpRequestOut = Drafted<'op.request'>;
+export type CancelOut = Drafted<'cancel'>;
+export type HelloOut = Drafted<'hello'>;
+export type RejectOut = Drafted<'reject'>;
+export type ProgressOut = Drafted<'progress'>;
+export type OpResponseOut = Drafted<'op.response'>;
+export type CompleteOut = Drafted<'complete'>;
+export type FailOut = Drafted<'fail'>;
+export type DrainOut = Drafted<'drain'>;

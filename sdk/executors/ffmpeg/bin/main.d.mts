@@ -1,0 +1,2 @@
+export { TASKS } from '../dist/deprecated.js';
+export * from '../dist/main.js';
