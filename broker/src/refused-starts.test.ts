@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BrokerHome } from '@reelhost/fixtures/harness';
+import { BrokerHome, requires } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test } from 'vitest';
 
 const home = new BrokerHome();
@@ -67,11 +67,7 @@ test('a state directory of somebody else is left as it is, also by root', async 
   expect(statSync(folder)).toMatchObject({ mode: before.mode, uid: before.uid });
 });
 
-test('a file system that cannot be written, for the state and for the socket', async () => {
-  if (!isMounted) {
-    process.stderr.write('refused-starts.test: this user may not mount a tmpfs; not tried\n');
-    return;
-  }
+test.runIf(requires('mount'))('a file system that cannot be written, for the state and for the socket', async () => {
   const expected = { exit: 75, code: 'EROFS', reason: expect.stringContaining('name other places') };
   expect(await refused('--state-dir', join(readOnly, 'state'))).toEqual(expected);
   expect(await refused('--state-dir', join(readOnly, 'a', 'b', 'state'))).toEqual(expected);

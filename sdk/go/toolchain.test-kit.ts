@@ -1,6 +1,7 @@
 /** The Go toolchain of this computer, if there is one. The module needs nothing from outside. */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { requires } from '@reelhost/fixtures/harness';
 
 const MODULE = fileURLToPath(new URL('.', import.meta.url));
 /** The first build compiles Go's own library, which takes minutes on a busy machine. */
@@ -31,6 +32,4 @@ export function go(...args: string[]): GoOutcome {
 }
 
 /** Whether the Go SDK can be tested here. It says so where not. */
-export const hasGo: boolean = go('list', '.').status === 0;
-if (!hasGo) console.info('the Go SDK is not tested: there is no Go toolchain of version 1.24 or newer');
-else if (!hasRaceDetector) console.info('the Go SDK is tested without the race detector: there is no C compiler');
+export const hasGo: boolean = requires('go');

@@ -1,8 +1,9 @@
 /** Runs the tests of the Python SDK, each file in a process of its own. They use the built broker of this checkout. */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, it } from 'vitest';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
@@ -22,10 +23,7 @@ function complaints(file: string): Promise<string> {
   });
 }
 
-const isThere = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 10))']).status === 0;
-if (!isThere) console.info('the Python SDK is not tested: there is no python3 of version 3.10 or newer');
-
-describe.runIf(isThere)('the Python SDK', () => {
+describe.runIf(requires('python'))('the Python SDK', () => {
   // They mostly wait for processes.
   it.concurrent.each(TESTS)('passes %s', async (file) => expect(await complaints(file)).toBe(''), LIMIT_MS + 10_000);
 });

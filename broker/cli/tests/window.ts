@@ -1,5 +1,4 @@
-/** A terminal for tests. */
-import { spawnSync } from 'node:child_process';
+import { requires } from '@reelhost/fixtures/harness';
 
 /** Runs a program in a window of its own. Standard input is the keyboard; its end closes the window. */
 export const WINDOW = `
@@ -24,4 +23,4 @@ os.close(window)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) % 256)
 `;
 /** Whether {@link WINDOW} can run here. */
-export const hasPython = spawnSync('python3', ['-c', 'import pty, os; os.waitstatus_to_exitcode']).status === 0;
+export const hasPython = requires('python');

@@ -3,11 +3,12 @@ import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, statSync, syml
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
+import { requires } from '@reelhost/fixtures/harness';
 import SQLite from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 const open = (path: string): SQLite.Database => new SQLite(path, { timeout: 0, fileMustExist: true });
-const isRoot = process.getuid?.() === 0;
+const isRoot = requires('root');
 let folder = '';
 let path = '';
 beforeEach(() => {

@@ -5,12 +5,13 @@ import { chmodSync, chownSync, mkdirSync, mkdtempSync, realpathSync, rmSync, sym
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { BrokerClient } from './client.js';
 import { createExecutor } from './local-executor.js';
 
 const STRANGER = 65_534;
-const isRoot = process.getuid?.() === 0;
+const isRoot = requires('root');
 let home = '';
 let stranger: ChildProcess | undefined;
 let ours: Server | undefined;

@@ -2,6 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, it, vi } from 'vitest';
 import { children, dir, REELHOST, reelhost } from '../../tests/host.js';
 import { hasPython, WINDOW } from '../../tests/window.js';
@@ -25,7 +26,7 @@ const CASES: readonly [line: string, offered: string[], not: string[]][] = [
 ];
 
 describe.each(Object.entries(ASK))('completion %s', (shell, ask) => {
-  const isThere = spawnSync(shell, ['--version']).status === 0;
+  const isThere = requires(`program:${shell}`);
 
   it.skipIf(!isThere)('offers what the commands declare', () => {
     const script = join(dir, 'script');
@@ -43,7 +44,7 @@ describe.each(Object.entries(ASK))('completion %s', (shell, ask) => {
 const SHELLS = { bash: ['--norc', '-i'], zsh: ['-f', '-i'], fish: ['--no-config', '-i'] };
 
 describe.each(Object.entries(SHELLS))('the Tab key in %s', (shell, flags) => {
-  const isThere = hasPython && spawnSync(shell, ['--version']).status === 0;
+  const isThere = hasPython && requires(`program:${shell}`);
 
   it.skipIf(!isThere)('completes a command and its flag, which then run', async () => {
     writeFileSync(join(dir, 'script'), reelhost('completion', shell).out);
@@ -70,7 +71,7 @@ describe.each(Object.entries(SHELLS))('the Tab key in %s', (shell, flags) => {
 });
 
 describe('completion zsh', () => {
-  const isThere = spawnSync('zsh', ['--version']).status === 0;
+  const isThere = requires('program:zsh');
 
   it.skipIf(!isThere)('is a script that zsh loads without a word', () => {
     const { out } = reelhost('completion', 'zsh');

@@ -6,13 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { requires, requiresThat } from '@reelhost/fixtures/harness';
 import { expect, test } from 'vitest';
 
 const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const OWNER = 4_321;
 const STRANGER = 65_534;
 
-test.runIf(process.getuid?.() === 0)('a folder in /tmp that another user took first', async (context) => {
+test.runIf(requires('root'))('a folder in /tmp that another user took first', async (context) => {
   const shared = realpathSync(mkdtempSync(join(tmpdir(), 'rh-two-')));
   context.onTestFinished(() => rmSync(shared, { recursive: true }));
   chmodSync(shared, 0o1777);
@@ -30,7 +31,7 @@ test.runIf(process.getuid?.() === 0)('a folder in /tmp that another user took fi
   }
   const as = { uid: OWNER, gid: OWNER, cwd: home, env: { PATH: process.env['PATH'], HOME: home, TMPDIR: shared } };
   const canRead = spawnSync(node, ['--check', REELHOST], as).status === 0;
-  context.skip(!canRead, 'another user cannot read this checkout');
+  context.skip(!requiresThat('readable-checkout', canRead ? undefined : 'another user cannot read this checkout'));
   const brokerState = (): unknown => {
     const { stdout } = spawnSync(node, [REELHOST, 'status', '--json'], { ...as, encoding: 'utf8' });
     return JSON.parse(stdout).broker;

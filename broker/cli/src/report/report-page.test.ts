@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { browserProgram } from '@reelhost/fixtures/harness';
+import { browserProgram, requires } from '@reelhost/fixtures/harness';
 import { expect, it } from 'vitest';
 import { summarizeDay } from '../core/day-summary.js';
 import type { JobEntry } from '../jobs/history.js';
@@ -42,7 +42,7 @@ it('turns no name into markup, and asks for nothing outside the file', () => {
   expect(pageOf([])).toContain('No job ran on this day.');
 });
 
-it.skipIf(browser === undefined)('is drawn by a browser as it was written', () => {
+it.runIf(requires('browser'))('is drawn by a browser as it was written', () => {
   const dir = mkdtempSync(join(tmpdir(), 'rh-page-'));
   try {
     writeFileSync(join(dir, 'day.html'), pageOf([hostile, job('b', 60)]));
