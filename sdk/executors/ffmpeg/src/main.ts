@@ -2,15 +2,17 @@
  * The ffmpeg executor: finds ffmpeg, learns what it can do, chooses a sandbox, and serves media sessions with the ops
  * `ffmpeg` and `ffprobe`. While ffmpeg or its sandbox cannot start, the tasks are withdrawn.
  */
+
 import type { Logger } from '@reelhost/daemon';
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import type { JsonObject } from '@reelhost/sdk';
 import { type ExecutorHost, type Opened, type SessionExecutor, serveSessions } from '@reelhost/session-ops/serve';
+import type { GpuSettings } from './core/gpu.js';
 import { FONTSET_VERSION, TEXT_FILTERS } from './fonts.js';
 import { runLocally } from './local/local-run.js';
 import { faultError, ffmpeg, ffprobe } from './ops/media-ops.js';
-import type { GpuSettings, MediaOwnServices } from './ops/services.js';
+import type { MediaOwnServices } from './ops/services.js';
 import { OPTIONS } from './options.js';
 import { sandboxAdvice } from './probe/advice.js';
 import { ProbeMemory } from './probe/probe-memory.js';

@@ -1,7 +1,8 @@
 /** Finds out what jobs run with on this host: ffmpeg, its abilities, the fonts and the sandbox. Executor and `doctor` share it. */
+
 import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
+import type { GpuSettings } from './core/gpu.js';
 import { openFontSet } from './fonts.js';
-import type { GpuSettings } from './ops/services.js';
 import { type Capabilities, probeCapabilities } from './probe/capabilities.js';
 import { findPrograms, type ProgramSearch, type Programs } from './probe/programs.js';
 import type { Sandbox } from './sandbox/sandbox.js';

@@ -4,8 +4,18 @@
  * A device string of ffmpeg is code: it can open files, connect, and load programs. So an argv may name an encoder, and
  * never a device. The executor writes the device itself, when it rebuilds the argv.
  */
-import type { CommandModel, ModelOption, ModelOutput } from './argv/model.js';
 import type { Problem } from './argv/verdict.js';
+
+// What these rules read of argv/model.ts, which imports them.
+type ModelOption = { words: readonly string[]; name: string };
+type ModelFile = { role: 'input' | 'output'; options: readonly ModelOption[] };
+type CommandModel = { global: readonly ModelOption[]; files: readonly ModelFile[] };
+
+/** What the owner has decided about the graphics processor. */
+export interface GpuSettings {
+  readonly for: 'off' | 'local' | 'all';
+  readonly device: string | undefined;
+}
 
 /** The interfaces to encoders on graphics processors. */
 export type GpuKind = 'nvenc' | 'vaapi' | 'qsv' | 'amf' | 'videotoolbox';
@@ -32,7 +42,7 @@ export function gpuKindsOf(model: CommandModel): GpuKind[] {
   return [...new Set(model.files.flatMap((file) => (file.role === 'output' ? kindsOf(file) : [])))];
 }
 
-function kindsOf({ options }: Pick<ModelOutput, 'options'>): GpuKind[] {
+function kindsOf({ options }: Pick<ModelFile, 'options'>): GpuKind[] {
   const kinds = options.map(({ name, words }) => (CODER_OPTIONS.has(name) ? gpuKindOf(words[1] ?? '') : undefined));
   return kinds.filter((kind) => kind !== undefined);
 }
@@ -47,7 +57,7 @@ export function vaapiProblem(model: CommandModel): Problem | undefined {
  * The options of an output, with the upload that VAAPI needs. The validator has seen that no quote of the filters is
  * open, so the addition is two filters of its own.
  */
-export function withUpload(output: Pick<ModelOutput, 'options'>): readonly ModelOption[] {
+export function withUpload(output: Pick<ModelFile, 'options'>): readonly ModelOption[] {
   if (!kindsOf(output).includes('vaapi')) return output.options;
   const isDeep = output.options.some(({ name, words }) => name === 'pix_fmt' && /10|p010/.test(words[1] ?? ''));
   const upload = isDeep ? DEEP_UPLOAD : UPLOAD;

@@ -1,10 +1,9 @@
 /** Decides whether the encoders of an argv may use the graphics processor, and by which devices. */
 import { TaskError } from '@reelhost/sdk';
 import type { CommandModel } from '../core/argv/model.js';
-import { gpuKindsOf } from '../core/gpu.js';
+import { type GpuSettings, gpuKindsOf } from '../core/gpu.js';
 import { gpuDevices } from '../probe/gpu-devices.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
-import type { GpuSettings } from './services.js';
 
 /** The devices for one argv. The node for VAAPI must stand in its words. */
 export type GpuAccess = ShownDevices & { readonly vaapiDevice: string | undefined };

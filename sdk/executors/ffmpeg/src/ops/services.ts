@@ -1,15 +1,11 @@
 /** What the ops `ffmpeg` and `ffprobe` need besides the services of every session executor. */
+
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import type { Services } from '@reelhost/session-ops/ops/op';
+import type { GpuSettings } from '../core/gpu.js';
 import type { Capabilities } from '../probe/capabilities.js';
 import type { Programs } from '../probe/programs.js';
 import type { Sandbox } from '../sandbox/sandbox.js';
-
-/** What the owner has decided about the graphics processor. */
-export interface GpuSettings {
-  readonly for: 'off' | 'local' | 'all';
-  readonly device: string | undefined;
-}
 
 /** Shared by all ops of one ffmpeg executor. */
 export interface MediaOwnServices {

@@ -7,8 +7,7 @@
  */
 
 import { hardwareEncoders, parseDecoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
-import { gpuKindOf, UPLOAD } from '../core/gpu.js';
-import type { GpuSettings } from '../ops/services.js';
+import { type GpuSettings, gpuKindOf, UPLOAD } from '../core/gpu.js';
 import type { Sandbox, ShownDevices } from '../sandbox/sandbox.js';
 import { gpuDevices } from './gpu-devices.js';
 import type { ProbeMemory } from './probe-memory.js';
