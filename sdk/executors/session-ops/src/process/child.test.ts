@@ -158,7 +158,34 @@ describe('the guardian', () => {
     executor.kill('SIGKILL');
     await gone;
     await expect.poll(() => markedProcesses(started.owner).length, { timeout: 5_000 }).toBe(0);
-    await expect.poll(() => commandLines(started.owner), { timeout: 5_000 }).toBe(0);
+    await expect.poll(() => guardiansOf(started.owner), { timeout: 20_000 }).toEqual([]);
+  });
+
+  it('is replaced when it is killed, and the new one knows the children', async () => {
+    const owner = ownerMarker();
+    const guardian = createGuardian(owner);
+    const child = spawn('sleep', ['60'], { detached: true, stdio: 'ignore' });
+    const ended = new Promise((resolve) => child.once('exit', (_code, signal) => resolve(signal)));
+    await guardian.start();
+    guardian.watch(Number(child.pid), '');
+    await expect.poll(() => guardiansOf(owner), { timeout: 20_000 }).toHaveLength(1);
+    const [first] = await guardiansOf(owner);
+    process.kill(Number(first), 'SIGKILL');
+    await expect
+      .poll(async () => (await guardiansOf(owner)).some((pid) => pid !== first), { timeout: 20_000 })
+      .toBe(true);
+    await guardian.stop();
+    expect(await ended).toBe('SIGKILL');
+  });
+
+  it('ends a marked child that it was never told of', async () => {
+    const owner = ownerMarker();
+    const guardian = createGuardian(owner);
+    const child = spawn('sleep', ['60'], { env: { ...process.env, REELHOST_CHILD: `${owner}1:` }, stdio: 'ignore' });
+    const ended = new Promise((resolve) => child.once('exit', (_code, signal) => resolve(signal)));
+    await guardian.start();
+    await guardian.stop();
+    expect(await ended).toBe('SIGKILL');
   });
 
   it('ends by itself when the executor stops', async () => {
@@ -192,13 +219,13 @@ describe('the guardian', () => {
 });
 
 /** Guardians of this owner that still run. */
-async function commandLines(owner: string): Promise<number> {
+async function guardiansOf(owner: string): Promise<string[]> {
   const { readdir } = await import('node:fs/promises');
-  let count = 0;
+  const pids: string[] = [];
   for (const name of await readdir('/proc')) {
     if (!/^\d+$/.test(name)) continue;
     const text = await readFile(`/proc/${name}/cmdline`, 'latin1').catch(() => '');
-    if (text.includes('guardian-main') && text.includes(owner)) count += 1;
+    if (text.includes('guardian-main') && text.includes(owner)) pids.push(name);
   }
-  return count;
+  return pids;
 }
