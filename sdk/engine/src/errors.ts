@@ -2,7 +2,7 @@
  * Everything that can go wrong, as a closed set. Each error has a `code`, and its message says what to do. Only these
  * errors leave this package, besides those of your own files.
  */
-import { failureReason } from '@reelhost/media';
+import { failureReason, type MediaError, type MediaErrorCode } from '@reelhost/media';
 
 /** The base of all errors. Compare `code`, or use `instanceof`. */
 export abstract class EngineError extends Error {
@@ -69,6 +69,17 @@ export class ProgramFailed extends EngineError {
     const reason = failureReason(output) ?? 'its log names no cause';
     super(`${label} ended with exit code ${exitCode}: ${reason}`);
     this.reason = reason;
+  }
+}
+
+/** A preset cannot encode this input, or its output failed verification. Another attempt would end the same way. */
+export class MediaRejected extends EngineError {
+  readonly code = 'media_rejected';
+  readonly reason: MediaErrorCode;
+
+  constructor(cause: MediaError) {
+    super(cause.message, { cause });
+    this.reason = cause.code;
   }
 }
 

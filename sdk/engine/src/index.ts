@@ -5,6 +5,7 @@ export {
   EngineError,
   FileDiffers,
   GatewayAway,
+  MediaRejected,
   NoRunner,
   NotDeployed,
   OpFailed,
@@ -17,6 +18,7 @@ export {
 export type { FileStore } from './file-store.js';
 export type { MediaSession, RunOptions } from './media-session.js';
 export type { Destination, Source } from './places.js';
+export type { PresetOptions, PresetResult } from './preset.js';
 export type { Probe, ProbeStream } from './probe.js';
 export type { SessionEvent } from './session.js';
 export type { Digest } from './transfer.js';

@@ -112,16 +112,23 @@ export async function openJob(
   }
 }
 
+interface ListedRunner {
+  readonly runnerId: string;
+  readonly kind: string;
+  readonly freeSlots: number;
+  readonly capabilities?: Json;
+}
+
 /** The computers of one target that offer this work. Each gateway knows its own only, so this is a hint. */
-async function runnersOf(
+export async function runnersOf(
   api: GatewayApi,
   { orgId, jobType }: Pick<JobOrder, 'orgId' | 'jobType'>,
   target: Target,
-): Promise<{ readonly freeSlots: number }[]> {
+): Promise<ListedRunner[]> {
   const path = `/runners?org=${encodeURIComponent(orgId)}&caps=${jobType}`;
   const answer = await api.call('GET', path, undefined, { until: 0 }).catch(() => undefined);
   const kind = target === 'CloudPool' ? 'CloudPool' : 'Desktop';
-  const runners = (answer?.body['runners'] ?? []) as { readonly kind: string; readonly freeSlots: number }[];
+  const runners = (answer?.body['runners'] ?? []) as ListedRunner[];
   return runners.filter((runner) => runner.kind === kind);
 }
 

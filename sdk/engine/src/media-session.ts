@@ -8,6 +8,7 @@ import { ProgramFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
 import { onlyMeasures } from './measuring.js';
 import type { Source } from './places.js';
+import { type PresetOptions, type PresetResult, type PresetRunner, runPreset } from './preset.js';
 import { type Probe, type ProbeStream, readProbe, sameMedia } from './probe.js';
 import type { Step } from './session.js';
 import { type StageOptions, TransferSession } from './transfer-session.js';
@@ -45,13 +46,36 @@ export class MediaSession extends TransferSession {
   async ffmpeg(words: readonly string[], options: RunOptions = {}): Promise<string> {
     const argv = words[0] === 'ffmpeg' ? words.slice(1) : words;
     const label = options.label ?? `ffmpeg ${argv.at(-1) ?? ''}`;
-    const step = this.#program('ffmpeg', label, argv, options);
-    const result = await this.run(step);
-    // A failed run may leave files too, so it is repeated like the others.
-    if (!onlyMeasures(argv)) this.#done.push({ step, result });
-    const log = String(result['stderrTail'] ?? '');
-    if (result['exitCode'] !== 0) throw new ProgramFailed(label, Number(result['exitCode']), log);
-    return log;
+    return await this.#ffmpeg(this.#program('ffmpeg', label, argv, options), !onlyMeasures(argv));
+  }
+
+  /**
+   * Encodes `input` with a preset of `reelhost run`, such as `web-1080p`, and verifies `output`. Both are names in the
+   * session. The extension of `output` decides the container.
+   * @throws MediaRejected, ProgramFailed, OpFailed
+   */
+  preset(
+    preset: string,
+    input: string,
+    output: string,
+    options: PresetOptions & RunOptions = {},
+  ): Promise<PresetResult> {
+    const { label = `${preset} ${output}`, timeoutSec = this.maxSec } = options;
+    const runner: PresetRunner = {
+      ffprobe: async (argv) => {
+        const isSample = !argv.includes('-show_format');
+        const step = this.#program('ffprobe', `${isSample ? 'sample' : 'probe'} ${argv.at(-1)}`, argv, options);
+        const result = await this.run(step);
+        if (!isSample) this.#done.push({ step, result });
+        const { exitCode, stdout = '', stderrTail = '' } = result;
+        return { exitCode: Number(exitCode), stdout: String(stdout), stderrTail: String(stderrTail) };
+      },
+      ffmpeg: (argvFor) => {
+        const args = async (): Promise<Json> => ({ argv: argvFor(await this.ffmpegVersion()), timeoutSec });
+        return this.#ffmpeg({ op: 'ffmpeg', label, args, timeoutSec }, true);
+      },
+    };
+    return runPreset(runner, { ...options, preset, input, output });
   }
 
   /** Looks at a file of the session. @throws ProgramFailed if it is no media */
@@ -83,6 +107,15 @@ export class MediaSession extends TransferSession {
       const now = await attempt(step);
       if (!isSame(step.op, result, now)) throw new ResultsDiffer(step.label, result, now);
     }
+  }
+
+  async #ffmpeg(step: Step, writesFiles: boolean): Promise<string> {
+    const result = await this.run(step);
+    // A failed run may leave files too, so it is repeated like the others.
+    if (writesFiles) this.#done.push({ step, result });
+    const log = String(result['stderrTail'] ?? '');
+    if (result['exitCode'] !== 0) throw new ProgramFailed(step.label, Number(result['exitCode']), log);
+    return log;
   }
 
   #program(op: string, label: string, argv: readonly string[], { timeoutSec = this.maxSec }: RunOptions): Step {

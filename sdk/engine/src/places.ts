@@ -111,7 +111,19 @@ async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promi
     const file = await open(partial, 'wx');
     await pipeline(bytes, file.createWriteStream({ flush: true }));
     await rename(partial, path);
+    await flushFolder(dirname(path));
   } finally {
     await rm(partial, { force: true });
+  }
+}
+
+/** The store's copy is removed next, so the new name must survive a power cut. Not every system can flush a folder. */
+async function flushFolder(path: string): Promise<void> {
+  try {
+    const folder = await open(path, 'r');
+    await folder.sync().finally(() => folder.close());
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (!['EINVAL', 'EACCES', 'EPERM', 'ENOTSUP', 'EISDIR'].includes(code)) throw error;
   }
 }

@@ -21,6 +21,8 @@ import {
   type OpenJob,
   openJob,
   readJob,
+  runnersOf,
+  type Target,
   whyOver,
 } from './job.js';
 import type { Moved } from './transfer.js';
@@ -89,6 +91,7 @@ export abstract class Session {
   #open: OpenJob | undefined;
   /** The purpose of a job that the gateway may have created, although nobody has heard its id. */
   #asked: string | undefined;
+  #target: Target | undefined;
   #endsAt = 0;
   /** The place of each step in the work. A repeated step keeps it, so it keeps its opId too. */
   readonly #places = new WeakMap<Step, number>();
@@ -140,6 +143,14 @@ export abstract class Session {
     this.#asked = undefined;
   }
 
+  /** The ffmpeg version that the current runner advertises, if this gateway lists the runner. */
+  protected async ffmpegVersion(): Promise<string | undefined> {
+    const { api, order } = this.#context;
+    const runners = await runnersOf(api, order, this.#target ?? order.target);
+    const version = runners.find(({ runnerId }) => runnerId === this.#open?.runnerId)?.capabilities?.['ffmpegVersion'];
+    return typeof version === 'string' ? version : undefined;
+  }
+
   /** Tells about a transfer of this computer. */
   protected moving(label: string, stage: 'upload' | 'download'): Moved {
     const { onEvent } = this.#context;
@@ -189,6 +200,7 @@ export abstract class Session {
     const { api, mayMove, purpose, startWithinMs, signal, onEvent } = this.#context;
     let { order } = this.#context;
     if (mayMove) order = { ...order, target: await freerTarget(api, order, order.target) };
+    this.#target = order.target;
     let jobId: string | undefined;
     while (jobId === undefined) {
       this.#jobCount += 1;
