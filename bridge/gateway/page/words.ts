@@ -51,7 +51,7 @@ export function cure({ jobType, target, unservedOrg }: QueueRow): string {
 
 /** What to do after a failure. */
 export function advice({ reason, machine }: Failure): string {
-  if (reason === 'input') return 'The order itself is wrong. Mend it, then order again.';
+  if (reason === 'input') return 'Fix the input or the arguments, then submit the job again.';
   if (reason === 'runner') return `Look at ${machine ?? 'the machine'}, then order again.`;
   return `${machine ?? 'The machine'} was lost in the middle of the work. Order again.`;
 }
