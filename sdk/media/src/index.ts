@@ -2,6 +2,7 @@
 
 export type { Capabilities } from './capabilities.js';
 export { failureReason } from './failure-reason.js';
+export { fileArgument } from './file-argument.js';
 export { MediaError, type MediaErrorCode } from './media-error.js';
 export type { Notice } from './notice.js';
 export { type Plan, type PlanRequest, planPreset } from './plan/plan.js';

@@ -1,6 +1,6 @@
 /** Every preset with upright, odd and silent films, on the ffmpeg of the tests. */
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -11,11 +11,11 @@ import { PRESETS } from './presets.js';
 
 let home: string;
 const run = promisify(execFile);
-const reelhost = (...args: string[]): Promise<{ stdout: string }> =>
+const reelhost = (...args: string[]): Promise<{ stdout: string; stderr: string }> =>
   run(process.execPath, [REELHOST, ...args], { env: { ...process.env, REELHOST_HOME: join(home, 'h') }, cwd: home });
 
 function make(name: string, size: string, ...sound: string[]): void {
-  const picture = ['-f', 'lavfi', '-i', `testsrc2=size=${size}:rate=10`];
+  const picture = ['-f', 'lavfi', '-i', `testsrc2=rate=10,scale=size=${size},setsar=1`];
   const argv = ['-v', 'error', ...picture, ...sound, '-t', '0.1', '-c:v', 'mpeg4', name];
   execFileSync(process.env['REELHOST_FFMPEG'] ?? 'ffmpeg', argv, { cwd: home });
 }
@@ -72,3 +72,35 @@ it('audio keeps the sound alone, and says that a silent film has none', async ()
   await expect(reelhost('run', '--preset', 'audio', 'odd silent.mkv')).rejects.toThrow('odd silent.mkv has no audio');
   await expect(reelhost('run', '--preset', 'web-1080', 'upright.mov')).rejects.toThrow('did you mean web-1080p?');
 });
+
+it('a dry run writes nothing, and prints a command that a shell can run', async () => {
+  const before = readdirSync(home);
+  const { stdout } = await reelhost('run', '--preset', 'web-1080p', '--dry-run', 'odd silent.mkv', "it's $HOME.mp4");
+  expect(stdout).toContain('note: 101x57 is cropped');
+  expect(readdirSync(home)).toEqual(before);
+  await run('sh', ['-c', `"$REELHOST_FFMPEG" ${stdout.split('\nffmpeg ')[1]}`]);
+  expect(streams("it's $HOME.mp4")).toEqual(['h264 100 56 yuv420p']);
+}, 60_000);
+
+it('takes a name with a leading dash, and a folder as the output', async () => {
+  copyFileSync(join(home, 'small.mov'), join(home, '-a.mov'));
+  await reelhost('run', '--preset', 'audio', './-a.mov');
+  await reelhost('run', '--preset', 'audio', './-a.mov', 'sent/');
+  expect([...streams('-a-audio.m4a'), ...streams('sent/-a-audio.m4a')]).toEqual(['aac', 'aac']);
+}, 60_000);
+
+it('a truncated input replaces no output, unless damage is allowed', async () => {
+  const source = '-v error -f lavfi -i sine=d=2 -movflags +faststart cut.m4a'.split(' ');
+  execFileSync(process.env['REELHOST_FFMPEG'] ?? 'ffmpeg', source, { cwd: home });
+  truncateSync(join(home, 'cut.m4a'), statSync(join(home, 'cut.m4a')).size >> 1);
+  copyFileSync(join(home, 'small.mov'), join(home, 'kept.m4a'));
+  const command = ['run', '-y', '--preset', 'audio', 'cut.m4a', 'kept.m4a'];
+  await expect(reelhost(...command)).rejects.toThrow(
+    /cut.m4a is incomplete: it ends after [\d.]+ of 2 s; --allow-damaged/,
+  );
+  expect(streams('kept.m4a')).toHaveLength(2);
+  const { id, notices } = JSON.parse((await reelhost(...command, '--allow-damaged', '--json')).stdout);
+  expect(notices).toMatchObject([{ code: 'input_incomplete' }]);
+  expect((await reelhost('jobs', id)).stdout).toContain(notices[0].message);
+  expect(streams('kept.m4a')).toEqual(['aac']);
+}, 60_000);

@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import type { PresetOrder } from '@reelhost/daemon/local-run';
 import { nearest } from '@reelhost/daemon/nearest';
-import { PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
+import { fileArgument, PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
@@ -100,15 +100,11 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
       `${path} has no extension; write ${path}${extension} for a file, or ${path}/ for a folder`,
     );
   }
-  return fillIn(argv, unlikeOption(input), '').with(-1, unlikeOption(path));
+  return fillIn(argv, fileArgument(input), '').with(-1, fileArgument(path));
 }
 
 function isFolder(path: string): boolean {
   return path.endsWith('/') || (existsSync(path) && statSync(path).isDirectory());
-}
-
-function unlikeOption(path: string): string {
-  return path.startsWith('-') ? `./${path}` : path;
 }
 
 /** `reelhost presets`. */

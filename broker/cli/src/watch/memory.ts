@@ -14,7 +14,7 @@ const HEADER = JSON.stringify({ version: VERSION });
 /** What became of a film. */
 export interface Memo {
   readonly name: string;
-  /** Identifies the film as it was, see `identityOf` in watch.ts. */
+  /** Identifies the film as it was, see identity.ts. */
   readonly identity: string;
   /** `again`: something else than the film was the cause. */
   readonly state: 'done' | 'failed' | 'again';

@@ -128,6 +128,12 @@ it('encodes what comes, waits for what grows, names what fails, and changes no o
   const again = new Watch('in', '--once', ...COMMAND);
   expect(await again.ended).toBe(0);
   expect(again.events('begins')).toEqual([]);
+  expect(
+    again
+      .events('skipped')
+      .map(({ file }) => file)
+      .sort(),
+  ).toEqual(['.hidden.mov', 'broken.avi', 'partial.mov.part']);
   const retried = new Watch('in', '--once', '--retry', ...COMMAND);
   expect(await retried.ended).toBe(1);
   expect(retried.events('begins').map(({ file }) => file)).toEqual(['broken.avi']);

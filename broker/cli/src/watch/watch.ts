@@ -9,7 +9,6 @@
  * left alone until it changes, or until `--retry`. When the cause is another one (a full disk, no ffmpeg), all wait. A
  * folder whose disk was taken away is waited for.
  */
-import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -28,6 +27,7 @@ import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
 import { remark } from '../terminal/terminal.js';
 import { afterFailure } from './after-failure.js';
 import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
+import { commandKey, digest, identityOf } from './identity.js';
 import { type Memo, WatchMemory } from './memory.js';
 import { Voice } from './voice.js';
 
@@ -154,7 +154,7 @@ class Watcher {
     const { folder, out, template, options } = setup;
     this.#isRemote = isRemote(folder);
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
-    this.#command = [folder, out, options.preset ?? template];
+    this.#command = commandKey(folder, out, options.preset ?? template);
     this.#memory = new WatchMemory(
       join(runningHost(options).stateDir, 'watched', `${digest(this.#command)}.jsonl`),
       options.retry === true,
@@ -246,9 +246,8 @@ class Watcher {
     return memo.state !== 'again' || (this.#rests.get(memo.identity) ?? 0) > Date.now();
   }
 
-  /** A changed film is another one. Where inode numbers may change by themselves, they do not count. */
-  #identityOf({ name, mark, inode }: Film): string {
-    return digest([this.#command, name, mark, this.#isRemote ? null : inode]);
+  #identityOf(film: Film): string {
+    return identityOf(this.#command, film, this.#isRemote);
   }
 
   async #begin(film: Film, waiting: number): Promise<void> {
@@ -356,9 +355,4 @@ class Watcher {
     }
     this.#isWoken = false;
   }
-}
-
-/** 32 hex digits, as job ids are. */
-function digest(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }

@@ -17,7 +17,10 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
       .find((value) => pattern.test(value));
   const set = (key: string, value: string | undefined): string[] =>
     value === undefined ? [] : ['-metadata', `${key}=${value}`];
+  // Ogg keeps title and artist on the stream, where MP4 has no place for them.
+  const song = format.format_name === 'ogg' && tracks[0]?.source.codec_type === 'audio' ? tracks[0].source : undefined;
   const options = [
+    ...(song ? ['-map_metadata:g', `0:s:${song.index}`] : []),
     ...set('creation_time', first(DATE, 'creation_time', 'com.apple.quicktime.creationdate', 'modification_date')),
     ...tracks.flatMap(({ source, options }, at) =>
       options['c'] === 'copy' ? [] : cleared(source.tags, STATISTICS, `:s:${at}`),
@@ -29,7 +32,7 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
     return { options: [...options, ...set('location', apple)] };
   }
   const removed = [
-    ...cleared(format.tags, LOCATION, ''),
+    ...cleared((song ?? format).tags, LOCATION, ''),
     ...tracks.flatMap(({ source }, at) => cleared(source.tags, LOCATION, `:s:${at}`)),
   ];
   const notices = removed.length === 0 ? [] : [{ code: 'location_removed', message: 'the location is removed' }];

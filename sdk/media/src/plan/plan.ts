@@ -1,5 +1,6 @@
 /** Turns a preset, a probe result and an ffmpeg's capabilities into a command, its notices and what it must produce. */
 import { type Capabilities, offers } from '../capabilities.js';
+import { fileArgument } from '../file-argument.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import { PRESETS, type Preset } from '../presets.js';
@@ -51,7 +52,8 @@ const FLAGS: readonly string[] =
 
 /** @throws MediaError if this file cannot be encoded with this preset and this ffmpeg */
 export function planPreset(request: PlanRequest): Plan {
-  const { probe, capabilities, input, output, temporaryPrefix, allowDamaged = false } = request;
+  const { probe, capabilities, temporaryPrefix, allowDamaged = false } = request;
+  const [input, output] = [fileArgument(request.input), fileArgument(request.output)];
   const preset = presetFor(request.preset, capabilities);
   const damage = rejectOrNote(truncationOf(probe), allowDamaged);
   const container = containerOf(output);

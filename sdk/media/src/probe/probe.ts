@@ -1,5 +1,6 @@
 /** Asks ffprobe about a file. The caller runs the program: in a local sandbox, or as an op on a runner. */
 import { failureReason } from '../failure-reason.js';
+import { fileArgument } from '../file-argument.js';
 import { MediaError } from '../media-error.js';
 import { mainVideo, printable, type SideData, type Stream, type Tags } from './streams.js';
 
@@ -74,7 +75,11 @@ export function sideDataOf({ frames }: Probe, stream: Stream, type: string): Sid
 }
 
 async function ask(file: string, ffprobe: Ffprobe, show: string[]): Promise<{ answer: Partial<Probe>; log: string }> {
-  const { exitCode, stdout, stderrTail: log } = await ffprobe(['-v', 'warning', '-of', 'json', ...show, file]);
+  const {
+    exitCode,
+    stdout,
+    stderrTail: log,
+  } = await ffprobe(['-v', 'warning', '-of', 'json', ...show, fileArgument(file)]);
   try {
     return { answer: exitCode === 0 ? { ...JSON.parse(stdout) } : {}, log };
   } catch {

@@ -27,7 +27,7 @@ const CORRUPT_PACKET = /corrupt input packet|^Packet corrupt/;
 const UNDECODABLE = /^(?:Error while decoding stream|Error submitting packet to decoder|Decoding error)/;
 const LEVEL = /^((?:\[[^\]\n]{1,120}\] ){0,3}?)\[(info|warning|error|fatal)\] /;
 /** Byte streams are split and joined anywhere, which leaves a partial audio frame or a tag at each end. */
-const BYTE_STREAM = /^(?:mpeg|mpegts|avi|mp3|aac|e?ac3|dts)$/;
+const BYTE_STREAM = /^(?:mpeg|mpegts|avi|mp3|flac|aac|e?ac3|dts)$/;
 const TS_PACKET_BYTES: readonly number[] = [188, 192, 204];
 
 /** Finds truncation before the encode, in formats for which ffprobe adapts the duration to the size of the file. */

@@ -25,6 +25,8 @@ export interface Expected extends Length {
 
 /** Covers the priming and padding of audio codecs. */
 const MIN_SLACK_SEC = 0.25;
+/** FLAC states its exact length, which tells a lost frame from an appended tag. */
+const FLAC_SLACK_SEC = 0.01;
 const SLACK_FRAMES = 2;
 /** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
 const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
@@ -54,7 +56,10 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
     streams,
     durationSec: longest || (isWhole ? Math.max(0, whole) : 0),
     isFirm: streams.every((stream) => stream.isFirm),
-    slackSec: Math.max(MIN_SLACK_SEC, rate ? SLACK_FRAMES / numberOf(rate.rate) : 0),
+    slackSec: Math.max(
+      demuxerOf(probe) === 'flac' ? FLAC_SLACK_SEC : MIN_SLACK_SEC,
+      rate ? SLACK_FRAMES / numberOf(rate.rate) : 0,
+    ),
     tolerance: toleranceOf(probe),
   };
 }

@@ -1,0 +1,42 @@
+import { closeSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { dir } from '../../tests/host.js';
+import { look, writtenByLsof } from './folder.js';
+
+function put(...names) {
+  for (const name of names) {
+    mkdirSync(dirname(join(dir, name)), { recursive: true });
+    writeFileSync(join(dir, name), name.startsWith('empty') ? '' : 'x');
+  }
+}
+
+it('takes or names everything but sidecar files and housekeeping', () => {
+  const taken = ['MOV001.MOD', 'a.TOD', 'b.rm', 'day/c.mp4'];
+  const named = ['.hidden.mp4', 'd.braw', 'e.mp4.crdownload', 'empty.mp4', 'no-extension', 'photo.jpg'];
+  put(...taken, ...named, 'MOV001.MOI', 'a.jpg', 'b.en.srt', 'poster.png', 'Thumbs.db', '.DS_Store', '._a.TOD');
+  put(
+    ...['#recycle', '$RECYCLE.BIN', 'day/@eaDir', '.Trashes', 'System Volume Information', 'out'].map(
+      (at) => `${at}/x.mp4`,
+    ),
+  );
+  symlinkSync('day', join(dir, 'linked'));
+  const { films, skipped, links } = look(dir, join(dir, 'out'), true);
+  expect(films.map(({ name }) => name).sort()).toEqual(taken);
+  expect(skipped.map(({ file }) => file).sort()).toEqual(named);
+  expect(links).toEqual(['linked']);
+  const folders = look(dir, join(dir, 'out'), false).skipped.filter(({ reason }) => reason.includes('--subfolders'));
+  expect(folders).toMatchObject([{ file: 'day' }]);
+});
+
+it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the name', () => {
+  put('März.mov', 'read.mov');
+  vi.stubEnv('LC_ALL', 'C');
+  const open = [openSync(join(dir, 'März.mov'), 'a'), openSync(join(dir, 'read.mov'), 'r')];
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    for (const descriptor of open) closeSync(descriptor);
+  });
+  expect([...writtenByLsof(look(dir, '', false).films)]).toEqual([join(dir, 'März.mov')]);
+});
