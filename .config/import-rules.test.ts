@@ -80,6 +80,8 @@ describe('the reader of imports', () => {
       'jobs must not import from peers',
     ],
     ['a file that imports itself', 'broker/src/a.ts', `import './a.js';`, 'imports itself: broker/src/a.ts'],
+    ['a cycle of types', 'bridge/src/a.ts', `import type { A } from './a.js';`, 'imports itself'],
+    ['a cycle of re-exported types', 'bridge/src/a.ts', `export type { A } from './a.js';`, 'imports itself'],
     ['a relative path into another package', 'broker/src/a.ts', `import '../../fixtures/x.js';`, 'leaves the package'],
     [
       'the bridge protocol in the broker',

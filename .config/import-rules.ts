@@ -109,8 +109,6 @@ export interface ImportSite {
   readonly specifier: string;
   readonly line: number;
   readonly dynamic: boolean;
-  /** A type-only import loads nothing at run time. */
-  readonly typeOnly: boolean;
 }
 
 /** A broken rule, described for a person. */
@@ -175,14 +173,14 @@ function lineOf(source: Source, node: ts.Node): number {
 /** Static, dynamic, type-only and re-exporting imports, `require` and `import.meta.resolve` with a literal. */
 export function importsOf(source: Source): ImportSite[] {
   const found: ImportSite[] = [];
-  const add = (node: ts.Node | undefined, dynamic: boolean, typeOnly = false): void => {
+  const add = (node: ts.Node | undefined, dynamic: boolean): void => {
     if (node !== undefined && ts.isStringLiteralLike(node)) {
-      found.push({ specifier: node.text, line: lineOf(source, node), dynamic, typeOnly });
+      found.push({ specifier: node.text, line: lineOf(source, node), dynamic });
     }
   };
   const visit = (node: ts.Node): void => {
-    if (ts.isImportDeclaration(node)) add(node.moduleSpecifier, false, importsTypesOnly(node));
-    else if (ts.isExportDeclaration(node)) add(node.moduleSpecifier, false, node.isTypeOnly);
+    if (ts.isImportDeclaration(node)) add(node.moduleSpecifier, false);
+    else if (ts.isExportDeclaration(node)) add(node.moduleSpecifier, false);
     else if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) add(node.argument.literal, false);
     else if (ts.isCallExpression(node)) {
       const callee = node.expression.getText(source.tree);
@@ -193,17 +191,6 @@ export function importsOf(source: Source): ImportSite[] {
   };
   visit(source.tree);
   return found;
-}
-
-function importsTypesOnly({ importClause: clause }: ts.ImportDeclaration): boolean {
-  if (clause === undefined || clause.isTypeOnly) return clause !== undefined;
-  const names = clause.namedBindings;
-  return (
-    clause.name === undefined &&
-    names !== undefined &&
-    ts.isNamedImports(names) &&
-    names.elements.every((name) => name.isTypeOnly)
-  );
 }
 
 /** Files that import themselves through others. `imports` has the files that each file imports. */
@@ -298,13 +285,12 @@ export function checkImports(root: string): { violations: Violation[]; unused: s
       cores.add(path.slice(0, path.indexOf('/core/') + 5));
       for (const impure of impurities(source)) say(impure.line, impure.says);
     }
-    // In a layered core type imports count too: two files that import each other cannot be read alone.
-    const isLayered = Object.keys(LAYERS).some((core) => path.startsWith(core));
     for (const site of importsOf(source)) {
       checkUpstream(path, site, say);
       if (site.specifier.startsWith('.')) {
         const target = checkRelative(root, path, rule, site, say);
-        if (isLayered || !site.typeOnly) imports.set(path, [...(imports.get(path) ?? []), target]);
+        // Type imports count too: two files that import each other cannot be read alone.
+        imports.set(path, [...(imports.get(path) ?? []), target]);
       } else if (isBuiltin(site.specifier)) {
         if (!site.specifier.startsWith('node:')) say(site.line, `write node:${site.specifier}`);
         if (isCore(path)) say(site.line, `a core must not import ${site.specifier}`);
