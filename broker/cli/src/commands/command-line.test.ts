@@ -26,6 +26,7 @@ import {
   Up,
 } from '../../tests/host.js';
 import type { HostStatus } from '../status/host-status.js';
+import { version } from '../version.js';
 
 const refusing = await refusingPort();
 describe('the command line', () => {
@@ -144,7 +145,7 @@ describe('the command line', () => {
     expect(JSON.parse(out)).toMatchObject({
       schema: 'reelhost.version/1',
       node: process.versions.node,
-      parts: { '@reelhost/broker': '0.2.0' },
+      parts: { '@reelhost/broker': version },
     });
   });
 });

@@ -7,10 +7,12 @@
  * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
  * scratch folder removed.
  */
+
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type Executor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
@@ -199,7 +201,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       socketPath: options.socket,
       runtimeId: options['runtime-id'],
       maxConcurrency: options.concurrency,
-      software: `reelhost-executor-${definition.name}/0.2.0`,
+      software: `reelhost-executor-${definition.name}/${ownVersion(import.meta.url)}`,
       onEvent: (event, fields) => log.debug({ event, ...fields }),
       tasks: defineAll(attributes),
     });
