@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { refusingPort } from '@reelhost/fixtures/harness';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { config, dir, reelhost } from '../../tests/host.js';
 
 const refusing = await refusingPort();
@@ -84,6 +84,16 @@ describe('doctor', () => {
 });
 
 describe('a native module that cannot be loaded', () => {
+  it('names an old glibc, not Node', ({ onTestFinished }) => {
+    const hook = join(dir, 'old-glibc.cjs');
+    const said = "/lib64/libc.so.6: version `GLIBC_2.33' not found (required by linux-x64.node)";
+    writeFileSync(hook, `process.dlopen = () => { throw new Error("${said}"); };`);
+    vi.stubEnv('NODE_OPTIONS', `--require=${hook}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const { code, err } = reelhost('broker');
+    expect({ code, err }).toEqual({ code: 78, err: expect.stringContaining(`(${said}): its binary needs glibc 2.34`) });
+  });
+
   it('is found by doctor, and ends `up` at once with exit code 78', () => {
     const hook = join(dir, 'no-native.cjs');
     writeFileSync(hook, 'process.dlopen = () => { throw new Error("not found"); };');

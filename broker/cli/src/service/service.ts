@@ -2,10 +2,12 @@
  * `reelhost service install` and `uninstall`: keeps `reelhost up` running from login to logout, or always where the
  * user may linger. Writes one file for systemd or launchd and starts it. For root it is a service of the system.
  */
+
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { COMMAND_FILE } from '../command-file.js';
@@ -96,7 +98,7 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
   const kinds = ['bridge', 'watch', 'executor', 'broker'] as const;
   const stopMs = kinds.reduce((sum, kind) => sum + longest(kind), STOP_MARGIN_MS);
   if (COMMAND_FILE.includes('/_npx/')) {
-    throw new CommandError(ExitCode.usage, 'npx removes what it installs; first: npm install --global reelhost');
+    throw new CommandError(ExitCode.usage, `npx removes what it installs; first, ${INSTALL_HINT}`);
   }
   return {
     command: [lastingNode(process.execPath), COMMAND_FILE, 'up', '--config', config.file],

@@ -1,15 +1,23 @@
 /**
  * SQLite is a native module. Its package can be there without the binary: npm ran no install scripts, or Node was
- * changed afterwards.
+ * changed afterwards. The binary can also be too new for the system's C libraries.
  */
+import { INSTALL_HINT } from '../install-hint.js';
 import { Refusal } from './refusal.js';
 
 /** The native module cannot be loaded. The message has the remedy. Another start would not help. */
 export class NativeModuleError extends Refusal {
   constructor(cause: unknown) {
-    const message = `better-sqlite3 cannot be loaded by Node ${process.versions.node}: use Node 22.14 or newer and install reelhost again, or install it with "npm install --global --ignore-scripts=false reelhost" and a C++ compiler`;
-    super('native_module', message, { cause });
+    const [reason = ''] = (cause instanceof Error ? cause.message : String(cause)).split('\n');
+    super('native_module', `better-sqlite3 cannot be loaded (${reason}): ${fixFor(reason)}`, { cause });
   }
+}
+
+function fixFor(reason: string): string {
+  if (/GLIBC|CXXABI/.test(reason)) {
+    return 'its binary needs glibc 2.34 and the libstdc++ of GCC 11, as in Debian 12, Ubuntu 22.04 and RHEL 9; use such a system, or a container';
+  }
+  return `install reelhost again with Node 22.14 or newer (this is ${process.versions.node}), or with a C++ compiler and npm's --ignore-scripts=false; ${INSTALL_HINT}`;
 }
 
 /** Shows a missing binary before anything else happens. @throws NativeModuleError */
