@@ -51,7 +51,7 @@ func TestTheCodeInTheDocumentationRunsInAModuleOfItsOwn(t *testing.T) {
 		}
 	}
 	run("go", "mod", "init", "checksum")
-	run("go", "mod", "edit", "-require=reelhost@v0.1.0", "-replace=reelhost="+module)
+	run("go", "mod", "edit", "-require=reelhost@v0.0.0", "-replace=reelhost="+module)
 	run("go", "build", "-o", "bin/", "./...")
 	run("go", "test", "./executor")
 

@@ -1,6 +1,6 @@
 """Builds the wheel and the source archive with the standard library alone, so that `pip install` needs no network.
 
-pip calls `build_wheel` and `build_sdist` (PEP 517). METADATA has the facts of the package.
+pip calls `build_wheel` and `build_sdist` (PEP 517), and `build_editable` (PEP 660). METADATA describes the package.
 """
 
 import base64
@@ -31,6 +31,15 @@ def _metadata() -> bytes:
 def build_wheel(wheel_directory: str, config_settings: Any = None, metadata_directory: Any = None) -> str:
     """Writes the wheel. Returns its name."""
     files = {path.removeprefix("src/"): data for path, data in _files("src/**/*").items()}
+    return _write_wheel(wheel_directory, files)
+
+
+def build_editable(wheel_directory: str, config_settings: Any = None, metadata_directory: Any = None) -> str:
+    """Writes a wheel that only puts the sources on the import path. Returns its name."""
+    return _write_wheel(wheel_directory, {"reelhost.pth": bytes(HERE / "src") + b"\n"})
+
+
+def _write_wheel(wheel_directory: str, files: dict[str, bytes]) -> str:
     info = f"{NAME}.dist-info"
     files[f"{info}/licenses/LICENSE"] = LICENSE.read_bytes()
     files[f"{info}/METADATA"] = _metadata()

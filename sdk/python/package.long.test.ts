@@ -5,15 +5,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const { version } = JSON.parse(readFileSync(join(HERE, '../../package.json'), 'utf8')) as { version: string };
-const hasPython =
-  spawnSync('python3', ['-c', 'import sys, ensurepip; sys.exit(sys.version_info < (3, 10))']).status === 0;
-if (!hasPython) console.info('no Python package is built: there is no python3 of version 3.10 or newer with ensurepip');
 
-describe.runIf(hasPython)('the Python package', () => {
+describe.runIf(requires('python'))('the Python package', () => {
   let folder = '';
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'rh-python-'));
@@ -29,6 +27,14 @@ describe.runIf(hasPython)('the Python package', () => {
     expect(status, `${program} ${args.join(' ')}\n${stdout}${stderr}`).toBe(0);
     return `${stdout}${stderr}`;
   }
+
+  it('installs as editable, and imports the sources of the checkout', () => {
+    const python = join(folder, 'editable/bin/python');
+    run('python3', '-m', 'venv', 'editable');
+    run(python, '-m', 'pip', 'install', '--quiet', '-e', HERE);
+    const file = run(python, '-B', '-c', 'import reelhost; print(reelhost.__file__)');
+    expect(file.trim()).toBe(join(HERE, 'src/reelhost/__init__.py'));
+  });
 
   it.each([
     ['wheel', `reelhost-${version}-py3-none-any.whl`],

@@ -1,4 +1,4 @@
-"""Serves the tasks of the conformance suite: `npx reelhost conformance -- python3 conformance.py`."""
+"""Serves the tasks of the conformance suite: `reelhost conformance -- python3 conformance.py`."""
 
 import time
 from typing import Any

@@ -2,7 +2,9 @@
  * Puts one picture of the host together from the broker's answer, the bridge's file and the supervisor's file. Decides
  * whether the host is well, and what to do if not. The code of a trouble never changes; its sentence may.
  */
+
 import type { GuestStatusFile } from '@reelhost/daemon/host-files';
+import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type PathOptions, runningHost } from '../host/paths.js';
@@ -153,8 +155,8 @@ function unservedWarnings({ activity, executors }: BrokerStatus): Trouble[] {
 const BRIDGE_FIXES: Readonly<Record<string, string>> = {
   clock_skew: 'switch on time synchronisation: timedatectl set-ntp true',
   revoked: 'ask there for a new invitation, then type: reelhost join; "reelhost doctor" shows id and key to compare',
-  update_required: 'update it: npm install --global reelhost@latest',
-  incompatible: 'update it: npm install --global reelhost@latest',
+  update_required: `update it; ${INSTALL_HINT}`,
+  incompatible: `update it; ${INSTALL_HINT}`,
   identity_conflict: 'give each computer a device of its own: reelhost device init',
 };
 
