@@ -56,9 +56,10 @@ export function hasProcessEnded(pid: number, mark: string | null): boolean {
   return current === null ? !isProcessAlive(pid) : mark !== null && current !== mark;
 }
 
-/** All processes, by pid. */
-export function processTable(): Map<number, ProcessFacts> {
-  const rows = process.platform === 'linux' ? rowsOfProc(pidsInProc()) : rowsOfPs();
+/** All processes, by pid. Those in `unneeded` are left out where that saves work. */
+export function processTable(unneeded?: ReadonlySet<number>): Map<number, ProcessFacts> {
+  const rows =
+    process.platform === 'linux' ? rowsOfProc(pidsInProc().filter((pid) => !unneeded?.has(pid))) : rowsOfPs();
   return new Map(rows.map((row) => [row.pid, row]));
 }
 
@@ -73,7 +74,7 @@ function pidsInProc(): number[] {
 function rowsOfProc(pids: readonly number[]): Row[] {
   return pids.flatMap((pid) => {
     try {
-      const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+      const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
       // The name in parentheses may itself hold parentheses and blanks; the fields begin after the last one.
       const end = stat.lastIndexOf(')');
       const fields = stat.slice(end + 2).split(' ');

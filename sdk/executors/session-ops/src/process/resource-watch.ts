@@ -30,7 +30,7 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 
 /** Without /proc each look starts ps(1). */
 const LOOK_MS = process.platform === 'linux' ? 250 : 1_000;
-/** Reading environments is the dearest part of a look. The looks in between read those of new processes only. */
+/** Reading every process of the host takes CPU from the encoder. The looks in between read only ours and new ones. */
 const FULL_LOOK_EVERY = 8;
 
 interface Watched {
@@ -42,7 +42,7 @@ interface Watched {
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
   #looks = 0;
-  #known: ReadonlyMap<number, unknown> = new Map();
+  readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -54,6 +54,7 @@ export class ResourceWatch {
   watch(tree: ProcessTree, onBreach: (breach: ResourceBreach) => void): () => void {
     const watched = { tree, onBreach };
     this.#watched.add(watched);
+    this.#unrelated.clear();
     this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
     return () => this.#end(watched);
   }
@@ -66,16 +67,17 @@ export class ResourceWatch {
   }
 
   #look(): void {
-    const table = processTable();
     this.#looks += 1;
-    const unread = [...table.keys()].filter((pid) => this.#looks % FULL_LOOK_EVERY === 0 || !this.#known.has(pid));
-    const marked = markedProcesses('', unread);
-    this.#known = table;
+    if (this.#looks % FULL_LOOK_EVERY === 0) this.#unrelated.clear();
+    const table = processTable(this.#unrelated);
+    const marked = markedProcesses('', [...table.keys()]);
+    for (const pid of table.keys()) this.#unrelated.add(pid);
     const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
     let all = 0;
     let largest: { watched: Watched; memory: number } | undefined;
     for (const watched of [...this.#watched]) {
       const members = treeMembers(watched.tree, table, marked);
+      for (const pid of members) this.#unrelated.delete(pid);
       yieldSessions(members, this.priority);
       const memory = processMemoryBytes(members);
       const threads = members.reduce((sum, pid) => sum + (table.get(pid)?.threads ?? 0), 0);
