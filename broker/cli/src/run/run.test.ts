@@ -144,6 +144,14 @@ describe('a command of the person at this computer', () => {
     expect(readdirSync(films).filter((name) => /endless|^\./.test(name))).toEqual([]);
   });
 
+  it('passes standard input and output, and shows a measurement', () => {
+    const input = Buffer.alloc(1_000_000, 'samples');
+    const words = [REELHOST, 'run', '--', ...'-f u8 -i - -af volumedetect -f u8 -'.split(' ')];
+    const { status, stdout, stderr } = spawnSync(process.execPath, words, { env: environment(), cwd: films, input });
+    expect(String(stderr)).toContain('n_samples: 1000000');
+    expect([status, stdout.equals(input)]).toEqual([0, true]);
+  });
+
   it('is cancelled by Ctrl-C', async () => {
     const words = [REELHOST, 'run', '--', ...SOURCE, '-t', '100000', 'stopped.mp4'];
     const child = spawn(process.execPath, words, {
