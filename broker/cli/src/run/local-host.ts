@@ -97,6 +97,12 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       await client.close();
       return undefined;
     }
+    // The host is left running: a new one might fall back to no sandbox.
+    const [fault] = Date.now() > appearsBy ? (await readBrokerStatus(host.socket)).faults : [];
+    if (fault !== undefined) {
+      await client.close();
+      throw new CommandError(ExitCode.unhealthy, `${fault.message}\n${fault.fix ?? 'see "reelhost doctor"'}`);
+    }
     const executor = executorOf(host.stateDir);
     // It may just start again, and a busy computer needs long for that.
     const limit = executor === undefined ? appearsBy : until;
@@ -233,7 +239,7 @@ async function notStarted(stateDir: string, known: string | null = null): Promis
     for await (const line of readHostLog(stateDir)) reason = reasonAfter(reason, readLine(line ?? ''));
   return new CommandError(
     ExitCode.unhealthy,
-    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" names the cure`,
+    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" names the fix`,
   );
 }
 

@@ -7,7 +7,7 @@ import { noticesOf, tellPresetResult } from './preset-result.js';
 
 /** What the user has seen already, and where there is room for more. */
 export interface Telling {
-  readonly isOwnCommand: boolean;
+  readonly kind: 'preset' | 'command' | 'unchecked';
   readonly isLogShown: boolean;
   readonly summary: 'stdout' | 'stderr' | 'none';
 }
@@ -31,7 +31,7 @@ export function resultOf(outcome: JobOutcome): object {
 }
 
 /** The same as text. */
-export function tell(jobId: string, outcome: JobOutcome, { isOwnCommand, isLogShown, summary }: Telling): void {
+export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, summary }: Telling): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     // At a low log level the errors are all that was shown, and need no pointer.
@@ -41,12 +41,14 @@ export function tell(jobId: string, outcome: JobOutcome, { isOwnCommand, isLogSh
     return;
   }
   const { type, message, details } = outcome.error;
-  if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; no output was written`);
+  const left = kind === 'unchecked' ? 'what ffmpeg has written stays' : 'no output was written';
+  if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && !isLogShown) remark(log.trimEnd());
   remark(`reelhost: ${message}`);
+  if (type.endsWith('_unavailable')) remark('This is a fault of the host, not of your file; see "reelhost doctor".');
   const isRefused = type === 'argv_not_allowed' && !MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
-  if (isOwnCommand && (isRefused || WITHHELD.test(log))) {
+  if (kind === 'command' && (isRefused || WITHHELD.test(log))) {
     remark('If you trust the command and its media, run it without validator and sandbox:');
     remark('  reelhost run --unchecked -- ffmpeg …');
   }

@@ -15,8 +15,8 @@ import { operandsOf, streamsOf } from './streams.js';
 /** The sockets of one job. */
 export interface Pipes {
   readonly order: LocalPipes | undefined;
-  /** Resolves when all of ffmpeg's output is written. Call it after the job has ended. */
-  drained(): Promise<void>;
+  /** Resolves when all of ffmpeg's output is written. Call it after the job. False: the executor never connected. */
+  drained(): Promise<boolean>;
   close(): void;
 }
 
@@ -62,7 +62,7 @@ export async function savePipedLists(argv: readonly string[], stateDir: string, 
 /** Listens for the streams that the command uses. Standard input is not read otherwise. */
 export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
   const uses = streamsOf(argv);
-  if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => undefined, close: () => undefined };
+  if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => true, close: () => undefined };
   // The temporary folder comes last: a service may have one of its own.
   const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_FOLDER_BYTES;
   const folder = mkdtempSync(join([openOrders(stateDir), dirname(brokerSocket)].find(fits) ?? tmpdir(), 'pipes-'));
@@ -99,11 +99,12 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
     ...(uses.stdin && { stdin: await listen('in', send), stdinFile: fileBehind('/dev/stdin') }),
     ...(uses.stdout && { stdout: await listen('out', receive) }),
   };
-  const drained = async (): Promise<void> => {
+  const drained = async (): Promise<boolean> => {
     // The connection of a short job may arrive in the same turn as its outcome.
     await nextTurn();
     await received;
     await new Promise((resolve) => process.stdout.write('', resolve));
+    return !uses.stdout || received !== undefined;
   };
   return { order, drained, close };
 }

@@ -98,15 +98,20 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       job = client.attach(id);
     }
     const { outcome, isCancelled } = ended;
-    if (!isCancelled) await pipes.drained();
+    if (!isCancelled && !(await pipes.drained()) && outcome.state === 'completed')
+      throw new CommandError(
+        ExitCode.unhealthy,
+        'the running host is too old to pass standard output; run "reelhost stop" and try again',
+      );
     const isLogShown = await log.finish();
     line.clear();
+    const kind = command.preset ? 'preset' : command.unchecked ? 'unchecked' : 'command';
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
     if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome) });
-    else tell(id, outcome, { isOwnCommand: options.preset === undefined, isLogShown, summary });
+    else tell(id, outcome, { kind, isLogShown, summary });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
-    return (options.preset === undefined && ffmpegExitCode(outcome)) || ExitCode.unexpected;
+    return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
   } finally {
     pipes?.close();
     await client.close();

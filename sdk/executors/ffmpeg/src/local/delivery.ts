@@ -48,13 +48,15 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
         await flushFolder(dirname(folder));
     }
     const permissions = old ?? permissionsOfNew(beside, terms.creator);
-    await move(from, beside, dirname(created ?? to) === terms.madeIn);
-    if (old !== undefined) await copyAttributes(to, beside);
-    if (!(await applyPermissions(beside, permissions)))
+    // A renamed file keeps the ACL of the folder it was made in, so an output for another folder is copied.
+    const staged = dirname(created ?? to) === terms.madeIn ? from : await copyAnew(from, beside);
+    if (old !== undefined) await copyAttributes(to, staged);
+    if (!(await applyPermissions(staged, permissions)))
       terms.notice('permissions', `${to} could not get owner ${permissions.uid} and group ${permissions.gid}`);
     if (old !== undefined && old.nlink > 1) terms.notice('hard_link', `other hard links to ${to} keep the old content`);
     // A power cut must not leave an empty file under the final name.
-    await flushFile(beside);
+    await flushFile(staged);
+    await rename(staged, beside);
   } catch (error) {
     await rm(beside, { force: true });
     throw error;
@@ -65,13 +67,13 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   return { beside, to, instead: `${dir}/${name}-${terms.mark}${ext}`, replaces, id, bytes };
 }
 
-/** A renamed file keeps its ACL. So a file from another folder is copied into the one that was created in place. */
-async function move(from: string, to: string, hasSameAcl: boolean): Promise<void> {
+async function copyAnew(from: string, to: string): Promise<string> {
   // Private until it has its final permissions. Not every file system has modes.
   await chmod(from, 0o600).catch(() => undefined);
-  if (hasSameAcl) return rename(from, to);
-  await copyFile(from, to, constants.COPYFILE_FICLONE);
+  await rm(to);
+  await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
   await rm(from);
+  return to;
 }
 
 /** Gives the final names and makes them durable. */

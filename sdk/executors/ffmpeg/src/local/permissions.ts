@@ -1,7 +1,7 @@
 /** Gives an output the owner, group, mode and ACL that it would have if the user's ffmpeg had written it in place. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, type Stats, statSync, writeFileSync } from 'node:fs';
-import { chmod, chown } from 'node:fs/promises';
+import { constants, mkdirSync, type Stats, statSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -45,17 +45,23 @@ export type Permissions = Pick<Stats, 'uid' | 'gid' | 'mode'>;
 
 /** Sets what this user may set. FAT and many network shares refuse all of it. @returns whether the file has them now */
 export async function applyPermissions(path: string, { uid, gid, mode }: Permissions): Promise<boolean> {
-  await chown(path, uid, gid)
-    .catch(() => chown(path, -1, gid))
+  // In a shared folder somebody could have put a link there.
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  await file
+    .chown(uid, gid)
+    .catch(() => file.chown(-1, gid))
     .catch(() => undefined);
-  await chmod(path, mode & 0o777).catch(() => undefined);
-  const now = statSync(path);
+  await file.chmod(mode & 0o777).catch(() => undefined);
+  const now = await file.stat().finally(() => file.close());
   return now.uid === uid && now.gid === gid && (now.mode & 0o777) === (mode & 0o777);
 }
 
 /** Copies the ACL and extended attributes. Node has no call for them; without GNU cp they are not kept. */
 export async function copyAttributes(from: string, to: string): Promise<void> {
   if (process.platform !== 'linux') return;
+  const { size } = statSync(to);
   const argv = ['--attributes-only', '--preserve=mode,xattr', '--', from, to];
   await promisify(execFile)('/bin/cp', argv, { env: {} }).catch(() => undefined);
+  if (statSync(to).size !== size)
+    throw new Error(`this host's cp --attributes-only changes content; remove ${from} first`);
 }

@@ -43,7 +43,7 @@ export function prepareFolder(
   for (const name of passLogs('3', verdict, names)) copyFileSync(realPath(names, name), join(folder, name));
   const read = new Set([...inputsOf(verdict, names), ...passLogs('2', verdict, names)]);
   if (read.size > MAX_SHOWN_FILES) {
-    const message = `the sandbox can expose ${MAX_SHOWN_FILES} separate files; put them in one folder, without links`;
+    const message = `the sandbox can expose ${MAX_SHOWN_FILES} separate files; put them in a subfolder, without links`;
     throw new TaskError('argv_not_allowed', message, { details: { rule: 'demand.inputs' } });
   }
   const shown = [...read].map((name) => ({ name, path: realpathSync(realPath(names, name)) }));
