@@ -1,5 +1,6 @@
 /** What a job takes over from the user's shell. Variables are listed, because the request is stored on disk. */
-import { existsSync, realpathSync } from 'node:fs';
+import { isUtf8 } from 'node:buffer';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 
 /** They change what ffmpeg renders or logs. */
@@ -18,6 +19,11 @@ export function passedVariables(isUnchecked: boolean): Record<string, string> {
     passed[name] = name.startsWith('FONTCONFIG_') && existsSync(value) ? resolve(value) : value;
   }
   return passed;
+}
+
+/** Node replaces bytes that are not UTF-8, so ffmpeg would get another name than the one typed. */
+export function hasUndecodedArgument(): boolean {
+  return existsSync('/proc/self/cmdline') && !isUtf8(readFileSync('/proc/self/cmdline'));
 }
 
 /** The ffmpeg that the user means: the typed path, else REELHOST_FFMPEG, else the one on PATH. */

@@ -46,7 +46,6 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && !isLogShown) remark(log.trimEnd());
   remark(`reelhost: ${message}`);
-  if (type.endsWith('_unavailable')) remark('This is a fault of the host, not of your file; see "reelhost doctor".');
   const isRefused = type === 'argv_not_allowed' && !MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
   if (kind === 'command' && (isRefused || WITHHELD.test(log))) {
     remark('If you trust the command and its media, run it without validator and sandbox:');

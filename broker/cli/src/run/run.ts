@@ -2,14 +2,14 @@
  * `reelhost run -- ffmpeg …`: the same command, as a job that outlives the terminal. Shows how far it is, and ends with
  * 0 when the output is there. Ctrl-C cancels the job. A closed terminal does not.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { jobFile } from '@reelhost/daemon/local-run';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type PathOptions, runningHost } from '../host/paths.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { meantFfmpeg } from './environment.js';
+import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { openHost, untilLost } from './local-host.js';
 import { LogFollower } from './log-follower.js';
 import { ffmpegExitCode, resultOf, tell } from './outcome.js';
@@ -45,6 +45,11 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   if (own.length === 0) {
     throw new CommandError(ExitCode.usage, 'the command is missing: reelhost run -- ffmpeg -i in.mov out.mp4');
   }
+  if (hasUndecodedArgument())
+    throw new CommandError(ExitCode.usage, 'an argument is not UTF-8; rename the file, for example with convmv');
+  const last = own.at(-1) ?? '';
+  if (hasSource(own) && existsSync(last) && statSync(last).isDirectory() && !own.includes('-f'))
+    throw new CommandError(ExitCode.usage, `${last} is a folder; name a file in it`);
   const unread = hasSource(own) ? undefined : own.find((word) => existsSync(word));
   if (unread !== undefined) {
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
@@ -111,6 +116,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     else tell(id, outcome, { kind, isLogShown, summary });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
+    if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
     return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
   } finally {
     pipes?.close();

@@ -13,6 +13,8 @@ import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
 
+const FLUSHES_AT_ONCE = 16;
+
 /** What is allowed, and what tells the names of this job from others. */
 export interface DeliveryTerms {
   /** It may replace an older file. */
@@ -54,8 +56,6 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
     if (!(await applyPermissions(staged, permissions)))
       terms.notice('permissions', `${to} could not get owner ${permissions.uid} and group ${permissions.gid}`);
     if (old !== undefined && old.nlink > 1) terms.notice('hard_link', `other hard links to ${to} keep the old content`);
-    // A power cut must not leave an empty file under the final name.
-    await flushFile(staged);
     await rename(staged, beside);
   } catch (error) {
     await rm(beside, { force: true });
@@ -74,6 +74,12 @@ async function copyAnew(from: string, to: string): Promise<string> {
   await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
   await rm(from);
   return to;
+}
+
+/** A power cut must not leave an empty file under a final name. Concurrent flushes share a commit of the disk. */
+export async function flushAll(finished: readonly FinishedFile[]): Promise<void> {
+  for (let at = 0; at < finished.length; at += FLUSHES_AT_ONCE)
+    await Promise.all(finished.slice(at, at + FLUSHES_AT_ONCE).map(({ beside }) => flushFile(beside)));
 }
 
 /** Gives the final names and makes them durable. */

@@ -38,7 +38,7 @@ import { releaseOf } from '../core/argv/version.js';
 import { isDiskFull } from '../core/disk-full.js';
 import type { MediaServices } from '../ops/services.js';
 import { runPreset } from '../preset/preset-run.js';
-import { areComplete, behindLinks, bringBeside, giveNames } from './delivery.js';
+import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
 import { realPath } from './local-names.js';
 import { type RenamedArgv, renameFiles, withTypedNames } from './names.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './own-command.js';
@@ -162,6 +162,7 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
       const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
       finished.push(await bringBeside(join(run.sessionDir, name), target, terms));
     }
+    await flushAll(finished);
     const whole = { ...report, notices };
     if (finished.length > 0) {
       writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole), { flush: true });
