@@ -76,8 +76,8 @@ test('results, schedules and sessions survive a kill; an executor resumes what i
   for (const peer of [worker, client, back, later]) await peer.close();
 });
 
-test('an executor that is killed loses its op within a second; one whose connection is cut has time to come back', async () => {
-  await home.start();
+test('an executor that is killed loses its op without waiting out the resume window; one whose connection is cut has time to come back', async () => {
+  await home.start(['--limit', 'resume_window_ms=86400000']);
   const holder = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
   const worker = await RawPeer.worker(home.socket, ['t'], { pid: holder.pid, runtime_id: 'w', max_concurrency: 2 });
   const client = await RawPeer.client(home.socket);
@@ -85,11 +85,9 @@ test('an executor that is killed loses its op within a second; one whose connect
   await worker.execute();
   await worker.close();
   expect(await client.request('status', { job_id: cut['job_id'] })).toMatchObject({ status: 'executing' });
-  const before = performance.now();
   holder.kill('SIGKILL');
   await once(holder, 'close');
   expect(await client.take('job_settled')).toMatchObject({ error: { type: 'executor_lost', retryable: true } });
-  expect(performance.now() - before).toBeLessThan(1000);
   await client.close();
 });
 

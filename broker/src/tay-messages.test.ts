@@ -118,6 +118,7 @@ test.each([
 });
 
 test('a job as it is shown: scheduled, available, cancelled', async () => {
+  const before = Date.now();
   const later = await peer.request('enqueue', {
     task: 'unserved',
     args: { a: 1 },
@@ -138,7 +139,9 @@ test('a job as it is shown: scheduled, available, cancelled', async () => {
     },
   });
   const due = (later['job'] as { scheduled_at: number }).scheduled_at;
-  expect(Math.abs(due - Date.now() - 60_000)).toBeLessThan(5000);
+  // The broker's clock may differ from ours by rounding.
+  expect(due - 60_000).toBeGreaterThan(before - 100);
+  expect(due - 60_000).toBeLessThan(Date.now() + 100);
   expect(await peer.request('enqueue', { task: 'unserved', args: {}, options: { run_at: 5 } })).toMatchObject({
     job: { state: 'available' },
   });

@@ -1,4 +1,4 @@
-/** Runs the tests of the Go SDK, with the race detector and all checks of `go vet`. They use the built broker. */
+/** Runs the tests of the Go SDK against the built broker. `.ci/lint` runs `go vet`. */
 import { describe, expect, it } from 'vitest';
 import { GO_TIMEOUT_MS, go, hasGo } from './toolchain.test-kit.js';
 
@@ -6,7 +6,7 @@ describe.runIf(hasGo)('the Go SDK', () => {
   it(
     'passes its own tests',
     () => {
-      const { status, output } = go('test', '-count=1', '-vet=all', './...');
+      const { status, output } = go('test', '-count=1', '-vet=off', './...');
       expect(status, output).toBe(0);
     },
     GO_TIMEOUT_MS,

@@ -13,12 +13,7 @@ export interface GoOutcome {
   readonly output: string;
 }
 
-/** The race detector needs a C compiler. */
-const hasRaceDetector = spawnSync('cc', ['--version']).status === 0;
-// All builds have the same flags, so that they share their parts. The two cores are shared with other tests.
 const ENV = {
-  ...process.env,
-  GOFLAGS: hasRaceDetector ? '-p=1 -race' : '-p=1',
   GOMAXPROCS: '2',
   GOPROXY: 'off',
   GOTOOLCHAIN: 'local',
@@ -26,7 +21,7 @@ const ENV = {
 
 /** Runs `go ARGS…` in the module. */
 export function go(...args: string[]): GoOutcome {
-  const options = { cwd: MODULE, encoding: 'utf8', env: ENV, timeout: GO_TIMEOUT_MS } as const;
+  const options = { cwd: MODULE, encoding: 'utf8', env: { ...process.env, ...ENV }, timeout: GO_TIMEOUT_MS } as const;
   const { status, stdout, stderr } = spawnSync('go', args, options);
   return { status, output: `${stdout ?? ''}${stderr ?? ''}` };
 }

@@ -120,11 +120,11 @@ describe.runIf(isRoot)('a socket for a group', () => {
 
 describe('connectOnce', () => {
   it('ends at once when no broker listens', async () => {
-    const before = performance.now();
     const socketPath = join(home, 'tay.sock');
     const refused = { code: 'not_running', message: expect.stringContaining(socketPath) };
-    await expect(BrokerClient.connect({ socketPath, connectOnce: true })).rejects.toMatchObject(refused);
-    expect(performance.now() - before).toBeLessThan(1_000);
+    await expect(
+      BrokerClient.connect({ socketPath, connectOnce: true, connectTimeoutMs: 86_400_000 }),
+    ).rejects.toMatchObject(refused);
   });
 
   it('follows no link to another socket', async () => {

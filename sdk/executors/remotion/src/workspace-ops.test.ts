@@ -2,7 +2,8 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Kit, openKit } from './workspace.test-kit.js';
 
 let kit: Kit;
@@ -211,10 +212,17 @@ describe('render', () => {
 
 it('stops a render without progress and names its last frame; the next one works', async () => {
   const short = await openKit(1);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   try {
     await short.remotion('console.log("Rendered 12/60"); setInterval(() => console.log("busy"), 50)');
     const args = { compositionId: 'Main', args: [], outputName: 'a.mp4', putUrl: short.url('0') };
-    await expect(short.op('render', args)).rejects.toMatchObject({
+    const render = short.op('render', args);
+    while (short.reports.length === 0) await sleep(10);
+    // Output that is not progress must not restart the timer.
+    vi.advanceTimersByTime(600);
+    await sleep(150);
+    vi.advanceTimersByTime(400);
+    await expect(render).rejects.toMatchObject({
       code: 'timeout',
       message: 'the render made no progress for 1 s; the last was render, frame 12 of 60',
     });
@@ -223,6 +231,7 @@ it('stops a render without progress and names its last frame; the next one works
     );
     expect(await short.op('render', args)).toMatchObject({ bytes: 1 });
   } finally {
+    vi.useRealTimers();
     await short.close();
   }
 });

@@ -1,0 +1,18 @@
+/** The race detector needs its own build of Go's standard library, which is too slow for the quick suite. */
+
+import { requires } from '@reelhost/fixtures/harness';
+import { describe, expect, it, vi } from 'vitest';
+import { GO_TIMEOUT_MS, go, hasGo } from './toolchain.test-kit.js';
+
+describe.runIf(hasGo && requires('program:cc'))('the Go SDK', () => {
+  it(
+    'passes its own tests with the race detector',
+    () => {
+      // As a variable, it also reaches the programs that the tests build.
+      vi.stubEnv('GOFLAGS', '-race');
+      const { status, output } = go('test', '-count=1', './...');
+      expect(status, output).toBe(0);
+    },
+    GO_TIMEOUT_MS,
+  );
+});
