@@ -8,11 +8,14 @@ import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
  */
 class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isSlow = ({ moduleId }: TestSpecification): boolean => /\/sdk\/(go|python)\//.test(moduleId);
+    const isSlow = ({ moduleId }: TestSpecification): boolean => /\/(go|python|tay-client)\//.test(moduleId);
     const sorted = await super.sort(files);
     return [...sorted.filter(isSlow), ...sorted.filter((file) => !isSlow(file))];
   }
 }
+
+// These tests trust only CAs of their own, and loading a bundle triples the start-up time of every Node process.
+delete process.env['NODE_EXTRA_CA_CERTS'];
 
 /** The suite of `npm test`. It takes less than five minutes on two cores. */
 export default defineConfig({

@@ -6,7 +6,8 @@ describe.runIf(hasGo)('the Go SDK', () => {
   it(
     'passes its own tests',
     () => {
-      const { status, output } = go('test', '-count=1', '-vet=off', './...');
+      // race.long.test.ts runs all tests, including this one that compiles a second module.
+      const { status, output } = go('test', '-count=1', '-vet=off', '-skip=TestTheCodeInTheDocumentation', './...');
       expect(status, output).toBe(0);
     },
     GO_TIMEOUT_MS,

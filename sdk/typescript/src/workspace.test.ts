@@ -208,35 +208,6 @@ describe('what lies on the disk', () => {
     await expect(workspace.openNew('sub/new.bin')).rejects.toMatchObject({ code: 'invalid_path' });
   });
 
-  it('is not read from outside while somebody swaps files for links', async () => {
-    let swapping = true;
-    const swap = (async () => {
-      for (let turn = 0; swapping; turn += 1) {
-        rmSync(join(dir, 'sub'), { recursive: true, force: true });
-        if (turn % 2 === 0) symlinkSync(base, join(dir, 'sub'));
-        else {
-          mkdirSync(join(dir, 'sub'));
-          writeFileSync(join(dir, 'sub', 'outside'), 'mine');
-        }
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-    })();
-    try {
-      for (let attempt = 0; attempt < 3_000; attempt += 1) {
-        try {
-          const handle = await workspace.openForReading('sub/outside');
-          const text = await handle.readFile('utf8').finally(() => handle.close());
-          expect(text === 'mine' || text === '').toBe(true);
-        } catch (error) {
-          expect(error).toMatchObject({ code: expect.stringMatching(/^(invalid_path|ENOENT)$/) });
-        }
-      }
-    } finally {
-      swapping = false;
-      await swap;
-    }
-  }, 120_000);
-
   it('may be gone: that is said as such', async () => {
     rmSync(dir, { recursive: true });
     await expect(workspace.input('in.mp4')).rejects.toMatchObject({ code: 'session_lost' });

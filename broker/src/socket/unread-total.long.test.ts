@@ -68,7 +68,7 @@ test('unfinished frames of many: the ones begun first are ended and told so, nei
   expect(worst).toBeLessThan(2000);
   expect(largest - before).toBeLessThan(250 * MIB);
   for (const peer of [...mad, little]) await peer.close();
-}, 30_000);
+});
 
 test('answers that many do not read: some are cut off, the others read all of theirs', async () => {
   const before = broker.residentBytes;
@@ -96,4 +96,4 @@ test('answers that many do not read: some are cut off, the others read all of th
   expect(served).toBeGreaterThanOrEqual(6);
   expect(served).toBeLessThan(20);
   for (const peer of deaf) await peer.close();
-}, 30_000);
+});
