@@ -67,6 +67,10 @@ const ODD_BUT_HEALTHY: Record<string, MediaCase> = {
   'short-video.flv': { make: `${V} -i in.mp4 -map 0 -map 1:a -c:a copy`, web: {} },
   'trimmed.mp4': { make: '-ss 1.3 -i in.mp4 -c copy', web: {} },
   'offset.mkv': { make: '-i short.mp4 -c copy -output_ts_offset 100', web: {} },
+  'segment.mp4': {
+    make: '-i short.mp4 -c copy -output_ts_offset 50 -movflags frag_keyframe+empty_moov+frag_discont -use_editlist 1',
+    web: {},
+  },
   'live.webm': { make: '-i in.webm -c copy -live 1', web: { streams: [frames(50), {}] } },
   'mid-gop.ts': { from: 'in.ts', change: (bytes) => bytes.subarray(188 * 30), web: { notices: 'ffmpeg_error' } },
   'joined.mp3': { from: 'in.mp3', change: twice, audio: { notices: 'ffmpeg_error' } },

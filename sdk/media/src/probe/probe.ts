@@ -97,6 +97,6 @@ function unreadable(file: string, label: string, log: string): MediaError {
   if (/End of file|ended prematurely/.test(log) && !isGuess) {
     return new MediaError('input_incomplete', `${label} is incomplete: it ends within its header`);
   }
-  const reason = printable((failureReason(log) ?? 'ffprobe gave no reason').replace(`${file}: `, ''));
+  const reason = printable((failureReason(log) ?? 'ffprobe crashed or gave no reason').replace(`${file}: `, ''));
   return new MediaError('input_unreadable', `${label} cannot be read as video or audio: ${reason}`);
 }

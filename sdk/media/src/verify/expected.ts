@@ -81,6 +81,8 @@ export function endOf(probe: Probe, stream: Stream): number {
   }
   // These give each stream the duration of the file.
   if (/^(?:asf|flv|rm)$/.test(demuxer) || numberOf(stream.duration) <= 0) return 0;
+  // A fragmented MP4 has no frame count, and its duration counts from zero wherever it starts.
+  if (demuxer === 'mov' && stream.nb_frames === undefined) return numberOf(stream.duration);
   return numberOf(stream.start_time) + numberOf(stream.duration);
 }
 
