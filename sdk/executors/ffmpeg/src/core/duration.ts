@@ -70,7 +70,7 @@ export class InputDurations {
     const lines = (this.#rest + text).split('\n');
     this.#rest = (lines.pop() ?? '').slice(-512);
     for (const line of lines) {
-      const match = /^ {2}Duration: (N\/A|[\d:.]+), /.exec(line);
+      const match = /^(?:\[info\] )? {2}Duration: (N\/A|[\d:.]+), /.exec(line);
       if (match) this.found.push(match[1] === 'N/A' ? undefined : parseDurationUs(match[1] ?? ''));
     }
     return this.found.length > before;

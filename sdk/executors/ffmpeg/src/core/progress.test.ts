@@ -136,6 +136,7 @@ describe('the expected length of an output', () => {
     const log = new InputDurations();
     log.feed("Input #0, mov, from 'a.mp4':\n  Metadata:\n    title           : Duration: 99:00:00.00, x\n  Dura");
     log.feed("tion: 00:00:08.50, start: 0.000000\nInput #1, image2, from 'b.png':\n  Duration: N/A, bitrate: N/A\n");
-    expect(log.found).toEqual([8.5e6, undefined]);
+    log.feed('[info]   Duration: 00:00:02.00, start: 0.000000\n');
+    expect(log.found).toEqual([8.5e6, undefined, 2e6]);
   });
 });
