@@ -23,7 +23,7 @@ const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Reco
     aac: 'MP4 audio',
   },
   decoders: { h264: 'most videos', hevc: 'videos from phones' },
-  filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles', zscale: 'converting HDR' },
+  filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles' },
 };
 
 /** Checks this computer for the executor, with the variables that it would get. */

@@ -130,7 +130,10 @@ export function programFault(program: 'ffmpeg' | 'ffprobe', reason: string): Exe
   return { code: `${program}_unavailable`, message: `${program} cannot start: ${reason}`, fix };
 }
 
-function sandboxFault(reason: string, fix: string = sandboxAdvice()): ExecutorFault {
+function sandboxFault(
+  reason: string,
+  fix = `it worked before, so undo what has changed, or ${sandboxAdvice()}`,
+): ExecutorFault {
   return {
     code: 'sandbox_unavailable',
     message: `the sandbox cannot start: ${reason}`,

@@ -16,7 +16,7 @@ export function installHint(platform: NodeJS.Platform = process.platform, root =
     return 'install it with "brew install ffmpeg-full && brew link --force --overwrite ffmpeg-full"';
   const family = familyOf(root);
   if (family === undefined)
-    return 'install ffmpeg 4.4 or newer, built with libx264, libx265, libass and libzimg, and put it on PATH';
+    return 'install ffmpeg 4.4 or newer, built with libx264, libx265, libass and libfreetype, and put it on PATH';
   if (family === 'fedora')
     return 'enable RPM Fusion, then install its ffmpeg with "sudo dnf install --allowerasing ffmpeg"';
   return `install it with "${INSTALLERS[family]} ffmpeg"`;
