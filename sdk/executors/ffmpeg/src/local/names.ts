@@ -13,6 +13,7 @@ import { MAX_GRAPH_CHARACTERS } from '../core/argv/filtergraph.js';
 import { outputKind } from '../core/argv/format-policy.js';
 import { STATS_PARAMETER, splitTeeTarget } from '../core/argv/local-policy.js';
 import { extensionOf } from '../core/argv/path-rules.js';
+import { PICTURE } from '../core/argv/session-paths.js';
 import { columnsFor } from '../core/argv/version.js';
 import { renameInGraph } from './graph-names.js';
 import { renameInList } from './list-names.js';
@@ -103,7 +104,9 @@ function renameOutput(file: GivenFile, names: NewNames): string {
   }
   const choice = outputKind(format, extensionOf(file.name));
   const isPlaylist = choice.ok && choice.kind !== 'file' && choice.kind !== 'image';
-  return names.output(file.name, isPlaylist || /%\d{0,3}[dYHMSs]/.test(file.name));
+  // Only images are numbered. In any other name a percent sign is text.
+  const isImage = (choice.ok && choice.kind === 'image') || PICTURE.test(extensionOf(file.name));
+  return names.output(file.name, isPlaylist || (isImage && /%\d{0,3}[dYHMSs]/.test(file.name)));
 }
 
 function formatOf({ options }: GivenFile): string | undefined {
