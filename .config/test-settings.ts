@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import type { TestUserConfig } from 'vitest/node';
+import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vitest/node';
 
 const beside = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
@@ -19,3 +19,13 @@ export const TEST_SETTINGS = {
   globalSetup: [beside('media-setup.ts')],
   setupFiles: [beside('no-leaks.ts')],
 } satisfies TestUserConfig;
+
+/** Vitest starts with the largest files. This starts with the slow ones, so that none is left to run alone at the end. */
+export function slowFirst(slow: RegExp): typeof BaseSequencer {
+  const rank = ({ moduleId }: TestSpecification): number => (slow.test(moduleId) ? 0 : 1);
+  return class extends BaseSequencer {
+    override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+      return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+    }
+  };
+}

@@ -1,5 +1,5 @@
 import { defineConfig } from 'vitest/config';
-import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
+import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
 
 /** The suite of `npm run test:long`: crash matrices, real deadlines, fuzzing and soak runs. */
 export default defineConfig({
@@ -7,8 +7,11 @@ export default defineConfig({
     ...TEST_SETTINGS,
     include: ['**/*.long.test.ts'],
     exclude: NOT_TESTS,
-    maxWorkers: 2,
-    testTimeout: 600_000,
-    hookTimeout: 60_000,
+    maxWorkers: 3,
+    sequence: {
+      sequencer: slowFirst(/\/(soak|slow-upload|host-deaths|sandbox-corpus|grammar|real-media|parity|race)\./),
+    },
+    testTimeout: 900_000,
+    hookTimeout: 300_000,
   },
 });

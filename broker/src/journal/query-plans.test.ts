@@ -1,4 +1,4 @@
-/** No statement of the broker walks over a long history. large-journal.test.ts measures the cost in pages. */
+/** No statement of the broker walks over a long history. large-journal.long.test.ts measures the cost in pages. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
