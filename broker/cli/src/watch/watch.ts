@@ -96,7 +96,8 @@ async function findPlaces(
   const [from, to] = [expandHome(folder), expandHome(options.out)];
   for (let told = ''; ; await wait(SOON_MS)) {
     // Only the last folder is made: the others may belong to a disk that is not there.
-    if (!existsSync(to) && isFolder(dirname(to))) mkdirSync(to);
+    // `recursive` tolerates a second watch that makes it at the same moment.
+    if (!existsSync(to) && isFolder(dirname(to))) mkdirSync(to, { recursive: true });
     const missing = [from, to].find((path) => !isFolder(path));
     if (missing === undefined) break;
     const reason = `${missing} is not a folder; make it first`;
