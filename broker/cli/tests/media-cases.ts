@@ -84,6 +84,7 @@ const ODD_BUT_HEALTHY: Record<string, MediaCase> = {
   },
   'piped.wav': { make: '-i in.wav -seekable 0', audio: {} },
   'raw.h264': { make: '-i short.mp4 -c copy', web: { streams: [frames(5)] } },
+  '50%[a].mp3': { from: 'in.mp3', audio: {} },
   'MOV001.MOD': { make: `${V} ${A} -f vob`, archive: { streams: [frames(5), { codec_name: 'mp2' }] } },
   "-it's 100%d: 🎬.rm": { make: `-f lavfi -i testsrc2=d=0.2:s=128x96 ${A}`, small: {} },
 };

@@ -104,3 +104,9 @@ it('a truncated input replaces no output, unless damage is allowed', async () =>
   expect((await reelhost('jobs', id)).stdout).toContain(notices[0].message);
   expect(streams('kept.m4a')).toEqual(['aac']);
 }, 60_000);
+
+it('writes HLS if the output is named so, and says that it is not verified', async () => {
+  const { stderr } = await reelhost('run', '--preset', 'audio', 'small.mov', 'hls/a.m3u8');
+  expect(stderr).toContain('not verified');
+  expect(readdirSync(join(home, 'hls')).sort()).toEqual(['a.m3u8', 'a0.ts']);
+}, 60_000);

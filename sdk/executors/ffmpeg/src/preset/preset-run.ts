@@ -2,8 +2,8 @@
  * Runs a preset in the work folder of a local job: probe, plan, encode, verify. Every program passes the validator and
  * runs in the sandbox. The caller gives the output its final name only after this has returned.
  */
-import { rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { rename, rm } from 'node:fs/promises';
+import { basename, extname, join } from 'node:path';
 import type { PresetOrder } from '@reelhost/daemon/local-run';
 import {
   type Ffprobe,
@@ -12,6 +12,7 @@ import {
   type Notice,
   type Plan,
   type PlanRequest,
+  type Probe,
   planPreset,
   probeMedia,
   probeOutput,
@@ -48,6 +49,8 @@ export interface PresetEnd {
   readonly report: JsonObject;
 }
 
+/** HLS and DASH name other files, which ffprobe may not follow here. */
+const PLAYLIST = /\.(?:m3u8|mpd)$/i;
 /** The broker's time limit applies instead. */
 const NO_LIMIT = 0;
 const PROBE_TIMEOUT_SEC = 300;
@@ -79,7 +82,7 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
       if (fault !== undefined) throw fault;
       return { ...end, report: {} };
     }
-    const found = verifyOutput(plan, await probeOutput(output, prober(job, 'output')), log);
+    const found = PLAYLIST.test(output) ? verifyLog(plan, log) : verifyOutput(plan, await probeWritten(job), log);
     return { ...end, report: reportOf([...plan.notices, ...found]) };
   } catch (error) {
     if (!(error instanceof MediaError)) throw error;
@@ -147,6 +150,25 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
   );
   const stderrTail = follower.end(exitCode);
   return { exitCode, durationMs, stderrTail, log: `${textOf(head)}\n${head.truncated ? stderrTail : ''}` };
+}
+
+function verifyLog(plan: Plan, log: string): Notice[] {
+  const fault = inputFault(plan, log);
+  if (fault !== undefined && !plan.allowDamaged) throw fault;
+  return [
+    ...(fault ? [fault] : []),
+    { code: 'not_verified', message: 'the streams and duration of a playlist are not verified' },
+  ];
+}
+
+/** Probes under a plain name: some that are fine for an output, such as `50%[a].mp4`, are patterns for an input. */
+async function probeWritten(job: PresetJob): Promise<Probe> {
+  const name = `.reelhost-output${extname(job.output)}`;
+  const [written, plain] = [join(job.run.sessionDir, job.output), join(job.run.sessionDir, name)];
+  await rename(written, plain);
+  const probe = await probeOutput(name, prober(job, 'output'));
+  await rename(plain, written);
+  return probe;
 }
 
 function prober(job: PresetJob, file: 'input' | 'output'): Ffprobe {
