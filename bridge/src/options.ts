@@ -52,7 +52,7 @@ export function readOptions(argv: readonly string[]) {
     .option('--socket <path>', 'Unix socket of the broker (default: found as the other commands find it)')
     .requiredOption('--state-dir <dir>', 'where the bridge keeps its journal and status file')
     .requiredOption('--gateway <url>', 'wss://host (without a path: /v1/connect)')
-    .option('--insecure-dev', 'allow ws:// to this computer')
+    .option('--insecure-dev', 'allow ws:// to this host')
     .option('--device-id <id>', 'id of the paired device')
     .option('--device-key <file>', 'Ed25519 private key of the device (PKCS#8 PEM, mode 0600)')
     .option('--worker-name <name>', 'name of this pool worker')

@@ -102,23 +102,23 @@ function readFlags(argv: readonly string[]): Flags {
       return Number(text);
     };
   const command = new Command('reelhost gateway')
-    .description('Queue work for many computers and give it to those that connect here')
+    .description('Queue work for many hosts and give it to those that connect here')
     .requiredOption('--state-dir <dir>', 'where the gateway keeps its queue, its files and its secrets')
-    .option('--host <address>', 'address to listen on; 0.0.0.0 lets other computers in', '127.0.0.1')
+    .option('--host <address>', 'address to listen on; 0.0.0.0 lets other hosts in', '127.0.0.1')
     .option('--port <number>', 'port to listen on, 0 for any', port, 8787)
     .option('--database <url>', 'PostgreSQL for several gateways: postgres://…, without the password (see PGPASSFILE)')
     .option('--tls-cert <file>', 'certificate (PEM); with --tls-key the gateway speaks wss and https')
     .option('--tls-key <file>', 'private key (PEM)')
-    .option('--tls-own', 'speak wss and https with a certificate of its own; computers that join trust it')
-    .option('--insecure-dev', 'let other computers in without TLS; everybody between can read the secrets')
-    .option('--public-host <name...>', 'names by which other computers dial this gateway')
+    .option('--tls-own', 'speak wss and https with a certificate of its own; hosts that join trust it')
+    .option('--insecure-dev', 'let other hosts in without TLS; everybody between can read the secrets')
+    .option('--public-host <name...>', 'names by which other hosts dial this gateway')
     .option('--bucket <url>', 'keep the files in an S3 bucket: https://s3.example.com/bucket')
     .option('--files-gib <number>', 'without a bucket: the most that all files may take', upTo(999_999), 100)
     .option('--files-share <percent>', 'the part of it that one organisation may fill while it is alone', upTo(100), 80)
     .option('--public-url <url>', 'the gateway as its runners reach it, if a proxy stands before it')
     .option('--trusted-proxy <address...>', 'proxies whose X-Forwarded-For tells who sends a request')
     .option('--internal-token-file <file>', "bearer token of the engine's API (default: made once)")
-    .option('--page-token-file <file>', 'token that opens the page of the fleet (default: made once)')
+    .option('--page-token-file <file>', 'token that opens the dashboard (default: made once)')
     .option('--pool-credential-file <file>', 'credentials of pool workers, one a line (default: one, made once)')
     .option('--instance <name>', 'name of this gateway, new at each start (default: a random one)')
     .option('--address <url>', 'where other gateways of the same database reach this one (default: where it listens)')
@@ -129,7 +129,7 @@ function readFlags(argv: readonly string[]): Flags {
     )
     .addHelpText(
       'after',
-      '\nWhile it runs:\n  reelhost gateway invite          let one more computer join\n  reelhost gateway devices         list those that joined\n  reelhost gateway revoke DEVICE   shut one out',
+      '\nWhile it runs:\n  reelhost gateway invite          let one more host join\n  reelhost gateway devices         list those that joined\n  reelhost gateway revoke DEVICE   shut one out',
     )
     .exitOverride();
   command.parse([...argv], { from: 'user' });

@@ -7,19 +7,12 @@ export interface Places {
   stateDir?: string;
 }
 
-/** Takes every call of a declaration and does nothing. */
-const SKIPPED: Command = new Proxy({} as Command, { get: () => () => SKIPPED });
-
 /** Declares commands of one program. Every command made here takes `--help` and names it after a wrong flag. */
 export class CommandMaker {
-  /**
-   * @param end takes the exit code of the command that ran
-   * @param only the one command that is wanted
-   */
+  /** @param end takes the exit code of the command that ran */
   constructor(
     readonly program: Command,
     readonly end: (code: number) => void,
-    readonly only: string | undefined,
   ) {
     program
       .addOption(new Option('--color', 'colour even when the output is no terminal'))
@@ -28,7 +21,6 @@ export class CommandMaker {
 
   /** A command with its examples. */
   command(name: string, summary: string, examples = ''): Command {
-    if (this.only !== undefined && this.only !== name) return SKIPPED;
     const created = this.program
       .command(name)
       .description(summary)

@@ -16,11 +16,11 @@ Daemons (each runs in the foreground, logs to stderr and ends on SIGTERM):
   broker                    own the socket, the journal and dispatch
   bridge                    hold the connection to the gateway
   executor NAME             run an executor: ffmpeg, remotion
-  gateway                   queue work for many computers
+  gateway                   queue work for many hosts
 
 Also:
   conformance -- COMMAND    test an executor of your own, in any language
-  argv check                judge an ffmpeg argv
+  argv check                validate an ffmpeg argv
   runtime build|show|remove the container image for Remotion
 
 Examples:
@@ -50,10 +50,7 @@ export async function runCommand(argv: string[]): Promise<number> {
   const writeErr = (text: string): void => {
     complaint += text;
   };
-  // Help, suggestions and completion need all commands.
-  const alone = declare(end, writeErr, argv[0]);
-  const isAlone = argv[0] !== 'completion' && alone.commands.some((command) => command.name() === argv[0]);
-  const program = isAlone ? alone : declare(end, writeErr);
+  const program = declare(end, writeErr);
   try {
     await program.parseAsync(withSeparator(argv), { from: 'user' });
   } catch (error) {
@@ -76,10 +73,9 @@ function withSeparator(argv: string[]): string[] {
   return at < 0 ? argv : argv.toSpliced(at, 0, '--');
 }
 
-/** @param only a command that is declared alone, which takes a third of the time */
-function declare(end: (code: number) => void, writeErr: (text: string) => void, only?: string): Command {
+function declare(end: (code: number) => void, writeErr: (text: string) => void): Command {
   const program = new Command('reelhost')
-    .description('Turns this computer into a dependable runner for video work.')
+    .description('A per-host job broker and a bridge to remote gateways.')
     .version(version, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand('help [command]', 'print the help of a command')
@@ -88,7 +84,7 @@ function declare(end: (code: number) => void, writeErr: (text: string) => void, 
     .exitOverride()
     .configureOutput({ writeErr })
     .addHelpText('after', DAEMON_HELP);
-  const maker = new CommandMaker(program, end, only);
+  const maker = new CommandMaker(program, end);
   declareWorkCommands(maker);
   declareHostCommands(maker);
   declareSetupCommands(maker);

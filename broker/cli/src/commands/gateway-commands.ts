@@ -13,12 +13,12 @@ export function declareGatewayCommands(maker: CommandMaker): void {
   maker
     .command(
       'join',
-      'Make this computer a worker of a gateway that invited it.',
+      'Make this host a runner of a gateway that invited it.',
       '  $ reelhost join https://gateway.example.com K7WM-2QXR\n  $ reelhost join https://gateway.example.com K7WM-2QXR --service',
     )
     .argument('<gateway>', 'its https:// address')
     .argument('<code...>', 'the code that "reelhost gateway invite" printed there')
-    .option('--name <name>', 'its name in the list of the gateway (default: the name of this computer)')
+    .option('--name <name>', 'its name in the list of the gateway (default: the name of this host)')
     .option('--ca-file <file>', 'root certificate (PEM) of the authority that signed for the gateway')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--replace', 'write a new file although there is one; the old one is kept beside it')
@@ -29,22 +29,22 @@ export function declareGatewayCommands(maker: CommandMaker): void {
       maker.end(await (await import('../join/join.js')).joinGateway(gateway, code, { ...options, color: maker.color }));
     });
 
-  const gateway = maker.command('gateway', 'Queue work for many computers (no command), invite, list and revoke them.');
+  const gateway = maker.command('gateway', 'Queue work for many hosts (no command), invite, list and revoke them.');
   const own = (name: string, summary: string) =>
     gateway
       .command(name)
       .description(summary)
       .option('--state-dir <dir>', "the gateway's state directory")
       .option('--json', 'one JSON document');
-  own('invite', 'Let one more computer join: prints what to type there.')
-    .option('--org <id>', 'whose jobs the computer will do (default: "default")')
+  own('invite', 'Let one more host join: prints what to type there.')
+    .option('--org <id>', 'whose jobs the host will do (default: "default")')
     .action(async (options: Flags & { org?: string }) => {
       maker.end(await (await import('../gateway/invite.js')).invite(options));
     });
-  own('devices', 'The computers that joined: connected, or last seen when?').action(async (options: Flags) => {
+  own('devices', 'The hosts that joined: connected, or last seen when?').action(async (options: Flags) => {
     maker.end(await (await import('../gateway/devices.js')).devices({ ...options, color: maker.color }));
   });
-  own('revoke', 'Shut a computer out.')
+  own('revoke', 'Shut a host out.')
     .argument('<device>', 'its name, or the beginning of its id')
     .action(async (device: string, options: Flags) => {
       maker.end(await (await import('../gateway/devices.js')).revoke(device, options));

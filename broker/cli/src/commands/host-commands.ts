@@ -16,12 +16,14 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .command(
       'up',
-      'Start broker, bridge and executors from one file, and restart what dies.',
+      'Start broker, bridge and executors from one file, and restart them after a crash.',
       '  $ reelhost up\n  $ reelhost up --config reelhost.toml\n  $ reelhost up --check    # only check the file',
     )
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--check', 'check the configuration, start nothing')
-    .addOption(new Option('--log-level <level>', 'for all parts').choices(['trace', 'debug', 'info', 'warn', 'error']))
+    .addOption(
+      new Option('--log-level <level>', 'for all components').choices(['trace', 'debug', 'info', 'warn', 'error']),
+    )
     .addOption(new Option('--local', 'the host that `reelhost run` starts').hideHelp())
     .action(async (options: { config?: string; check?: boolean; logLevel?: string; local?: boolean }) => {
       maker.end(await (await import('../up/up.js')).up(options));
@@ -55,7 +57,7 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'logs',
-      'What the host and its parts wrote, also after its end.',
+      'Show the log of the host, also when it is stopped.',
       '  $ reelhost logs -f\n  $ reelhost logs --job c4915e20\n  $ reelhost logs --since 2h --json',
     )
     .option('-f, --follow', 'go on with what comes, until interrupted')
@@ -84,7 +86,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .hostCommand(
       'pause',
       'Take no new work, until resumed. Survives a restart.',
-      '  $ reelhost pause --note "rendering my own film" --for 2h',
+      '  $ reelhost pause --note "rendering my own video" --for 2h',
     )
     .option('--note <text>', 'why; shown in status')
     .option('--for <duration>', 'resume by itself after this (90s, 5m, 1h, 2d)', parseDurationMs)

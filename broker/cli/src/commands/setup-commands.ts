@@ -11,8 +11,8 @@ export function declareSetupCommands(maker: CommandMaker): void {
   maker
     .command(
       'setup',
-      'Write the configuration of this computer, and pair it with a gateway.',
-      '  $ reelhost setup                # for this computer only\n  $ reelhost setup wss://runner.example.com/v1/connect',
+      'Write the configuration of this host, and pair it with a gateway.',
+      '  $ reelhost setup                # for this host only\n  $ reelhost setup wss://runner.example.com/v1/connect',
     )
     .argument('[gateway]', 'its wss:// address')
     .option('--device-id <id>', 'the id that the gateway gave this device; asked for on a terminal')
@@ -26,7 +26,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     });
 
   maker
-    .hostCommand('doctor', 'Check whether this computer is ready, and how to repair what is not.')
+    .hostCommand('doctor', 'Check whether this host is ready, and how to repair what is not.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'one JSON document')
     .option('--strict', 'warnings count as failures')
@@ -34,7 +34,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
       maker.end(await (await import('../doctor/doctor.js')).doctor({ ...options, color: maker.color }));
     });
 
-  const device = maker.command('device', 'The identity of this computer.');
+  const device = maker.command('device', 'The identity of this host.');
   device
     .command('init')
     .description('Make a device key (Ed25519, PKCS#8 PEM, 0600) and print its public half. Never overwrites.')
@@ -79,7 +79,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     });
 
   maker
-    .command('version', 'Versions of everything that takes part.')
+    .command('version', 'Versions of all components.')
     .option('--json', 'one JSON document')
     .action(async (options: { json?: boolean }) => {
       maker.end(await printVersions(options));

@@ -42,7 +42,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
       'Run ffmpeg as a job that goes on when the terminal is closed.',
       '  $ reelhost run -- ffmpeg -i ~/in.mov -c:v libx265 out.mp4\n  $ reelhost run --detach -- -i in.mov out.mp4',
     )
-    .argument('[words...]', 'after "--": the command; the word ffmpeg may be left out')
+    .argument('[args...]', 'after "--": the command; the word ffmpeg may be left out')
     .option('--preset <name>', 'a command by its name (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
     .addOption(new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts('detach'))
     .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
@@ -57,18 +57,18 @@ export function declareWorkCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'watch',
-      'Encode every film that comes into a folder. Originals stay as they are.',
+      'Encode every video that comes into a folder. Originals stay as they are.',
       '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv',
     )
     .argument('<folder>', 'the folder to watch')
-    .argument('[words...]', 'after "--": a command of your own; {in} is the film, {out} the result without extension')
+    .argument('[args...]', 'after "--": a command of your own; {in} is the video, {out} the result without extension')
     .requiredOption('--out <folder>', 'where the results go')
     .option('--preset <name>', 'a command by its name (see: reelhost presets)')
     .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
-    .option('--subfolders', 'films in subfolders too; the results get the same subfolders')
-    .option('--once', 'end when all films that are there now are done')
-    .option('--retry', 'try failed films again')
-    .option('--at-once <number>', 'films that are encoded side by side', parseCount, 1)
+    .option('--subfolders', 'videos in subfolders too; the results get the same subfolders')
+    .option('--once', 'end when all videos that are there now are done')
+    .option('--retry', 'try failed videos again')
+    .option('--at-once <number>', 'videos that are encoded side by side', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stand still (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'one JSON document per line; the default when the output is no terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
@@ -102,7 +102,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'report',
-      'The picture of a day as one HTML file, and in short here.',
+      'Summarise a day here and in one HTML file.',
       '  $ reelhost report --day yesterday\n  $ reelhost report --day 2026-12-16 --out ~/wednesday.html',
     )
     .option('--day <day>', 'today, yesterday or 2026-12-16 (today)', parsePast)

@@ -22,7 +22,7 @@ import { programFault, ToolchainWatch } from './toolchain-watch.js';
 /** The executor as session-ops serves it. */
 export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> = {
   name: 'ffmpeg',
-  about: 'Serves video.compile and video.analyze.extract sessions with the ffmpeg of this computer.',
+  about: 'Serves video.compile and video.analyze.extract sessions with the ffmpeg of this host.',
   tasks: ['reelbolt.video.compile.v1', 'reelbolt.video.analyze.extract.v1'],
   ops: {
     ffmpeg: (args, op) => prepare(op.services).then(() => ffmpeg(args, op)),
@@ -93,7 +93,7 @@ function logToolchain(toolchain: Toolchain, gpu: GpuSettings, log: Logger): void
   for (const warning of programs.warnings) log.warn({ event: 'ffmpeg.old', reason: warning });
   for (const found of toolchain.unusableSandboxes) log.warn({ event: 'sandbox.not_usable', ...found });
   if (sandbox.name === 'none')
-    log.warn({ event: 'sandbox.none', reason: 'no sandbox: only the argv validator protects this computer' });
+    log.warn({ event: 'sandbox.none', reason: 'no sandbox: only the argv validator protects this host' });
   else if (sandbox.network === 'open')
     log.warn({ event: 'sandbox.network_open', reason: `${sandbox.name} closes the files, but not the network` });
   for (const found of toolchain.unusableEncoders) log.info({ event: 'gpu.not_usable', ...found });

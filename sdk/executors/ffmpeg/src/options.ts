@@ -6,7 +6,7 @@ export const OPTIONS = {
   ffprobe: { value: 'PATH', help: 'the ffprobe to run (default: REELHOST_FFPROBE, then PATH)', read: anyText },
   gpu: {
     value: 'WHO',
-    help: `who may encode on the graphics processor: off; local: your own jobs; all: those of a gateway too`,
+    help: `who may encode on the GPU: off; local: your own jobs; all: those of a gateway too`,
     initial: 'off',
     read: oneOf('off', 'local', 'all'),
   },
