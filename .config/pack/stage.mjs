@@ -18,6 +18,8 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const HOST = 'reelhost';
 const NATIVE = 'better-sqlite3';
+/** Optional for dockerode's ssh2, yet a global install without a compiler fails on it unless we call it optional too. */
+const SSH_ADDON = { 'cpu-features': '0.0.10' };
 /** These bundle the packages of ours that they need, so that one tarball installs with none of ours in a registry. */
 const STANDALONE = [HOST, '@reelhost/sdk', '@reelhost/engine', '@reelhost/log', '@reelhost/bridge-protocol'];
 
@@ -63,7 +65,7 @@ export function stage(name, target) {
   copyPackage(own, target, withTypes, {
     dependencies,
     // The install survives a failed compilation, and `reelhost doctor` explains the fix.
-    optionalDependencies: native && { [NATIVE]: native },
+    optionalDependencies: native && { [NATIVE]: native, ...SSH_ADDON },
     bundleDependencies: needed.map(({ manifest }) => manifest.name),
   });
 }
