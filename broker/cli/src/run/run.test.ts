@@ -88,6 +88,11 @@ describe('a command of the person at this computer', () => {
     await endLocalHost(join(home, 'new/state'));
   });
 
+  it.each(['*/*.jpg', 'day?/a.jpg'])('names --unchecked for the pattern %s, which spans folders', (pattern) => {
+    const { code, err } = reelhost('run', '--', '-pattern_type', 'glob', '-i', pattern, 'x.mp4');
+    expect([code, err]).toEqual([1, expect.stringMatching(/only in the last part of a path.*--unchecked/s)]);
+  });
+
   it('names its mistakes, and is not told to go on without rules because of them', async () => {
     const missing = reelhost('run', '--', '-i', 'nowhere.mov', 'x.mp4');
     expect(missing).toMatchObject({ code: 1, err: expect.stringContaining('there is no file nowhere.mov in') });

@@ -1,6 +1,6 @@
 /** Says why a local job does not run or has failed, in the user's terms. */
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { isAbsolute } from 'node:path';
+import { dirname, isAbsolute } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
@@ -12,12 +12,18 @@ import { type RenamedArgv, withTypedNames } from './names.js';
 
 /** End of the log that a failure carries; an error may have 16 KiB of details. */
 const LOG_CHARACTERS = 4_000;
+const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
 /** The validator addresses engine clients, and a user knows no session. */
 export function refusal({ rule, argument, message }: Denial, renamed: RenamedArgv): TaskError {
   if (rule === 'path.missing') {
     const name = /"([^"]*)" does not exist/.exec(message)?.[1] ?? argument;
     const typed = withTypedNames(name, renamed);
+    const folder = dirname(realPath(renamed.names, name));
+    if (FOLDER_PATTERN.test(dirname(typed)) && !existsSync(folder)) {
+      const text = `there is no folder ${dirname(typed)}, and the sandbox allows a pattern only in the last part of a path`;
+      return new TaskError('argv_not_allowed', text, { details: { rule: 'pattern.folder' } });
+    }
     const absent = `there is no file ${typed}${isAbsolute(typed) ? '' : ` in ${renamed.names.cwd}`}`;
     const isThere = existsSync(realPath(renamed.names, name));
     return new TaskError('input_missing', isThere ? `you may not read ${typed}` : absent);
