@@ -60,7 +60,7 @@ beforeAll(() => {
   const ffmpeg = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
   // The film's link in the working folder leads to its name.
   const script = `#!/bin/sh
-film=$(readlink -f input0.mov 2>/dev/null)
+film=$(find . -maxdepth 1 -type l -name "*.mov" -exec readlink {} +)
 case "$film" in */film*.mov) ;; *) exec '${ffmpeg}' "$@" ;; esac
 echo "begins $film" >> '${ledger}'
 '${ffmpeg}' "$@" || exit $?
