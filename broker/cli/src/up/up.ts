@@ -111,8 +111,8 @@ async function run(config: UpConfig, plans: readonly PartPlan[], output: UpOutpu
     stopping = true;
     endWatches();
     const stopped = supervisor.stop();
-    void tellWaits(config, why, log, stopped);
-    void stopped.then(finish);
+    // It returns once all have stopped, so "stopping" is never logged after "stopped".
+    void tellWaits(config, why, log, stopped).then(finish);
   }
 
   const endSignals = onStopSignal(stop);
