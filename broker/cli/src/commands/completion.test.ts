@@ -1,5 +1,6 @@
 /** The completion scripts, asked by the shells themselves. Shells that are not installed are skipped. */
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
@@ -67,6 +68,8 @@ describe.each(Object.entries(SHELLS))('the Tab key in %s', (shell, flags) => {
     window.stdin.write('reelhost pre\t--js\t\r');
     await shows('"reelhost.presets/1"');
     window.stdin.write('exit\r');
+    // The shell writes its history into the folder as it exits.
+    await once(window, 'close');
   });
 });
 
