@@ -1,13 +1,17 @@
 /** Files as cameras, phones and downloads produce them, and what each preset must make of them. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
+import { IRREGULAR } from './irregular-media-cases.js';
 import { audioSeconds, colours, combing, inspect } from './media-tools.js';
 
 /** A failure's reason, or facts about the output. Without `notices` there must be none. */
 export type Outcome = RegExp | { notices?: string; streams?: object[]; tags?: object; check?(file: string): void };
 type Outcomes = Partial<Record<'web' | 'small' | 'archive' | 'edit' | 'audio', Outcome>>;
-/** `make`: ffmpeg's arguments. `from`: a file of {@link SOURCES}. `change` then edits the bytes. */
-export type MediaCase = Outcomes & { make?: string; from?: string; change?(bytes: Buffer): Buffer };
+/**
+ * `make`: ffmpeg's arguments, and `append` those of a second part.
+ * `from`: a file of {@link SOURCES}. `change` then edits the bytes.
+ */
+export type MediaCase = Outcomes & { make?: string; append?: string; from?: string; change?(bytes: Buffer): Buffer };
 
 const V = '-f lavfi -i testsrc2=d=0.2:s=128x72';
 const A = '-f lavfi -i sine=d=0.2:r=48000';
@@ -129,6 +133,7 @@ const VIDEO: Record<string, MediaCase> = {
   'screen.mp4': {
     make: "-i in.mp4 -an -vf select='lt(n,5)+gt(n,44)' -fps_mode vfr",
     web: { streams: [frames(10)] },
+    archive: { streams: [frames(10)] },
     edit: { notices: 'frame_rate', streams: [{ avg_frame_rate: '25/1' }] },
   },
   'rgb.mov': {
@@ -138,6 +143,18 @@ const VIDEO: Record<string, MediaCase> = {
   'alpha.mov': {
     make: '-f lavfi -i color=0x00aa00@0.5:d=0.08:s=128x72,format=rgba -c:v png',
     web: { notices: 'alpha_dropped pixel_format', check: shows([0, 85, 0], 4) },
+  },
+  'alpha-vp9.webm': {
+    make: '-f lavfi -i color=0x808080@0.5:d=0.08:s=128x72,format=yuva420p -c:v libvpx-vp9',
+    web: { notices: 'alpha_dropped', check: shows([64, 64, 64], 4) },
+  },
+  'alpha-vp8.webm': {
+    make: '-f lavfi -i color=0x808080@0.5:d=0.08:s=128x72,format=yuva420p -c:v libvpx -auto-alt-ref 0',
+    archive: { notices: 'alpha_dropped', check: shows([64, 64, 64], 4) },
+  },
+  'reserved.mp4': {
+    make: '-i short.mp4 -c copy -bsf:v h264_metadata=colour_primaries=0:transfer_characteristics=0:matrix_coefficients=3',
+    archive: { streams: [frames(5), {}] },
   },
   'full-range.avi': {
     make: '-f lavfi -i color=0x202020:d=0.08:s=128x72 -c:v mjpeg',
@@ -242,4 +259,4 @@ const TRACKS: Record<string, MediaCase> = {
 };
 
 /** By file name. */
-export const CASES = { ...BROKEN, ...ODD_BUT_HEALTHY, ...VIDEO, ...TRACKS };
+export const CASES = { ...BROKEN, ...ODD_BUT_HEALTHY, ...VIDEO, ...TRACKS, ...IRREGULAR };

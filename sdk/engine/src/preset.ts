@@ -6,6 +6,7 @@ import {
   type Notice,
   type Plan,
   planPreset,
+  probeCopiedAudio,
   probeMedia,
   probeOutput,
   verifyOutput,
@@ -66,7 +67,15 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
     probeVersion = /"version": "([^"]{1,200})"/.exec(answer.stdout)?.[1] ?? probeVersion;
     return answer;
   };
-  const probe = await probeMedia(input, ffprobe, order.inputName);
+  const ffmpeg = (argv: string[]): Promise<string> =>
+    runner
+      .ffmpeg(() => argv)
+      .catch((error: unknown) => {
+        if (error instanceof ProgramFailed) return error.output;
+        throw error;
+      });
+  const media = await probeMedia(input, ffprobe, order.inputName);
+  const probe = await probeCopiedAudio(input, media, preset, { ffprobe, ffmpeg });
   const planFor = (version: string = probeVersion): Plan => {
     // The remote protocol does not list a runner's encoders and filters.
     const capabilities = { version, encoders: [], filters: [] };

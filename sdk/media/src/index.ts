@@ -8,5 +8,6 @@ export type { Notice } from './notice.js';
 export { type Plan, type PlanRequest, planPreset } from './plan/plan.js';
 export { planVideo, type VideoPlan, type VideoTarget } from './plan/video.js';
 export { PRESETS, type Preset } from './presets.js';
+export { probeCopiedAudio } from './probe/copied-audio.js';
 export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
 export { inputFault, verifyOutput } from './verify/verify.js';

@@ -29,9 +29,9 @@ describe.runIf(requires('system-ffmpeg'))('real media', () => {
     writeFileSync(join(root, 's.srt'), '1\n00:00:00,100 --> 00:00:01,900\nHello\n');
     writeFileSync(join(root, 'chapters.txt'), ';FFMETADATA1\n[CHAPTER]\nTIMEBASE=1/10\nSTART=0\nEND=2\ntitle=One\n');
     ffmpeg(root, SOURCES);
-    for (const [name, { make, from = name, change }] of cases) {
+    for (const [name, { make, append, from = name, change }] of cases) {
       if (make) ffmpeg(root, make, join(root, name));
-      const bytes = readFileSync(join(root, from));
+      const bytes = Buffer.concat([readFileSync(join(root, from)), ...(append ? [ffmpeg(root, append, '-')] : [])]);
       inputs.set(name, change?.(bytes) ?? bytes);
     }
   }, TIMEOUT_MS);

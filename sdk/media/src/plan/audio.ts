@@ -1,6 +1,7 @@
 /** Chooses the audio tracks of an output, with their codecs and channel layouts. */
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
+import type { Notice } from '../notice.js';
 import type { Preset } from '../presets.js';
 import type { Probe } from '../probe/probe.js';
 import { defaultOf, describe, isDecodable, numberOf, type Stream, tracksOf } from '../probe/streams.js';
@@ -9,6 +10,12 @@ import { type Container, converted, copied, type Track } from './step.js';
 /** Fills holes in the timestamps with silence. Without it everything after a hole plays early. */
 const FILL_GAPS = 'aresample=async=1';
 const MAX_AAC_HZ = 48_000;
+/** Up to this much hidden audio is the encoder's priming, which the decoder needs. */
+const MAX_PRIMING_SEC = 0.15;
+const RATE_CHANGED: Notice = {
+  code: 'sample_rate_changed',
+  message: 'ffmpeg may insert pauses after the change of sample rate; if so, encode the parts separately',
+};
 const COPYABLE: Readonly<Record<Container, RegExp>> = {
   matroska:
     /^(?:aac|e?ac3|mp[123]|dts|truehd|mlp|flac|alac|opus|vorbis|tta|wavpack|wmav[12]|pcm_(?:u8|s(?:16|24|32)[lb]e|f(?:32|64)le))$/,
@@ -23,7 +30,7 @@ export function planAudio(
   container: Container,
   capabilities: Capabilities,
 ): Track[] {
-  const all = tracksOf(streams, 'audio');
+  const all = tracksOf(streams, 'audio').filter(({ isEmpty }) => !isEmpty);
   const canCopy = ({ codec_name, channels = 0 }: Stream): boolean =>
     audio.mode === 'lossless' && codec_name !== undefined && channels > 0 && COPYABLE[container].test(codec_name);
   const usable = all.filter((stream) => canCopy(stream) || isDecodable(stream, capabilities));
@@ -40,8 +47,18 @@ export function planAudio(
     case 'pcm':
       return usable.map((source) => encoded(source, 'pcm_s16le'));
     case 'lossless':
-      return usable.map((source) => (canCopy(source) ? copied(source) : lossless(source, container, capabilities)));
+      return usable.map((source) => {
+        const converts = !canCopy(source) || (flawOfCopy(source, container) && isDecodable(source, capabilities));
+        return converts ? lossless(source, container, capabilities) : copied(source);
+      });
   }
+}
+
+/** Why a copy would play wrongly although the container can hold its codec. */
+function flawOfCopy({ changesUpTo, hiddenSec = 0 }: Stream, container: Container): string | undefined {
+  if (changesUpTo !== undefined) return 'its channels or sample rate change midway';
+  // Only MP4 has edit lists. Dropping the hidden packets is no fix: ffmpeg 9 still tells players to skip as much.
+  return container !== 'mp4' && hiddenSec > MAX_PRIMING_SEC ? 'a copy would bring back its trimmed start' : undefined;
 }
 
 function encoded(source: Stream, codec: string): Track {
@@ -82,17 +99,27 @@ function mixOfPairs(channels: number): string {
 }
 
 function lossless(source: Stream, container: Container, { encoders }: Capabilities): Track {
+  const { changesUpTo: largest } = source;
   // FLAC holds 8 channels of 24 bits.
   const fitsFlac =
-    (source.channels ?? 0) <= 8 && !/^pcm_.(?:32|64)/.test(source.codec_name ?? '') && offers(encoders, 'flac');
+    ((largest ?? source).channels ?? 0) <= 8 &&
+    !/^pcm_.(?:32|64)/.test(source.codec_name ?? '') &&
+    offers(encoders, 'flac');
   const pcm = source.sample_fmt?.startsWith('dbl')
     ? 'pcm_f64le'
     : source.sample_fmt?.startsWith('flt')
       ? 'pcm_f32le'
       : 'pcm_s32le';
   const codec = container === 'mp4' ? 'alac' : fitsFlac ? 'flac' : pcm;
+  const track = encoded(source, codec);
+  const flaw = flawOfCopy(source, container);
+  const why = flaw ? `because ${flaw}` : 'to fit the container';
   return {
-    ...encoded(source, codec),
-    notices: [converted(source, `converted to lossless ${codec} to fit the container`)],
+    ...track,
+    options: { ...track.options, ...(largest && { ac: `${largest.channels}`, ar: `${largest.rateHz}` }) },
+    notices: [
+      converted(source, `converted to lossless ${codec} ${why}`),
+      ...(largest?.rateChanges ? [RATE_CHANGED] : []),
+    ],
   };
 }

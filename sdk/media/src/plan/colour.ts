@@ -71,9 +71,10 @@ export function planColour(
   else if (colours.colorspace === undefined) filters.push(scale(...size.scale, ...range, 'out_range=tv'));
   else filters.push(scale(...reading, ...writing));
   filters.push(`format=${target.pixelFormat}`);
+  const params = Object.entries({ ...reservedTags(stream), ...Object.fromEntries(tags) });
   // Newer releases take the tags from the frames, older ones from the options.
-  if (tags.length > 0 && offers(known, 'setparams'))
-    filters.push(`setparams=${tags.map((tag) => tag.join('=')).join(':')}`);
+  if (params.length > 0 && offers(known, 'setparams'))
+    filters.push(`setparams=${params.map((tag) => tag.join('=')).join(':')}`);
 
   const notices = pixelNotices(stream, target.pixelFormat, flattens);
   if (isWide && target.toSdr) notices.unshift(gamutNotice(source, converts));
@@ -87,6 +88,12 @@ function coloursOf({ color_space, color_primaries = '', color_transfer = '' }: S
     color_primaries: PRIMARIES.test(color_primaries) ? color_primaries : isBt2100 ? 'bt2020' : undefined,
     color_trc: TRANSFERS.test(color_transfer) ? color_transfer : undefined,
   };
+}
+
+/** Clears the tags that have a reserved value. ffmpeg 5 passes them on, and libx265 refuses them. */
+function reservedTags({ color_space, color_primaries, color_transfer }: Stream): Record<string, string> {
+  const tags = Object.entries({ colorspace: color_space, color_primaries, color_trc: color_transfer });
+  return Object.fromEntries(tags.filter(([, value]) => value === 'reserved').map(([name]) => [name, 'unknown']));
 }
 
 /** What players assume for untagged video. If scaling changes their guess, the output needs a tag. */

@@ -57,6 +57,7 @@ function subtitle(source: Stream, container: Container): Track | undefined {
 
 function whyDropped(stream: Stream, { name, keeps }: Preset, capabilities: Capabilities): string {
   const type = stream.codec_type;
+  if (stream.isEmpty) return 'it is empty';
   if (isCover(stream)) return keeps.includes('cover') ? 'this job cannot attach it' : `${name} keeps no cover art`;
   if (type === 'audio' || type === 'video') {
     return isDecodable(stream, capabilities) ? `${name} keeps one ${type} track` : 'this ffmpeg cannot decode it';

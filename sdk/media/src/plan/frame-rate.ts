@@ -24,7 +24,7 @@ const MAX_UNPROVEN_FPS = 61;
 /** Matroska and FLV round timestamps to milliseconds. */
 const JITTER_SEC = 0.0021;
 /** B-frames leave holes at the end of a sample. */
-const MAX_REORDERED = 16;
+export const MAX_REORDERED = 16;
 
 /** Compares what the container says with the sampled timestamps. */
 export function frameRateOf({ packets }: Probe, stream: Stream): FrameRate {
@@ -56,7 +56,12 @@ export function planTiming(
   const sync = frameSyncOption(capabilities);
   if (timing === 'constant' || (timing === 'playable' && !isCredible)) {
     const message = `the variable frame rate is converted to a constant ${Number(numberOf(rate).toFixed(3))} fps`;
-    return { options: [sync, 'cfr', '-r', rate], notices: isVariable ? [{ code: 'frame_rate', message }] : [] };
+    // Before ffmpeg 7, `cfr` alone shows the frame after a pause too early and repeats the last one.
+    return {
+      filters: [`fps=${rate}:eof_action=pass`],
+      options: [sync, 'cfr', '-r', rate],
+      notices: isVariable ? [{ code: 'frame_rate', message }] : [],
+    };
   }
   // The default time base is one frame, which drops frames that come closer together.
   return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };

@@ -11,6 +11,7 @@ import { planAudio } from './audio.js';
 import { attachCover, coversOf, droppedNotices, planExtras } from './extras.js';
 import { x265LightLevels } from './hdr-metadata.js';
 import { planMetadata } from './metadata.js';
+import { planPauses } from './pauses.js';
 import { type Container, copied, type Track } from './step.js';
 import { planVideo, videoOf } from './video.js';
 
@@ -77,7 +78,7 @@ export function planPreset(request: PlanRequest): Plan {
       argv: ['-i', input, ...`-map 0:${source.index} -c copy -frames:v 1 -f image2pipe`.split(' '), file],
     })),
     argv: [
-      ...[...LOGGING, '-i', input, ...video.options],
+      ...[...LOGGING, ...video.inputOptions, '-i', input, ...video.options],
       ...mapped.flatMap((track, at) => trackOptions(track, at, preset)),
       ...covers.flatMap(({ source, file }, at) => attachCover(source, file, mapped.length + at)),
       ...(metadata.options ?? []),
@@ -119,16 +120,27 @@ function videoTrack(
   { video }: Preset,
   { probe, capabilities }: PlanRequest,
   container: Container,
-): { tracks: Track[]; options: string[] } {
-  if (video === undefined) return { tracks: [], options: [] };
+): { tracks: Track[]; inputOptions: readonly string[]; options: string[] } {
+  if (video === undefined) return { tracks: [], inputOptions: [], options: [] };
   const source = videoOf(probe, capabilities);
-  const { filters, options, timing, notices } = planVideo(probe, capabilities, video);
+  const { inputOptions, filters, options, timing, notices } = planVideo(probe, capabilities, video);
+  const pauses = planPauses(probe, source, container, capabilities);
   const isHevc = video.codec === 'hevc';
   // Apple's players refuse ffmpeg's default tag.
-  const own = { filter: filters.join(','), ...(isHevc && container === 'mp4' && { tag: 'hvc1' }) };
+  const own = {
+    filter: [...pauses.before, ...filters, ...pauses.after].join(','),
+    ...(isHevc && container === 'mp4' && { tag: 'hvc1' }),
+  };
   return {
     tracks: [{ source, codec: video.codec, options: own, notices }],
-    options: [...video.options, ...(isHevc ? x265LightLevels(probe, source) : []), ...options, ...timing],
+    inputOptions,
+    options: [
+      ...video.options,
+      ...(isHevc ? x265LightLevels(probe, source) : []),
+      ...options,
+      ...timing,
+      ...pauses.options,
+    ],
   };
 }
 

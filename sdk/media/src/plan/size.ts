@@ -1,5 +1,6 @@
 /** Plans the frame size: portrait or landscape, never enlarged, and even on both sides, as 4:2:0 requires. */
-import { type Probe, sideDataOf } from '../probe/probe.js';
+import type { Notice } from '../notice.js';
+import { demuxerOf, type Probe, sideDataOf } from '../probe/probe.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 
@@ -11,11 +12,15 @@ export interface Size extends Step {
   readonly scale: readonly string[];
 }
 
+/** A smaller change of shape is rounding, as from 1080 to 1088 lines. */
+const SAME_SHAPE = 1.02;
+/** Not every release logs a change of size, so the filter prints this number, at level `info`. */
+const SIZE_CHANGED = 20_001;
+
 /** `fit`: the limits of the long and the short side. */
 export function planSize(probe: Probe, stream: Stream, fit: readonly [number, number] | undefined): Size {
-  const rotation = numberOf(sideDataOf(probe, stream, 'Display Matrix')?.['rotation']);
   const sides = [stream.width ?? 0, stream.height ?? 0];
-  const [w = 0, h = 0] = Math.abs(Math.round(rotation)) % 180 === 90 ? sides.reverse() : sides;
+  const [w = 0, h = 0] = isTurned(probe, stream) ? sides.reverse() : sides;
   const [long, short] = fit ?? [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
   const factor = Math.min(long / Math.max(w, h), short / Math.min(w, h));
   if (factor < 1) {
@@ -33,4 +38,30 @@ export function planSize(probe: Probe, stream: Stream, fit: readonly [number, nu
   // Scaling by one pixel would blur the whole frame.
   const message = `${w}x${h} is cropped to the even size ${size.width}x${size.height}`;
   return { ...size, filters: [`crop=${size.scale.join(':')}:x=0:y=0`], notices: [{ code: 'cropped', message }] };
+}
+
+/** ffmpeg stretches every frame to the size of the first. This pads scaled frames of another shape beforehand. */
+export function keepShape(probe: Probe, stream: Stream, fit: readonly [number, number] | undefined): Step {
+  const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
+  const isRotated = has('Display Matrix');
+  // Releases differ in whether they apply these, so the first frame's shape is not known.
+  if (has('Cropping') || (isRotated ? demuxerOf(probe) !== 'mov' : has('displaymatrix'))) return {};
+  const first = { ...stream, ...probe.frames[0], side_data_list: stream.side_data_list ?? [] };
+  const { width, height } = planSize(probe, first, fit);
+  const sar = numberOf(first.sample_aspect_ratio) || 1;
+  const dar = ((width / height) * (isTurned(probe, stream) ? 1 / sar : sar)).toFixed(5);
+  const w = `if(lt(dar*${SAME_SHAPE},${dar}),2*round(iw*${dar}/dar/2),iw)`;
+  const h = `if(gt(dar/${SAME_SHAPE},${dar}),2*round(ih*dar/${dar}/2),ih)`;
+  const report = `if(gt(abs(ow-${width})+abs(oh-${height}),2),0*print(${SIZE_CHANGED},32))`;
+  return { filters: [`pad=w='${w}':h='${h}':x=(ow-iw)/2:y='(oh-ih)/2+${report}'`] };
+}
+
+/** What {@link keepShape} reported in ffmpeg's log. */
+export function sizeNotices(log: string): Notice[] {
+  const message = 'the frame size or shape changes midway; later frames are fitted into the first size';
+  return log.includes(`[info] ${SIZE_CHANGED}.000000`) ? [{ code: 'size_changed', message }] : [];
+}
+
+function isTurned(probe: Probe, stream: Stream): boolean {
+  return Math.abs(Math.round(numberOf(sideDataOf(probe, stream, 'Display Matrix')?.['rotation']))) % 180 === 90;
 }

@@ -6,11 +6,11 @@ import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import type { Probe } from '../probe/probe.js';
-import { describe, isDecodable, mainVideo, numberOf, type Stream, tracksOf } from '../probe/streams.js';
+import { describe, isDecodable, mainVideo, numberOf, type Stream, tagOf, tracksOf } from '../probe/streams.js';
 import { type ColourTarget, planColour } from './colour.js';
 import { frameRateOf, planTiming, type Timing } from './frame-rate.js';
 import { planSideData } from './hdr-metadata.js';
-import { planSize } from './size.js';
+import { keepShape, planSize } from './size.js';
 import type { Step } from './step.js';
 
 /** What the video becomes. */
@@ -27,6 +27,8 @@ export interface VideoTarget extends ColourTarget {
 export interface VideoPlan {
   /** The input stream. */
   readonly index: number;
+  /** Options before `-i`. */
+  readonly inputOptions: readonly string[];
   /** To be joined with commas. */
   readonly filters: readonly string[];
   /** Output options: colour tags and field order. */
@@ -50,20 +52,24 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
   const rate = doubles ? source.rate.replace(/^\d+/, (top) => `${2 * Number(top)}`) : source.rate;
   const timing = planTiming({ ...source, rate }, target.timing ?? 'playable', capabilities);
   const size = planSize(probe, stream, target.fit);
+  const decoder = alphaDecoder(stream, capabilities);
+  const decoded = decoder === undefined ? stream : { ...stream, pix_fmt: 'yuva420p' };
   const steps: Step[] = [];
   if (order !== undefined) {
     steps.push(deinterlacer ? deinterlace(deinterlacer, order, target, capabilities) : keepFields(order, target));
   }
   steps.push(
     size,
-    planColour(stream, size, { ...target, keepsFields: order !== undefined && !deinterlacer }, capabilities),
+    planColour(decoded, size, { ...target, keepsFields: order !== undefined && !deinterlacer }, capabilities),
+    keepShape(probe, stream, target.fit),
     planSideData(probe, stream, target.toSdr, capabilities),
   );
   // `scale` makes up for rounded sides with the pixel aspect, which is right for anamorphic video only.
   if (Math.abs((numberOf(stream.sample_aspect_ratio) || 1) - 1) < 0.005) steps.push({ filters: ['setsar=1'] });
   return {
     index: stream.index,
-    filters: steps.flatMap(({ filters = [] }) => filters),
+    inputOptions: decoder === undefined ? [] : [`-c:${stream.index}`, decoder],
+    filters: [...steps, timing].flatMap(({ filters = [] }) => filters),
     options: steps.flatMap(({ options = [] }) => options),
     timing: timing.options ?? [],
     width: size.width,
@@ -82,6 +88,13 @@ export function videoOf({ streams, label }: Probe, capabilities: Capabilities): 
   }
   if (isDecodable(stream, capabilities)) return stream;
   throw new MediaError('input_unsupported', `this ffmpeg cannot decode ${describe(stream)} of ${label}`);
+}
+
+/** WebM stores alpha beside the frames, and ffmpeg's own VP8 and VP9 decoders ignore it. */
+function alphaDecoder({ codec_name, pix_fmt, tags }: Stream, { decoders }: Capabilities): string | undefined {
+  if (tagOf(tags, 'alpha_mode') !== '1' || pix_fmt !== 'yuv420p') return undefined;
+  const decoder = codec_name === 'vp9' ? 'libvpx-vp9' : codec_name === 'vp8' ? 'libvpx' : undefined;
+  return decoder !== undefined && offers(decoders, decoder) ? decoder : undefined;
 }
 
 function fieldOrderOf({ frames }: Probe, { field_order = '' }: Stream): 'tff' | 'bff' | undefined {

@@ -6,7 +6,7 @@ export type Tags = Readonly<Record<string, string>>;
 /** One entry of a `side_data_list`. */
 export type SideData = Readonly<Record<string, string | number>>;
 
-/** The fields of `-show_streams` that are used. */
+/** The fields of `-show_streams` that are used, and what further probes found. */
 export interface Stream {
   readonly index: number;
   readonly codec_type?: string;
@@ -33,6 +33,12 @@ export interface Stream {
   readonly disposition?: Readonly<Record<string, number>>;
   readonly tags?: Tags;
   readonly side_data_list?: readonly SideData[];
+  /** An audio track without packets. */
+  readonly isEmpty?: boolean;
+  /** How much audio an edit list hides at the start. */
+  readonly hiddenSec?: number;
+  /** The largest values, if the audio format changes midway. */
+  readonly changesUpTo?: { readonly channels: number; readonly rateHz: number; readonly rateChanges: boolean };
 }
 
 /** Reads `2.5`, `30000/1001` or `16:9`. Zero for anything else, such as `N/A` and `0/0`. */

@@ -18,13 +18,15 @@ export interface Expected extends Length {
   /** The input's name in messages. */
   readonly label: string;
   readonly streams: readonly (Length & { readonly type: string; readonly codec: string })[];
-  /** How much shorter the output may be. */
+  /** The length of the whole input, if its header states it. Otherwise zero. */
+  readonly statedSec: number;
+  /** How much shorter or longer the output may be. */
   readonly slackSec: number;
   readonly tolerance: Tolerance;
 }
 
 /** Covers the priming and padding of audio codecs. */
-const MIN_SLACK_SEC = 0.25;
+export const MIN_SLACK_SEC = 0.25;
 /** FLAC states its exact length, which tells a lost frame from an appended tag. */
 const FLAC_SLACK_SEC = 0.01;
 const SLACK_FRAMES = 2;
@@ -55,6 +57,10 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
     label: probe.label,
     streams,
     durationSec: longest || (isWhole ? Math.max(0, whole) : 0),
+    statedSec:
+      isFirm && isKnown && whole > 0
+        ? Math.max(numberOf(probe.format.duration), ...probe.streams.map((stream) => endOf(probe, stream)))
+        : 0,
     isFirm: streams.every((stream) => stream.isFirm),
     slackSec: Math.max(
       demuxerOf(probe) === 'flac' ? FLAC_SLACK_SEC : MIN_SLACK_SEC,

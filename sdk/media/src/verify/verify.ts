@@ -2,10 +2,11 @@
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import type { Plan } from '../plan/plan.js';
+import { sizeNotices } from '../plan/size.js';
 import type { Probe } from '../probe/probe.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import { complaintsIn, incomplete, partOf, rejectOrNote } from './damage.js';
-import { type Expected, endOf, typeOf } from './expected.js';
+import { type Expected, endOf, MIN_SLACK_SEC, typeOf } from './expected.js';
 
 interface Shortfall {
   readonly text: string;
@@ -28,7 +29,8 @@ export function verifyOutput({ expected, allowDamaged }: Plan, output: Probe, lo
       `the output for ${expected.label} lacks the planned ${missing.type} track (${missing.codec})`,
     );
   }
-  if (notices.length > 0) return notices;
+  if (notices.length > 0) return [...notices, ...sizeNotices(log)];
+  notices.push(...sizeNotices(log), ...excessOf(expected, output));
   const { error } = complaintsIn(log, expected.tolerance);
   if (shortfall)
     notices.push({
@@ -70,6 +72,14 @@ function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[]
     // Matroska lists a video track even if no frame was written.
     return type === 'video' && stream?.pix_fmt === undefined ? undefined : stream;
   });
+}
+
+/** A notice only: the header of joined files describes the first. */
+function excessOf({ statedSec, slackSec }: Expected, output: Probe): Notice[] {
+  const madeSec = numberOf(output.format.duration);
+  if (statedSec === 0 || madeSec <= statedSec + Math.max(slackSec, MIN_SLACK_SEC)) return [];
+  const message = `the output lasts ${madeSec.toFixed(1)} s, but the input announces ${statedSec.toFixed(1)} s`;
+  return [{ code: 'longer', message }];
 }
 
 function shortfallOf(

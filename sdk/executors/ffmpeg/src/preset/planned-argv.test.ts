@@ -43,21 +43,28 @@ const subtitle = fc.record({ codec_type: oneOf('subtitle'), codec_name: oneOf('m
 it('every planned command passes the validator for gateway jobs, whatever the file says', () => {
   const versions = oneOf('N-47683-g0e8eb07980-static 4.4.2 5.1.6 6.1.1 7.1 9.0.2');
   const files = memorySession({ 'in.mov': '\0' });
-  const property = fc.property(fc.tuple(video, audio, subtitle), tags, versions, (streams, tags, version) => {
-    const probe = {
-      label: '',
-      format: { tags },
-      streams: streams.map((stream, index) => ({ ...stream, index })),
-      packets: [],
-      frames: [],
-      log: '',
-    };
-    const capabilities = { version, encoders: [], filters: [] };
-    for (const { name, extension } of PRESETS) {
-      const { argv } = planPreset({ preset: name, probe, capabilities, input: 'in.mov', output: `out${extension}` });
-      const verdict = checkArgv({ tool: 'ffmpeg', argv, files, version });
-      expect(verdict.verdict, verdict.message).toBe('allow');
-    }
-  });
+  const property = fc.property(
+    fc.tuple(video, audio, subtitle),
+    tags,
+    versions,
+    fc.boolean(),
+    (streams, tags, version, isIndexed) => {
+      const probe = {
+        label: '',
+        format: { tags, format_name: 'mov' },
+        streams: streams.map((stream, index) => ({ ...stream, index, ...(isIndexed && { nb_frames: '25' }) })),
+        packets: [],
+        lastPackets: [{ pts_time: '1', duration_time: '9' }],
+        frames: [],
+        log: '',
+      };
+      const capabilities = { version, encoders: [], filters: [] };
+      for (const { name, extension } of PRESETS) {
+        const { argv } = planPreset({ preset: name, probe, capabilities, input: 'in.mov', output: `out${extension}` });
+        const verdict = checkArgv({ tool: 'ffmpeg', argv, files, version });
+        expect(verdict.verdict, verdict.message).toBe('allow');
+      }
+    },
+  );
   fc.assert(property, { seed: 1, numRuns: 100 });
 });

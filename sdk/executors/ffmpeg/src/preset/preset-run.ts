@@ -14,6 +14,7 @@ import {
   type PlanRequest,
   type Probe,
   planPreset,
+  probeCopiedAudio,
   probeMedia,
   probeOutput,
   verifyOutput,
@@ -64,9 +65,12 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
   const { preset, names, input, output, run } = job;
   let stderrTail = '';
   try {
+    const ffprobe = prober(job, 'input');
+    const ffmpeg = async (argv: string[]): Promise<string> => (await prepare(argv, job)).log;
+    const probe = await probeMedia(input, ffprobe, basename(realPath(names, input)));
     const request: PlanRequest = {
       preset: preset.name,
-      probe: await probeMedia(input, prober(job, 'input'), basename(realPath(names, input))),
+      probe: await probeCopiedAudio(input, probe, preset.name, { ffprobe, ffmpeg }),
       capabilities: { ...run.services.capabilities, version: run.services.programs.version },
       input,
       output,
@@ -114,12 +118,17 @@ type Encoded = Omit<PresetEnd, 'report'> & { readonly log: string };
 
 async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Promise<Encoded> {
   for (const command of before) {
-    const end = await encode(command.argv, 0, { ...job, run: { ...job.run, progress: () => undefined } });
+    const end = await prepare(command.argv, job);
     if (end.exitCode !== 0) return end;
   }
   const end = await encode(argv, expected.durationSec, job);
   for (const { file } of before) await rm(join(job.run.sessionDir, file), { force: true });
   return end;
+}
+
+/** Runs a command that does not count as progress. */
+function prepare(argv: readonly string[], job: PresetJob): Promise<Encoded> {
+  return encode(argv, 0, { ...job, run: { ...job.run, progress: () => undefined } });
 }
 
 async function encode(argv: readonly string[], durationSec: number, job: PresetJob): Promise<Encoded> {

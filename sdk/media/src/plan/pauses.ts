@@ -1,0 +1,61 @@
+/** Plans for frames that stay for long, as in screen recordings, slide shows and animations. */
+import { type Capabilities, frameSyncOption, offers } from '../capabilities.js';
+import { demuxerOf, type Probe } from '../probe/probe.js';
+import { numberOf, type Stream } from '../probe/streams.js';
+import { endOf } from '../verify/expected.js';
+import { frameRateOf, MAX_REORDERED } from './frame-rate.js';
+import type { Container } from './step.js';
+
+/** How much longer than the nominal time a frame must stay to count as a pause. */
+const MIN_PAUSE_SEC = 0.15;
+/** A longer last frame is taken for a wrong header. */
+const MAX_HOLD_SEC = 6 * 3600;
+const STORES_DURATIONS = /^(?:mov|matroska|gif|apng)$/;
+
+/** Filters around those of the video plan, and output options. They apply to the whole video only. */
+export interface PausePlan {
+  readonly before: string[];
+  readonly after: string[];
+  readonly options: string[];
+}
+
+/** Makes the output end when the input does. */
+export function planPauses(probe: Probe, stream: Stream, container: Container, capabilities: Capabilities): PausePlan {
+  const frameSec = 1 / numberOf(frameRateOf(probe, stream).rate);
+  const isPause = (seconds: number): boolean => seconds > frameSec + MIN_PAUSE_SEC;
+  const [first, last] = [shown(probe.packets), shown(probe.lastPackets ?? [])];
+  const { atSec = 0, forSec = 0 } = last.at(-1) ?? {};
+  // With B-frames, an MP4's packet durations are in decoding order. A fragmented one may announce more than it has.
+  const isIndexed = last.length > 0 && demuxerOf(probe) === 'mov' && stream.nb_frames !== undefined;
+  const heldSec = isIndexed ? Math.max(frameSec, endOf(probe, stream) - atSec) : forSec;
+  const endSec = atSec + heldSec - numberOf(probe.format.start_time);
+  const holds = STORES_DURATIONS.test(demuxerOf(probe)) && isPause(heldSec) && heldSec <= MAX_HOLD_SEC;
+  const plan: PausePlan = { before: [], after: [], options: [] };
+  if (holds && offers(capabilities.filters, 'tpad')) {
+    // Encoders forget the last frame's duration, so it is repeated. The repeats may start only at its end.
+    plan.before.push(
+      `tpad=stop_mode=clone:stop_duration=${endSec.toFixed(3)}`,
+      `trim=end=${(endSec + frameSec / 2).toFixed(3)}`,
+    );
+  } else if (isIndexed && last.some((frame) => isPause(frame.atSec + frame.forSec - atSec))) {
+    // Newer releases believe those durations, and would repeat an earlier pause at the end.
+    plan.after.push(`trim=end=${endSec.toFixed(3)}`);
+    // `setts` learnt durations in the release that brought `-fps_mode`.
+    if (frameSyncOption(capabilities) === '-fps_mode')
+      plan.options.push('-bsf:v:0', `setts=pts=PTS:dts=DTS:duration=${frameSec.toFixed(6)}/TB`);
+  }
+  const hasGaps = [first.slice(0, MAX_REORDERED), last.slice(-MAX_REORDERED)].some((frames) =>
+    frames.some((frame, at) => isPause(frame.atSec - (frames[at - 1] ?? frame).atSec)),
+  );
+  // The MP4 muxer takes the duration from decoding times. B-frames delay them by a pause near either end.
+  if (container === 'mp4' && (holds || hasGaps)) plan.options.push('-bf:v', '0');
+  return plan;
+}
+
+/** In display order, without the frames that an edit list hides. */
+function shown(packets: Probe['packets']): { atSec: number; forSec: number }[] {
+  return packets
+    .filter(({ pts_time, flags }) => pts_time !== undefined && !flags?.includes('D'))
+    .map(({ pts_time, duration_time }) => ({ atSec: numberOf(pts_time), forSec: numberOf(duration_time) }))
+    .sort((a, b) => a.atSec - b.atSec);
+}

@@ -1,0 +1,45 @@
+/** Finds what a copy of an audio track would get wrong. This can read the whole file, so other presets skip it. */
+import { fileArgument } from '../file-argument.js';
+import { PRESETS } from '../presets.js';
+import { demuxerOf, type Ffprobe, type Probe, packetsOf } from './probe.js';
+import { isDecodable, numberOf, type Stream } from './streams.js';
+
+interface Programs {
+  readonly ffprobe: Ffprobe;
+  /** @returns the log, also after an exit code other than 0: the encode will report the fault */
+  ffmpeg(argv: string[]): Promise<string>;
+}
+
+/** ffmpeg rebuilds its filters when the format changes, so this logs one frame of each format. */
+const SHOW_FORMATS = "aselect='eq(n,0)',ashowinfo";
+const FORMAT = /\bfmt:\w{1,8} channels:(\d{1,2}) chlayout:.{1,200}? rate:(\d{1,6}) /g;
+
+/** Completes the result of `probeMedia` for this preset. */
+export async function probeCopiedAudio(file: string, probe: Probe, preset: string, programs: Programs): Promise<Probe> {
+  if (PRESETS.find(({ name }) => name === preset)?.audio.mode !== 'lossless') return probe;
+  const streams: Stream[] = [];
+  for (const stream of probe.streams) {
+    const hasAudio = stream.codec_type === 'audio' && !stream.isEmpty;
+    streams.push(hasAudio ? await examine(file, demuxerOf(probe), stream, programs) : stream);
+  }
+  return { ...probe, streams };
+}
+
+async function examine(file: string, demuxer: string, stream: Stream, programs: Programs): Promise<Stream> {
+  if (demuxer === 'mov') {
+    const { packets } = await packetsOf(file, programs.ffprobe, stream, '%+#1');
+    return { ...stream, hiddenSec: Math.max(0, -numberOf(packets?.[0]?.pts_time)) };
+  }
+  // A broadcast describes AAC in every frame, Matroska and MP4 once per track.
+  if (demuxer === 'matroska' || !stream.codec_name?.startsWith('aac') || !isDecodable(stream)) return stream;
+  const scan = `-map 0:${stream.index} -af ${SHOW_FORMATS} -f null -`.split(' ');
+  const log = await programs.ffmpeg(['-nostats', '-i', fileArgument(file), ...scan]);
+  const formats = [...log.matchAll(FORMAT)];
+  const channels = new Set([stream.channels ?? 0, ...formats.map((format) => Number(format[1]))]);
+  const rates = new Set([numberOf(stream.sample_rate), ...formats.map((format) => Number(format[2]))]);
+  if (channels.size === 1 && rates.size === 1) return stream;
+  return {
+    ...stream,
+    changesUpTo: { channels: Math.max(...channels), rateHz: Math.max(...rates), rateChanges: rates.size > 1 },
+  };
+}
