@@ -3,6 +3,10 @@ import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vite
 
 const beside = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
+// Loading a CA bundle triples the start-up time of every Node process. Only tests that reach a registry put it back.
+process.env['REELHOST_REGISTRY_CA'] ??= process.env['NODE_EXTRA_CA_CERTS'] ?? '';
+delete process.env['NODE_EXTRA_CA_CERTS'];
+
 export const NOT_TESTS = ['**/node_modules/**', '**/dist/**'];
 
 /** What the quick and the long suite share. */

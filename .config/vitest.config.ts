@@ -1,9 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
 
-// These tests trust only CAs of their own, and loading a bundle triples the start-up time of every Node process.
-delete process.env['NODE_EXTRA_CA_CERTS'];
-
 /** The suite of `npm test`. It takes less than five minutes on two cores. */
 export default defineConfig({
   test: {

@@ -9,7 +9,9 @@ export default defineConfig({
     exclude: NOT_TESTS,
     maxWorkers: 3,
     sequence: {
-      sequencer: slowFirst(/\/(soak|slow-upload|host-deaths|sandbox-corpus|grammar|real-media|parity|race)\./),
+      sequencer: slowFirst(
+        /\/(soak|slow-upload|host-deaths|sandbox-corpus|grammar|real-media|parity|race|packed-install|deaths)\./,
+      ),
     },
     testTimeout: 900_000,
     hookTimeout: 300_000,
