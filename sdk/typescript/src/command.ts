@@ -67,13 +67,12 @@ export async function runCommand(
   const name = basename(program);
   const { cwd, env, input, check = true, maxOutputBytes = MAX_OUTPUT_BYTES } = options;
   const stdio: SpawnOptions['stdio'] = [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'];
-  const child = spawn(program, args, { cwd, env: env ?? process.env, stdio, detached: true });
+  const child = guardGroup(() => spawn(program, args, { cwd, env: env ?? process.env, stdio, detached: true }));
   const group = child.pid;
   if (group === undefined) {
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`);
   }
-  guardGroup(group);
   let killTimer: NodeJS.Timeout | undefined;
   const abort = (): void => {
     signalGroup(group, 'SIGTERM');

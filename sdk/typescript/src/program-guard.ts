@@ -94,19 +94,34 @@ let shared: ProgramGuard | undefined;
 let running = 0;
 let idle: NodeJS.Timeout | undefined;
 
-/** A program has started as the leader of this process group. All such programs share one guard. */
-export function guardGroup(group: number): void {
-  clearTimeout(idle);
-  running += 1;
+/**
+ * Calls `launch`, which spawns the leader of a process group, and guards that group. The shared guard starts first, so
+ * only a kill between the spawn and one write to a pipe leaves the program running.
+ */
+export function guardGroup(launch: () => ChildProcess): ChildProcess {
   shared ??= createProgramGuard();
-  shared.watch(group, '');
   shared.start().catch(() => undefined);
+  try {
+    const child = launch();
+    if (child.pid !== undefined) {
+      shared.watch(child.pid, '');
+      running += 1;
+    }
+    return child;
+  } finally {
+    stopWhenIdle();
+  }
 }
 
 /** The group has ended. The shared guard ends a moment after the last one. */
 export function releaseGroup(group: number): void {
   shared?.release(group);
   running -= 1;
+  stopWhenIdle();
+}
+
+function stopWhenIdle(): void {
+  clearTimeout(idle);
   if (running > 0) return;
   idle = setTimeout(() => {
     void shared?.stop();

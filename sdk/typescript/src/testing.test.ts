@@ -164,9 +164,11 @@ describe('a program of a job', () => {
 
 it('a program ends when its executor is killed', async () => {
   const dir = folder();
-  const sleeper = 'require("node:fs").writeFileSync("pid", String(process.pid)); setInterval(() => {}, 1000)';
+  // Its input ends once run() has finished starting it.
+  const sleeper = `process.stdin.resume().on('end', () => require('node:fs').writeFileSync('pid', String(process.pid)));
+    setInterval(() => {}, 1000)`;
   const executor = `import { runTask } from '@reelhost/sdk/testing';
-    await runTask((_args, { run }) => run(${JSON.stringify(node(sleeper))}, { cwd: ${JSON.stringify(dir)} }));`;
+    await runTask((_args, { run }) => run(${JSON.stringify(node(sleeper))}, { cwd: ${JSON.stringify(dir)}, input: '' }));`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', executor], { stdio: 'inherit' });
   const pid = (): string => (existsSync(join(dir, 'pid')) ? readFileSync(join(dir, 'pid'), 'utf8') : '');
   await expect.poll(pid, { timeout: 20_000 }).not.toBe('');
