@@ -48,7 +48,9 @@ function copyDependencies() {
     ]),
   );
   for (const folder of places.keys()) {
-    for (const name of Object.keys(manifestIn(folder).dependencies ?? {})) {
+    const { dependencies = {}, peerDependencies = {}, peerDependenciesMeta = {} } = manifestIn(folder);
+    const peers = Object.keys(peerDependencies).filter((name) => peerDependenciesMeta[name]?.optional !== true);
+    for (const name of [...Object.keys(dependencies), ...peers]) {
       if (WORKSPACES.has(name)) continue;
       const parent = parentOf(name, folder);
       const source = join(parent, 'node_modules', name);

@@ -8,6 +8,8 @@ import { fileURLToPath } from 'node:url';
  * @property {string} name
  * @property {string} version
  * @property {boolean} [private]
+ * @property {Record<string, string>} [peerDependencies]
+ * @property {Record<string, {optional?: boolean}>} [peerDependenciesMeta]
  * @property {string[]} workspaces
  * @property {string[]} files
  * @property {Record<string, string | {types: string, default: string}>} exports
