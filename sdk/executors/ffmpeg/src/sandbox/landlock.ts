@@ -2,9 +2,8 @@
  * Linux, second choice: Landlock rules set by `setpriv` of util-linux 2.41 or newer. It needs no namespaces, so it
  * works where unprivileged user namespaces are blocked, and in most containers.
  *
- * Landlock closes the files only. The first of these that passes the self-test closes the network: a system call filter
- * (seccomp.ts), or a network namespace of its own (`unshare`). Otherwise the network stays open, and status and log
- * show it.
+ * Landlock closes the files only. A seccomp filter (seccomp.ts) closes the network. Without it, a network namespace
+ * (`unshare`) stops IP traffic but not Unix sockets that have a path, so status and log show the network as open.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
@@ -72,7 +71,7 @@ export function landlock(
   const before = guard.kind === 'namespace' ? [guard.unshare, '--user', '--map-current-user', '--net', '--'] : [];
   return {
     name: 'landlock',
-    network: guard.kind === 'nothing' ? 'open' : 'closed',
+    network: guard.kind === 'filter' ? 'closed' : 'open',
     showsFiles: false,
     wrap({ program, argv, sessionDir, environment, files = [], reads = [], devices }: SandboxCommand): WrappedCommand {
       const own = [

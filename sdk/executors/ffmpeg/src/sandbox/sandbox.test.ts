@@ -42,7 +42,9 @@ function describeSandbox(name: string) {
   let home: string;
   let session: string;
   beforeAll(async () => {
-    expect(sandbox?.network, notes.join('\n')).toBe(name === 'landlock' ? 'open' : 'closed');
+    expect(sandbox?.network, notes.join('\n')).toBe(
+      name === 'landlock' || name.endsWith('namespace') ? 'open' : 'closed',
+    );
     home = join(folder, name.replaceAll(' ', '-'));
     session = join(home, 'session');
     await mkdir(session, { recursive: true });
@@ -133,8 +135,8 @@ function describeSandbox(name: string) {
         ['-i', `http://127.0.0.1:${trap.tcp}/in.mp4`, '-t', '1', '-rw_timeout', '500000', 'got.mp4'],
         ['-f', 'lavfi', '-i', `movie=tcp\\\\://127.0.0.1\\\\:${trap.tcp}`, '-frames:v', '1', 'g.png'],
       ];
-      for (const argv of attempts.slice(0, sandbox.network === 'closed' ? 4 : 2)) await ffmpeg(sandbox, ...argv);
-      expect(await trap.reached()).toEqual(sandbox.network === 'closed' ? [] : ['tcp', 'udp']);
+      for (const argv of attempts.slice(0, name === 'landlock' ? 2 : 4)) await ffmpeg(sandbox, ...argv);
+      expect(await trap.reached()).toEqual(name === 'landlock' ? ['tcp', 'udp'] : []);
     } finally {
       await trap.close();
     }
