@@ -18,8 +18,9 @@ test.runIf(requires('root'))('a folder in /tmp that another user took first', as
   context.onTestFinished(() => rmSync(shared, { recursive: true }));
   chmodSync(shared, 0o1777);
   // The running Node may lie in a home folder that the owner cannot enter.
-  const node = join(shared, 'node');
-  copyFileSync(process.execPath, node);
+  const isReachable = spawnSync(process.execPath, ['--version'], { uid: OWNER, gid: OWNER }).status === 0;
+  const node = isReachable ? process.execPath : join(shared, 'node');
+  if (!isReachable) copyFileSync(process.execPath, node);
   const home = join(shared, 'home');
   const taken = join(shared, `tay-${OWNER}`);
   for (const [folder, user] of [
