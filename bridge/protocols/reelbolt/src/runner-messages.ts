@@ -37,6 +37,11 @@ const capabilityFields = {
   maxOutputBytes: count,
 };
 
+/** Lists that jobs can require entries of. They are not in the specification, which lets optional fields be added. */
+const namesOut = z.array(name).max(2_048).readonly().optional();
+/** Another runner may use the same field for something else. It is then ignored, like any unknown field. */
+const names = namesOut.catch(undefined).optional();
+
 /** `hello.capabilities` for a gateway (Capabilities). Self-reported, so untrusted. */
 const capabilities = z.object({
   ...capabilityFields,
@@ -45,6 +50,11 @@ const capabilities = z.object({
   container: name,
   containerMode: absent(name),
   jobTypes: z.array(name).max(256),
+  encoders: names,
+  hardwareEncoders: names,
+  filters: names,
+  ops: names,
+  labels: names,
 });
 export type Capabilities = z.infer<typeof capabilities>;
 
@@ -58,6 +68,10 @@ const capabilitiesOut = z.strictObject({
   jobTypes: z.array(name).max(256),
   /** Not in the document, which lets optional fields be added: encoders on a graphics processor that work here. */
   hardwareEncoders: z.array(name).max(64).readonly().optional(),
+  encoders: namesOut,
+  filters: namesOut,
+  ops: namesOut,
+  labels: namesOut,
 });
 
 const deviceFields = {
@@ -87,7 +101,13 @@ const failFields = { ...fence, ...opError.shape };
 
 export const fromRunner = {
   hello: {
-    read: z.object({ protocolVersion: protocolVersionText, auth, capabilities, running: absent(heldJobs) }),
+    read: z.object({
+      protocolVersion: protocolVersionText,
+      auth,
+      capabilities,
+      running: absent(heldJobs),
+      superseded: count.catch(0).optional(),
+    }),
     write: z.strictObject({
       protocolVersion: protocolVersionText,
       auth: z.discriminatedUnion('kind', [z.strictObject(deviceFields), z.strictObject(poolFields)]),
@@ -97,6 +117,8 @@ export const fromRunner = {
         { error: `container "none" allows no ${CONTAINER_JOB_TYPE} and no runtimeImageDigest` },
       ),
       running: heldJobsOut.optional(),
+      /** Not in the specification: recent closes with 4409. They mean that another host uses the same identity. */
+      superseded: count.optional(),
     }),
   },
   heartbeat: {
