@@ -13,14 +13,57 @@ export interface BrokerAddressFile {
   readonly socket: string;
 }
 
-/** `bridge.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
+/** `broker.policy.json`: what `reelhost up` tells the broker about the host. Written at every change. */
+export interface BrokerPolicyFile {
+  readonly schema: 'reelhost.broker-policy/1';
+  /** Changes with the content. The broker reports the one in force. */
+  readonly revision: string;
+  /** Capacity by name. */
+  readonly resources: Readonly<Record<string, number>>;
+  /** The host is stopping: no job starts, except ops of open sessions. */
+  readonly draining: boolean;
+  /** By task name, whichever executor serves it. */
+  readonly tasks: Readonly<Record<string, WorkPolicy>>;
+  readonly executors: readonly ExecutorPolicy[];
+  /** The latest unexpected exits of executors, oldest first. */
+  readonly exits: readonly ExecutorExit[];
+}
+
+/** What each job of a task or an executor needs. */
+export interface WorkPolicy {
+  readonly uses: Readonly<Record<string, number>>;
+  /** It takes the whole host. */
+  readonly exclusive: boolean;
+  /** It starts while the work gate is closed. */
+  readonly ignorePause: boolean;
+}
+
+/** A running executor. Every connection from its process group belongs to it. */
+export interface ExecutorPolicy extends WorkPolicy {
+  readonly name: string;
+  readonly group: number;
+  /** How long it may be silent in a job. */
+  readonly silentMs?: number;
+  /** It gets no new job, and an interruption is not the job's fault. */
+  readonly stopping: boolean;
+}
+
+export interface ExecutorExit {
+  readonly name: string;
+  readonly group: number;
+  readonly signal: string | null;
+  readonly code: number | null;
+}
+
+/** `bridge.status.json` and `bencher.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';
   readonly pid: number;
+  readonly protocol?: string;
   readonly gateway: string;
   /** Device id or worker name. */
   readonly name: string;
-  readonly kind: 'device' | 'pool';
+  readonly kind: 'device' | 'pool' | 'runner';
   readonly version: string;
   readonly since: string;
   readonly reason?: string;
@@ -38,6 +81,8 @@ export interface BridgeStatusFile extends BridgeView {
 export interface BridgeView {
   readonly state: string;
   readonly healthy: boolean;
+  /** What to do about an unhealthy state. */
+  readonly fix?: string | null;
   readonly runnerId: string | null;
   readonly slots: number;
   readonly freeSlots: number;
@@ -54,10 +99,10 @@ export interface BridgeView {
 export interface BridgeJob {
   readonly jobId: string;
   readonly jobType: string;
-  readonly epoch: number;
+  readonly epoch: number | null;
   readonly sessionId: string | null;
   /** How long the lease can still be trusted. */
-  readonly leaseLeftMs: number;
+  readonly leaseLeftMs: number | null;
   readonly op: string | null;
   /** It has ended here; the gateway has not confirmed that yet. */
   readonly ending: boolean;
@@ -104,10 +149,15 @@ export const MAX_NOTE_CHARS = 200;
 
 export const HOST_FILES = {
   brokerAddress: 'broker.address.json',
+  brokerPolicy: 'broker.policy.json',
+  bencherStatus: 'bencher.status.json',
   bridgeStatus: 'bridge.status.json',
   bridgeControl: 'bridge.control.json',
   guestStatus: 'guest.status.json',
   upStatus: 'up.status.json',
+  upLock: 'up.lock',
+  /** A folder: requests of commands to `reelhost up`, and its replies. */
+  upRequests: 'up.requests',
   /** A folder: the log of `reelhost up` and its parts. */
   hostLog: 'up.logs',
 } as const;
