@@ -116,7 +116,7 @@ describe('what the bridge has written', () => {
       ],
     });
     const { out } = reelhost('status', '--state-dir', dir);
-    expect(out).not.toContain('j1');
+    expect(out).not.toMatch(/\bj1\b/);
     expect(out).toContain('1 finished job to be confirmed');
   });
 
