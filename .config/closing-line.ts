@@ -4,10 +4,13 @@
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
-import type { UserConsoleLog } from 'vitest';
+import { stripVTControlCharacters } from 'node:util';
+import type { SerializedError, UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, TestSpecification } from 'vitest/node';
 import { SKIP_NOTICE } from '../fixtures/harness/prerequisites.js';
 import { countsLine, type SuiteRecord } from '../fixtures/harness/suite-record.js';
+
+const MAX_ERROR_CHARS = 900;
 
 export default class ClosingLine implements Reporter {
   readonly #record: SuiteRecord = { notRun: [], passed: [], failed: [], skipped: [], unexplained: [] };
@@ -34,13 +37,15 @@ export default class ClosingLine implements Reporter {
     const failedBefore = record.failed.length;
     for (const test of module.children.allTests()) {
       const name = `${file} > ${test.fullName}`;
-      const { state } = test.result();
+      const { state, errors } = test.result();
+      this.#noteError(name, errors?.[0]);
       record[state === 'pending' ? 'failed' : state].push(name);
       if (state === 'skipped' && module.ok() && !this.#modulesWithNotice.has(module.id)) record.unexplained.push(name);
       if ((test.diagnostic()?.retryCount ?? 0) > 0) this.#retried.push(`retried: ${name}`);
     }
     // A file that failed to load, or whose after-hook found leftovers, counts as one failure.
     if (module.state() === 'failed' && record.failed.length === failedBefore) record.failed.push(file);
+    this.#noteError(file, module.errors()[0]);
     record.notRun = record.notRun.filter((other) => other !== file);
     this.#save();
   }
@@ -51,6 +56,13 @@ export default class ClosingLine implements Reporter {
     const notRun = this.#record.notRun.map((file) => `not run: ${file}`);
     const lines = [...this.#notices, ...this.#retried, ...notRun, countsLine([this.#record])];
     process.stdout.write(`\n${lines.join('\n')}\n`);
+  }
+
+  #noteError(name: string, error: SerializedError | undefined): void {
+    if (error === undefined) return;
+    const text = `line ${error.stacks?.[0]?.line ?? '?'}: ${error.message} ${error['diff'] ?? ''}`;
+    const line = stripVTControlCharacters(text).replace(/\s+/g, ' ').slice(0, MAX_ERROR_CHARS);
+    this.#record.errors = { ...this.#record.errors, [name]: line };
   }
 
   #save(): void {
