@@ -39,6 +39,8 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
   switch (request.what) {
     case 'stats':
       return answer(core, peer, request, statsText(core), null);
+    case 'resources':
+      return refuse(core, peer, request, 'invalid_inspect', 'this broker has no resources');
     case 'runtimes':
       return answer(core, peer, request, runtimesText(core), null);
     case 'job':

@@ -92,4 +92,11 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   watch,
   watch_registry: watchRegistry,
   inspect,
+  retry: notYet,
+  reload_policy: notYet,
+  executor_exited: notYet,
 };
+
+function notYet(core: Core, peer: Peer, request: Request): void {
+  refuse(core, peer, request, 'unknown_message', `this broker does not serve ${request.type}`);
+}

@@ -3,6 +3,7 @@
  * ignores unknown fields. The files in sdk/conformance/corpus show each message, and a test compares the broker's own
  * messages with them.
  */
+import type { ResourceCounts } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
 import type { ConnectionMode, ProgressReport } from './request-messages.js';
 
@@ -92,6 +93,8 @@ export interface SessionView {
 
 /** An executor as registry watchers see it. */
 export interface RuntimeView {
+  /** Its name in the host's policy, if it has one. */
+  readonly name?: string;
   readonly runtime_id: string;
   readonly mode: Exclude<ConnectionMode, 'client'>;
   readonly software: string | null;
@@ -174,6 +177,9 @@ export interface Execute extends Base<'execute'> {
   readonly timeout_ms: number;
   readonly attempt?: number;
   readonly queue?: string;
+  /** What the execution holds until its report. */
+  readonly uses?: ResourceCounts;
+  readonly exclusive?: boolean;
   readonly session_id?: string;
 }
 
@@ -212,6 +218,8 @@ export type BrokerMessage =
   | (Base<'session_opened'> & { readonly session: SessionView })
   | (Base<'session_closed'> & { readonly session: SessionView; readonly stopped: boolean })
   | (Base<'watching'> & { readonly job_ids: readonly string[]; readonly unknown: readonly string[] })
+  | (Base<'retried'> & { readonly job_id: string; readonly job: JobView; readonly revived: readonly string[] })
+  | (Base<'exit_noted'> & { readonly jobs: number })
   | JobSettled
   | (Base<'job_progress'> & { readonly job_id: string; readonly progress: ProgressReport })
   | (Base<'registry'> & { readonly runtimes: readonly RuntimeView[]; readonly space: SpaceView })

@@ -2,9 +2,11 @@
  * Reads the messages of a broker for clients and executors. It checks the fields that clients rely on and ignores
  * unknown ones. For an unknown type it returns undefined, and the caller ignores the message.
  */
+
 import type { BrokerMessage, JobError, WireError } from './broker-messages.js';
 import type { Envelope } from './envelope.js';
 import { readProgress } from './extension-requests.js';
+import type { ResourceCounts } from './host-policy.js';
 import { type JsonObject, type JsonValue, RAW_NULL, RawJson } from './json/raw.js';
 
 /** A message of the broker lacks a required field. */
@@ -71,6 +73,7 @@ export function readPush(envelope: Envelope): Push | undefined {
     case 'execute': {
       const attempt = envelope.value('attempt');
       const queue = envelope.value('queue');
+      const uses = envelope.value('uses');
       const sessionId = envelope.value('session_id');
       return {
         type: 'execute',
@@ -84,6 +87,8 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof attempt === 'number' ? { attempt } : {}),
         ...(typeof queue === 'string' ? { queue } : {}),
         ...(typeof sessionId === 'string' ? { session_id: sessionId } : {}),
+        ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),
+        ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
       };
     }
     case 'cancel_execution': {

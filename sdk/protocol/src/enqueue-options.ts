@@ -2,10 +2,12 @@
  * The options of `enqueue` and `schedule`: their types, their ranges, and which exclude each other. An unknown option
  * is an error, because the sender relies on it. A null option counts as absent.
  */
+
 import { isBoundedText } from './envelope.js';
+import { readUses } from './host-policy.js';
 import { isJobId } from './job-ids.js';
 import type { JsonValue } from './json/raw.js';
-import { DEFAULT_QUEUE, REQUEST_LIMITS, type RequestLimits } from './limits.js';
+import { DEFAULT_QUEUE, MAX_DEPENDENCIES, MAX_PRIORITY, REQUEST_LIMITS, type RequestLimits } from './limits.js';
 import type { EnqueueOptions } from './request-messages.js';
 
 /** The options of a request without any. */
@@ -99,6 +101,35 @@ const SETTERS: Readonly<Record<string, Setter>> = {
   },
 };
 
+/** A default is left out, so that naming it does not make another definition. */
+const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
+  ...SETTERS,
+  priority(draft, value) {
+    if (!isWhole(value, -MAX_PRIORITY, MAX_PRIORITY))
+      return `priority must be a whole number in -${MAX_PRIORITY}..${MAX_PRIORITY}`;
+    if (value !== 0) draft.priority = value;
+    return undefined;
+  },
+  after(draft, value) {
+    if (!Array.isArray(value) || value.length > MAX_DEPENDENCIES || !value.every(isJobId)) {
+      return `after must be an array of at most ${MAX_DEPENDENCIES} job ids, each of 32 lower-case hex digits`;
+    }
+    if (value.length > 0) draft.after = [...new Set(value)].sort();
+    return undefined;
+  },
+  uses(draft, value) {
+    const uses = readUses(value);
+    if (typeof uses === 'string') return uses;
+    if (Object.keys(uses).length > 0) draft.uses = uses;
+    return undefined;
+  },
+  exclusive(draft, value) {
+    if (typeof value !== 'boolean') return 'exclusive must be a boolean';
+    if (value) draft.exclusive = true;
+    return undefined;
+  },
+};
+
 const EXCLUSIVE: readonly (readonly [string, string])[] = [
   ['id', 'submission_id'],
   ['delay', 'delay_ms'],
@@ -108,15 +139,20 @@ const EXCLUSIVE: readonly (readonly [string, string])[] = [
 ];
 
 /** Reads the `options` object. Undefined and null mean no options. */
-export function readOptions(value: JsonValue | undefined, limits: RequestLimits = REQUEST_LIMITS): OptionsResult {
+export function readOptions(
+  value: JsonValue | undefined,
+  limits: RequestLimits = REQUEST_LIMITS,
+  extension = true,
+): OptionsResult {
   const defaults = defaultOptions(limits);
   if (value === undefined || value === null) return defaults;
   if (typeof value !== 'object' || Array.isArray(value)) return 'options must be an object';
   const draft: Draft = { ...defaults };
   const given = Object.entries(value).filter(([, option]) => option !== null);
   for (const [name, option] of given) {
-    if (!Object.hasOwn(SETTERS, name)) return `unknown option ${JSON.stringify(name.slice(0, 64))}`;
-    const problem = SETTERS[name]?.(draft, option, limits);
+    if (!Object.hasOwn(EXTENSION_SETTERS, name)) return `unknown option ${JSON.stringify(name.slice(0, 64))}`;
+    if (!extension && !Object.hasOwn(SETTERS, name)) return `the option ${name} needs the extension reelhost.1`;
+    const problem = EXTENSION_SETTERS[name]?.(draft, option, limits);
     if (problem !== undefined) return problem;
   }
   if (given.length > 1) {

@@ -84,6 +84,8 @@ export const ERROR_CODES = {
   invalid_progress: row('peer', false, false, true, 'progress needs a stage; percent lies in 0..100'),
   invalid_watch: row('peer', false, false, true, 'job_ids is an array of at most 1,024 job ids'),
   invalid_inspect: row('peer', false, false, true, 'what, id, limit, cursor or state is wrong'),
+  retry_rejected: row('none', false, false, true, 'the job cannot run again; reason says why'),
+  invalid_policy: row('host', false, false, true, 'the policy file is unreadable or wrong; nothing has changed'),
 } as const satisfies Record<string, ErrorRow>;
 
 /** A code of an `error` message. */
@@ -99,6 +101,7 @@ export const BROKER_FAILURES = {
   error_too_large: { retryable: false, meaning: 'the error object is over the limit' },
   interrupted_too_often: { retryable: false, meaning: 'the job was cut off as often as is allowed' },
   secrets_lost: { retryable: true, meaning: 'the secrets of the job did not come again after a restart; it never ran' },
+  dependency_failed: { retryable: false, meaning: 'a job in its `after` failed or was cancelled; it never ran' },
 } as const satisfies Record<string, { readonly retryable: boolean; readonly meaning: string }>;
 
 /** A failure type set by the broker. */

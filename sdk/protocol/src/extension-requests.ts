@@ -7,6 +7,7 @@ import {
   MAX_CURSOR_BYTES,
   MAX_ID_BYTES,
   MAX_INSPECT_LIMIT,
+  MAX_KEY_BYTES,
   MAX_LABELS_BYTES,
   MAX_PROGRESS_BYTES,
   MAX_WATCHED_JOBS,
@@ -28,6 +29,9 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'progress'
       | 'watch_registry'
       | 'inspect'
+      | 'retry'
+      | 'reload_policy'
+      | 'executor_exited'
   ) {
     case 'open_session':
       return readOpenSession(envelope, limits);
@@ -56,6 +60,21 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     }
     case 'inspect':
       return readInspect(envelope);
+    case 'retry': {
+      const job_id = envelope.value('job_id');
+      return isJobId(job_id)
+        ? accept({ type: 'retry', request_id, job_id })
+        : refuse('invalid_job_id', 'job_id must be 32 lower-case hex digits, not all zero');
+    }
+    case 'reload_policy':
+      return accept({ type: 'reload_policy', request_id });
+    case 'executor_exited': {
+      const name = envelope.value('name');
+      const reason = envelope.value('reason');
+      return isBoundedText(name, MAX_KEY_BYTES) && isBoundedText(reason, MAX_KEY_BYTES)
+        ? accept({ type: 'executor_exited', request_id, name, reason })
+        : refuse('invalid_request', `name and reason must have 1 to ${MAX_KEY_BYTES} bytes without NUL`);
+    }
   }
 }
 

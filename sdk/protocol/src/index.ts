@@ -39,6 +39,17 @@ export {
 } from './error-codes.js';
 export { readProgress } from './extension-requests.js';
 export { encodeFrame, encodeFrames, FrameReader } from './frame-codec.js';
+export {
+  type ExecutorPolicy,
+  type HostPolicy,
+  RESOURCE_NAME,
+  type ResourceCounts,
+  readPolicy,
+  readUses,
+  type TaskPolicy,
+  usesFault,
+} from './host-policy.js';
+export type { DemandView, HolderView, ResourcesView, WaiterView, WaitingView } from './inspection-views.js';
 export { isJobId, occurrenceJobId, submissionJobId } from './job-ids.js';
 export { sameJson } from './json/equality.js';
 export {
@@ -71,6 +82,7 @@ export {
   MAX_CONNECTIONS,
   MAX_CRON_BYTES,
   MAX_CURSOR_BYTES,
+  MAX_DEPENDENCIES,
   MAX_ERROR_BYTES,
   MAX_ERROR_BYTES_EXTENSION,
   MAX_ERROR_DETAILS_BYTES,
@@ -83,18 +95,22 @@ export {
   MAX_KEY_BYTES,
   MAX_LABELS_BYTES,
   MAX_OUTSTANDING_REQUESTS,
+  MAX_PRIORITY,
   MAX_PROGRESS_BYTES,
+  MAX_RESOURCE_COUNT,
   MAX_RESULT_BYTES,
   MAX_RESULT_BYTES_EXTENSION,
   MAX_RESUME_ENTRIES,
   MAX_RETRIES,
   MAX_SECRETS,
   MAX_SECRETS_BYTES,
+  MAX_SILENCE_MS,
   MAX_SOCKET_PATH_BYTES,
   MAX_SOFTWARE_BYTES,
   MAX_TASK_OPS,
   MAX_TASKS_PER_MESSAGE,
   MAX_TYPE_BYTES,
+  MAX_USED_RESOURCES,
   MAX_WATCHED_JOBS,
   maxBufferedBytes,
   REQUEST_LIMITS,

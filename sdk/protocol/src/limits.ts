@@ -70,6 +70,17 @@ export const DEFAULT_QUEUE = 'default';
 /** A cron expression. */
 export const MAX_CRON_BYTES = 256;
 
+/** The highest `priority`. Its negative is the lowest. */
+export const MAX_PRIORITY = 1_000_000;
+/** Job ids in `after`. */
+export const MAX_DEPENDENCIES = 1_024;
+/** Entries of `uses`. */
+export const MAX_USED_RESOURCES = 32;
+/** Units of one resource. */
+export const MAX_RESOURCE_COUNT = 1_000_000;
+/** The longest `hello.max_silence_ms`: a day. */
+export const MAX_SILENCE_MS = 86_400_000;
+
 /** `hello.software`. */
 export const MAX_SOFTWARE_BYTES = 128;
 /** Entries of `hello.resume`. */

@@ -37,6 +37,7 @@ export function readFailure(envelope: Envelope, extension: boolean): FailureRepo
   if (value['cancelled'] === true) failure.cancelled = true;
   if (extension) {
     if (value['retryable'] === true) failure.retryable = true;
+    if (value['final'] === true) failure.final = true;
     const details = readDetails(value);
     if (typeof details === 'string') return details;
     if (details !== undefined && 'tooLarge' in details) return details;

@@ -2,6 +2,7 @@
  * The messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads them from
  * envelopes.
  */
+import type { ResourceCounts } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
 
 /** The name of the extension in `hello.extensions`. */
@@ -34,6 +35,8 @@ export interface Hello extends Base<'hello'> {
   readonly software?: string;
   /** Orders that may wait at the executor beyond `max_concurrency`. */
   readonly prefetch?: number;
+  /** How long the executor may leave pings unanswered while it has a job. */
+  readonly max_silence_ms?: number;
   readonly resume?: readonly ResumeEntry[];
 }
 
@@ -65,6 +68,14 @@ export interface EnqueueOptions {
   /** From `timeout` (seconds) or `timeout_ms`. */
   readonly timeout_ms: number;
   readonly queue: string;
+  /** Extension: higher runs first. Absent for 0. */
+  readonly priority?: number;
+  /** Extension: ids of the jobs that must succeed first, sorted. */
+  readonly after?: readonly string[];
+  /** Extension: the resources that the job holds while it runs. */
+  readonly uses?: ResourceCounts;
+  /** Extension: nothing else runs beside the job. */
+  readonly exclusive?: boolean;
 }
 
 /** Asks for a job. */
@@ -87,8 +98,10 @@ export interface Schedule extends Base<'schedule'> {
   /** From `every: {seconds|minutes|hours|days}`. */
   readonly every_ms?: number;
   readonly timezone: string;
-  /** Minutes east of UTC, from `timezone`. */
+  /** Minutes east of UTC, from `timezone`. 0 with `zone`. */
   readonly offset_minutes: number;
+  /** Extension: `timezone`, if it is an IANA name. */
+  readonly zone?: string;
   readonly overlap: 'allow' | 'skip' | 'queue';
   readonly catch_up: 'latest' | 'all';
   readonly delay_ms?: number;
@@ -126,6 +139,8 @@ export interface FailureReport {
   readonly traceback?: string;
   /** Extension: default false. */
   readonly retryable?: boolean;
+  /** Extension: the job ends now, even with retries left. */
+  readonly final?: boolean;
   /** Extension: an object, at most 16 KiB. */
   readonly details?: RawJson;
   /** Set by clients that stopped because of `cancel_execution`. */
@@ -133,7 +148,16 @@ export interface FailureReport {
 }
 
 /** What `inspect` can show. */
-export const INSPECTABLE = ['stats', 'jobs', 'job', 'sessions', 'session', 'runtimes', 'schedules'] as const;
+export const INSPECTABLE = [
+  'stats',
+  'jobs',
+  'job',
+  'sessions',
+  'session',
+  'runtimes',
+  'schedules',
+  'resources',
+] as const;
 /** A thing that `inspect` can show. */
 export type Inspectable = (typeof INSPECTABLE)[number];
 
@@ -174,6 +198,10 @@ export type Request =
   | (Base<'progress'> & ExecutionRef & { readonly progress: ProgressReport })
   /** Only tasks whose key begins with the prefix are shown; an empty one shows all. */
   | (Base<'watch_registry'> & { readonly task_prefix: string })
+  | (Base<'retry'> & { readonly job_id: string })
+  | Base<'reload_policy'>
+  /** From a supervisor. `reason` continues "executor NAME". */
+  | (Base<'executor_exited'> & { readonly name: string; readonly reason: string })
   | Inspect;
 
 /** The type names of all requests. */

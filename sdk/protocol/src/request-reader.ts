@@ -41,6 +41,9 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'progress',
   'watch_registry',
   'inspect',
+  'retry',
+  'reload_policy',
+  'executor_exited',
 ]);
 
 /** Reads one request; see the head of this file. */
@@ -98,7 +101,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
       return accept({ type: 'pong', request_id, ping_id: isBoundedText(ping_id, MAX_ID_BYTES) ? ping_id : '' });
     }
     case 'schedule':
-      return readSchedule(envelope, limits);
+      return readSchedule(envelope, limits, context.extension);
     case 'cancel_schedule': {
       const schedule_id = envelope.value('schedule_id');
       if (!isBoundedText(schedule_id, MAX_ID_BYTES)) {
@@ -113,6 +116,9 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'progress':
     case 'watch_registry':
     case 'inspect':
+    case 'retry':
+    case 'reload_policy':
+    case 'executor_exited':
       return readExtensionRequest(envelope, limits);
   }
   const message = `no message has the type ${envelope.type}`;
@@ -176,7 +182,9 @@ function readEnqueue(envelope: Envelope, extension: boolean, limits: RequestLimi
   if (args === undefined || args.charCodeAt(0) !== 123) return refuse('invalid_enqueue', 'args must be an object');
   const rawOptions = envelope.raw('options');
   const options =
-    rawOptions === undefined || rawOptions === '{}' ? defaultOptions(limits) : optionsOf(envelope, rawOptions, limits);
+    rawOptions === undefined || rawOptions === '{}'
+      ? defaultOptions(limits)
+      : optionsOf(envelope, rawOptions, limits, extension);
   if (typeof options === 'string') return refuse('invalid_enqueue', options);
   const request: { -readonly [K in keyof Enqueue]: Enqueue[K] } = {
     type: 'enqueue',
@@ -193,14 +201,23 @@ function readEnqueue(envelope: Envelope, extension: boolean, limits: RequestLimi
 }
 
 /** The last options and their text. Producers often repeat the same ones. */
-let lastOptions: { readonly text: string; readonly limits: RequestLimits; readonly options: OptionsResult } | undefined;
+let lastOptions:
+  | {
+      readonly text: string;
+      readonly limits: RequestLimits;
+      readonly extension: boolean;
+      readonly options: OptionsResult;
+    }
+  | undefined;
 const REMEMBERED_OPTIONS = 256;
 
-function optionsOf(envelope: Envelope, text: string, limits: RequestLimits): OptionsResult {
-  if (lastOptions?.text === text && lastOptions.limits === limits) return lastOptions.options;
-  const options = readOptions(envelope.value('options'), limits);
+function optionsOf(envelope: Envelope, text: string, limits: RequestLimits, extension: boolean): OptionsResult {
+  if (lastOptions?.text === text && lastOptions.limits === limits && lastOptions.extension === extension)
+    return lastOptions.options;
+  const options = readOptions(envelope.value('options'), limits, extension);
   // A copy: a slice would keep the whole frame.
-  if (text.length <= REMEMBERED_OPTIONS) lastOptions = { text: Buffer.from(text).toString(), limits, options };
+  if (text.length <= REMEMBERED_OPTIONS)
+    lastOptions = { text: Buffer.from(text).toString(), limits, extension, options };
   return options;
 }
 

@@ -32,6 +32,16 @@ export function timezoneOffsetMinutes(timezone: string): number | undefined {
   return (match[1] === '-' ? -1 : 1) * (hours * 60 + minutes);
 }
 
+function isZoneName(timeZone: string): boolean {
+  if (!/^[A-Za-z][A-Za-z0-9/_+-]{0,63}$/.test(timeZone)) return false;
+  try {
+    new Intl.DateTimeFormat('en-US', { timeZone });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 function readEvery(value: JsonValue): number | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   const entries = Object.entries(value);
@@ -48,20 +58,25 @@ const NOT_FOR_SCHEDULES = {
   id: 'every firing has a job id of its own; name the schedule by declaration_id',
   submission_id: 'every firing has a job id of its own; name the schedule by declaration_id',
   run_at: 'the schedule says when; use start_at or delay for the first firing',
+  after: 'only a single job can wait for others',
 } as const;
 
 /** The options of every firing, or a sentence about what is wrong. */
-function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits): OptionsResult {
-  const options = readOptions(value, limits);
+function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits, extension: boolean): OptionsResult {
+  const options = readOptions(value, limits, extension);
   if (typeof options === 'string') return options;
-  for (const name of ['id', 'submission_id', 'run_at'] as const) {
+  for (const name of ['id', 'submission_id', 'run_at', 'after'] as const) {
     if (options[name] !== undefined) return `${name} is no option of a schedule: ${NOT_FOR_SCHEDULES[name]}`;
   }
   return options;
 }
 
 /** Reads one `schedule`. */
-export function readSchedule(envelope: Envelope, limits: RequestLimits = REQUEST_LIMITS): RequestResult {
+export function readSchedule(
+  envelope: Envelope,
+  limits: RequestLimits = REQUEST_LIMITS,
+  extension = false,
+): RequestResult {
   const field = (name: string): JsonValue => envelope.value(name) ?? null;
   const task = field('task');
   const { maxNameBytes, maxArgsBytes } = limits;
@@ -74,8 +89,9 @@ export function readSchedule(envelope: Envelope, limits: RequestLimits = REQUEST
   }
   const timezone = field('timezone') ?? '+00';
   const offset_minutes = typeof timezone === 'string' ? timezoneOffsetMinutes(timezone) : undefined;
-  if (typeof timezone !== 'string' || offset_minutes === undefined) {
-    return invalid('timezone must be "UTC", "Z", "+HH" or "+HH:MM"');
+  if (typeof timezone !== 'string' || (offset_minutes === undefined && !(extension && isZoneName(timezone)))) {
+    const names = extension ? 'an IANA name such as "Europe/Berlin", ' : '';
+    return invalid(`timezone must be ${names}"UTC", "Z", "+HH" or "+HH:MM"`);
   }
   const overlap = field('overlap') ?? 'skip';
   if (overlap !== 'allow' && overlap !== 'skip' && overlap !== 'queue') {
@@ -83,7 +99,7 @@ export function readSchedule(envelope: Envelope, limits: RequestLimits = REQUEST
   }
   const catch_up = field('catch_up') ?? 'latest';
   if (catch_up !== 'latest' && catch_up !== 'all') return invalid('catch_up must be "latest" or "all"');
-  const options = readFiringOptions(envelope.value('options'), limits);
+  const options = readFiringOptions(envelope.value('options'), limits, extension);
   if (typeof options === 'string') return invalid(options);
   const request: { -readonly [K in keyof Schedule]: Schedule[K] } = {
     type: 'schedule',
@@ -91,7 +107,8 @@ export function readSchedule(envelope: Envelope, limits: RequestLimits = REQUEST
     task,
     args: RawJson.trusted(args),
     timezone,
-    offset_minutes,
+    offset_minutes: offset_minutes ?? 0,
+    ...(offset_minutes === undefined && { zone: timezone }),
     overlap,
     catch_up,
     options,

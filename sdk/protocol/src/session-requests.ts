@@ -1,11 +1,14 @@
 /** Reads `hello`, `register_tasks` and `unregister_tasks`. */
+
 import { type Envelope, isBoundedText } from './envelope.js';
+import { isCount } from './host-policy.js';
 import { type JsonObject, type JsonValue, RawJson } from './json/raw.js';
 import {
   MAX_ATTRIBUTES_BYTES,
   MAX_ID_BYTES,
   MAX_KEY_BYTES,
   MAX_RESUME_ENTRIES,
+  MAX_SILENCE_MS,
   MAX_SOFTWARE_BYTES,
   MAX_TASK_OPS,
   REQUEST_LIMITS,
@@ -71,6 +74,11 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
     if (typeof prefetch !== 'number' || !Number.isInteger(prefetch) || prefetch < 0 || prefetch > maxConcurrency)
       return invalidHello(`prefetch must be in 0..${maxConcurrency}`);
     hello.prefetch = prefetch;
+  }
+  const silenceMs = envelope.value('max_silence_ms') ?? null;
+  if (silenceMs !== null) {
+    if (!isCount(silenceMs, MAX_SILENCE_MS)) return invalidHello(`max_silence_ms must be in 1..${MAX_SILENCE_MS}`);
+    hello.max_silence_ms = silenceMs;
   }
   const resume = readResume(envelope.value('resume') ?? []);
   if (resume === undefined) return invalidHello('resume must be an array of at most 1024 executions');

@@ -1,14 +1,14 @@
 /**
  * Where the broker's socket is, and whom its folder may belong to. Broker and clients both decide it here: explicit
- * path, `TAY_SOCKET_PATH`, `/run/tay` when it exists, `XDG_RUNTIME_DIR`, `TMPDIR`, `/tmp`. An explicit path that is
- * wrong is an error, never replaced by the next.
+ * path, `TAY_SOCKET_PATH`, `REELHOST_HOME`, `/run/tay` when it exists, `XDG_RUNTIME_DIR`, `TMPDIR`, `/tmp`. An explicit
+ * path that is wrong is an error, never replaced by the next.
  *
  * Another user can take our folder's name in a shared folder first. Then the socket is in the home directory, and stays
  * there while its file exists.
  */
 import { accessSync, constants, lstatSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { dirname, normalize } from 'node:path';
+import { dirname, normalize, resolve } from 'node:path';
 import { MAX_SOCKET_PATH_BYTES } from './limits.js';
 import { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
 
@@ -84,6 +84,9 @@ export function resolveSocket(
   if (explicit !== undefined) return { path: checked(explicit, 'the socket path'), automatic: false };
   const named = env['TAY_SOCKET_PATH'] ?? '';
   if (named !== '') return { path: checked(named, 'TAY_SOCKET_PATH'), automatic: false };
+  const root = env['REELHOST_HOME'] ?? '';
+  if (root !== '')
+    return { path: checked(resolve(root, 'run', 'tay.sock'), 'the socket in REELHOST_HOME'), automatic: true };
   const host = { uid: ownUser(), ...THIS_HOST, ...facts };
   if (host.isDirectory('/run/tay')) return { path: '/run/tay/tay.sock', automatic: false };
   const home = 'home' in facts ? facts.home : homeFolder(env);

@@ -1,0 +1,118 @@
+/** The owner's rules for sharing a host: the file behind the broker's `--policy`, and the `uses` of a job. */
+import { isBoundedText } from './envelope.js';
+import { MAX_RESOURCE_COUNT, MAX_SILENCE_MS, MAX_SOCKET_PATH_BYTES, MAX_USED_RESOURCES } from './limits.js';
+
+/** The shape of a resource name. */
+export const RESOURCE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+
+/** Units by resource name. */
+export type ResourceCounts = Readonly<Record<string, number>>;
+
+/** Rules for every job of a task. */
+export interface TaskPolicy {
+  /** A list takes one unit for each entry. */
+  readonly uses?: readonly string[] | ResourceCounts | undefined;
+  /** Each job needs the whole host. */
+  readonly exclusive?: boolean | undefined;
+  /** Jobs start even while the host is paused or outside its hours. */
+  readonly ignore_pause?: boolean | undefined;
+}
+
+/** Rules for every job that an executor runs. */
+export interface ExecutorPolicy extends TaskPolicy {
+  /** A socket beside the broker's main one. Whoever connects there is this executor. */
+  readonly socket?: string | undefined;
+  /** Overrides `max_silence_ms` of its `hello`. */
+  readonly max_silence_ms?: number | undefined;
+  /** It is being stopped: it gets no job outside sessions, and interruptions do not count. */
+  readonly draining?: boolean | undefined;
+}
+
+/** The content of a policy file. */
+export interface HostPolicy {
+  readonly resources?: ResourceCounts | undefined;
+  readonly tasks?: Readonly<Record<string, TaskPolicy>> | undefined;
+  readonly executors?: Readonly<Record<string, ExecutorPolicy>> | undefined;
+  /** Drains all executors. */
+  readonly draining?: boolean | undefined;
+}
+
+function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** Whether a value is a whole number in `1..max`. */
+export function isCount(value: unknown, max: number): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max;
+}
+
+function readCounts(entries: readonly (readonly [unknown, unknown])[]): ResourceCounts | string {
+  const counts = new Map<string, number>();
+  for (const [name, count] of entries) {
+    if (typeof name !== 'string' || !RESOURCE_NAME.test(name)) {
+      return 'a resource name has 1 to 64 letters, digits, dots, dashes or underscores, and begins with a letter or digit';
+    }
+    if (!isCount(count, MAX_RESOURCE_COUNT)) return `${name} must be a whole number in 1..${MAX_RESOURCE_COUNT}`;
+    counts.set(name, (counts.get(name) ?? 0) + count);
+  }
+  return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/** Reads either form of `uses`, so that equal requests have equal JSON. Returns a sentence if it is wrong. */
+export function readUses(value: unknown): ResourceCounts | string {
+  if (typeof value !== 'object' || value === null) return 'uses must be a list of resource names, or counts by name';
+  const entries = Array.isArray(value) ? value.map((name) => [name, 1] as const) : Object.entries(value);
+  return entries.length > MAX_USED_RESOURCES ? `uses has more than ${MAX_USED_RESOURCES} entries` : readCounts(entries);
+}
+
+/** Why a host with these resources can never grant a request, or undefined. */
+export function usesFault(uses: ResourceCounts, resources: ResourceCounts): string | undefined {
+  for (const [name, count] of Object.entries(uses)) {
+    if (!Object.hasOwn(resources, name)) {
+      return `there is no resource ${name}; this host has ${Object.keys(resources).join(', ') || 'none'}`;
+    }
+    if (count > (resources[name] ?? 0)) return `it uses ${count} of ${name}, but this host has ${resources[name]}`;
+  }
+  return undefined;
+}
+
+const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
+const KEYS = { tasks: TASK_KEYS, executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'draining'] };
+
+/** Checks a parsed policy file. Returns a sentence if it is wrong. */
+export function readPolicy(value: unknown): HostPolicy | string {
+  if (!isTable(value)) return 'the policy must be an object';
+  const { resources: given = {}, tasks = {}, executors = {}, ...rest } = value;
+  const resources = isTable(given) ? readCounts(Object.entries(given)) : 'resources must be an object';
+  if (typeof resources === 'string') return resources;
+  for (const [kind, table] of [
+    ['tasks', tasks],
+    ['executors', executors],
+  ] as const) {
+    if (!isTable(table)) return `${kind} must be an object`;
+    for (const [name, rules] of Object.entries(table)) {
+      const fault = rulesFault(rules, KEYS[kind], resources);
+      if (fault !== undefined) return `${kind}.${name}: ${fault}`;
+    }
+  }
+  const policy = value as HostPolicy;
+  const sockets = Object.values(policy.executors ?? {}).flatMap(({ socket }) => socket ?? []);
+  if (new Set(sockets).size < sockets.length) return 'two executors have the same socket';
+  return rulesFault(rest, ['draining'], resources) ?? policy;
+}
+
+function rulesFault(rules: unknown, keys: readonly string[], resources: ResourceCounts): string | undefined {
+  if (!isTable(rules)) return 'it must be an object';
+  const unknown = Object.keys(rules).find((key) => !keys.includes(key));
+  if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
+  const { uses = [], socket, max_silence_ms: silenceMs, ...flags } = rules;
+  const wrong = Object.keys(flags).find((key) => typeof (flags[key] ?? false) !== 'boolean');
+  if (wrong !== undefined) return `${wrong} must be true or false`;
+  if (socket !== undefined && !(isBoundedText(socket, MAX_SOCKET_PATH_BYTES) && socket.startsWith('/'))) {
+    return `socket must be an absolute path of at most ${MAX_SOCKET_PATH_BYTES} bytes`;
+  }
+  if (silenceMs !== undefined && !isCount(silenceMs, MAX_SILENCE_MS))
+    return `max_silence_ms must be in 1..${MAX_SILENCE_MS}`;
+  const counts = readUses(uses);
+  return typeof counts === 'string' ? counts : usesFault(counts, resources);
+}
