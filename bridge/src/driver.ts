@@ -6,7 +6,15 @@
  * have really left, because the connection to the broker writes in a microtask too.
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
-import type { LogOrder, Upstream, UpstreamInput, UpstreamOrder } from './core/upstream.js';
+import { ExitCode } from '@reelhost/daemon/exit-codes';
+import {
+  FOREVER,
+  type LogOrder,
+  type Upstream,
+  type UpstreamInput,
+  type UpstreamOrder,
+  type UpstreamStep,
+} from './core/upstream.js';
 import type { Journal } from './journal.js';
 import type { SocketLink } from './link/socket-link.js';
 import type { BrokerLink } from './work/broker-link.js';
@@ -31,18 +39,27 @@ export class Driver {
   readonly #ticks = setInterval(() => this.input({ kind: 'timePassed' }), TICK_MS);
   #unlogged: LogOrder[] = [];
   #isOver = false;
+  /** A step whose rows must be durable and could not be written. Inputs wait behind it. */
+  #held: UpstreamStep | null = null;
 
   constructor(private readonly parts: DriverParts) {}
 
   /** Takes an input. One that comes up during a step is taken after it. */
   input(input: UpstreamInput): void {
     if (this.#isOver) return;
-    this.#inputs.push(input);
+    if (this.#held !== null && input.kind === 'stopRequested') {
+      return this.#perform({ kind: 'exit', code: ExitCode.tryAgain });
+    }
+    if (this.#held === null || input.kind !== 'timePassed') this.#inputs.push(input);
     if (this.#isStepping) return;
     this.#isStepping = true;
     try {
-      for (let next = this.#inputs.shift(); next !== undefined && !this.#isOver; next = this.#inputs.shift()) {
-        this.#step(next);
+      const { upstream, now } = this.parts;
+      if (this.#held !== null) this.#carryOut(this.#held);
+      while (this.#held === null && !this.#isOver) {
+        const next = this.#inputs.shift();
+        if (next === undefined) break;
+        this.#carryOut(upstream.step(next, now(), Math.random()));
       }
     } finally {
       this.#isStepping = false;
@@ -56,16 +73,19 @@ export class Driver {
     this.#logAll();
   }
 
-  #step(input: UpstreamInput): void {
-    const { upstream, now, log, journal } = this.parts;
-    const { rows, orders } = upstream.step(input, now(), Math.random());
+  #carryOut(step: UpstreamStep): void {
     try {
-      journal.commit(rows);
+      this.parts.journal.commit(step.rows);
     } catch (error) {
-      // A full disk. The leases keep us honest without the file; only a restart would forget these jobs.
-      log('error', 'journal.failed', { code: codeOf(error) });
+      if (this.#held === null) this.parts.log('error', 'journal.failed', { code: codeOf(error) });
+      // A full disk. Leases keep us honest without the file; only a restart would forget their jobs.
+      if (step.rows.some((row) => row.validUntil === FOREVER)) {
+        this.#held = step;
+        return;
+      }
     }
-    for (const order of orders) this.#perform(order);
+    this.#held = null;
+    for (const order of step.orders) this.#perform(order);
   }
 
   #logAll(): void {
@@ -81,6 +101,8 @@ export class Driver {
         return link.dial(order.generation);
       case 'send':
         return link.send(order.generation, order.text);
+      case 'ping':
+        return link.ping(order.generation);
       case 'closeLink':
         return link.close(order.generation, order.code, order.reason);
       case 'destroyLink':

@@ -40,7 +40,7 @@ describe('journal', () => {
     const held = { ...job(), ...over };
     return { id: held.jobId, validUntil: held.leaseUntil, text: writeAssignment(held) };
   };
-  const open = (boot = 'boot-1') => openJournal(dir, boot, () => undefined);
+  const open = (boot = 'boot-1') => openJournal(join(dir, 'bridge.sqlite'), boot, () => undefined);
 
   it('keeps held jobs across a restart, 0600, without running op, arguments or URLs', () => {
     const journal = open();
@@ -78,14 +78,14 @@ describe('journal', () => {
     expect(bytes.length).toBeGreaterThan(16_384);
     writeFileSync(path, bytes.fill(0xa5, 4_096));
     const onDamage = vi.fn();
-    const journal = openJournal(dir, 'boot-1', onDamage);
+    const journal = openJournal(join(dir, 'bridge.sqlite'), 'boot-1', onDamage);
     expect(onDamage).toHaveBeenCalledTimes(1);
     expect(journal.restore(0)).toEqual([]);
     journal.close();
     const database = new Database(path);
     database.prepare('INSERT INTO jobs VALUES (?, ?, ?, ?)').run('torn', 'boot-1', 9e15, '{"jobId":');
     database.close();
-    const again = openJournal(dir, 'boot-1', onDamage);
+    const again = openJournal(join(dir, 'bridge.sqlite'), 'boot-1', onDamage);
     expect(onDamage).toHaveBeenCalledTimes(2);
     expect(again.restore(0)).toEqual([]);
     again.close();
@@ -94,12 +94,12 @@ describe('journal', () => {
   it('the bridge sets a damaged file aside and starts', () => {
     writeFileSync(join(dir, 'bridge.sqlite'), Buffer.alloc(8_192, 7));
     const onDamage = vi.fn();
-    const journal = openJournal(dir, 'boot-1', onDamage);
+    const journal = openJournal(join(dir, 'bridge.sqlite'), 'boot-1', onDamage);
     expect(onDamage).toHaveBeenCalledWith(expect.stringContaining('bridge.sqlite.damaged-'));
     expect(journal.restore(0)).toEqual([]);
     journal.close();
     truncateSync(join(dir, 'bridge.sqlite'), 100);
-    const after = openJournal(dir, 'boot-1', onDamage);
+    const after = openJournal(join(dir, 'bridge.sqlite'), 'boot-1', onDamage);
     after.close();
   });
 });
@@ -156,7 +156,7 @@ describe('status file', () => {
     const rig = new Rig().connected().held().running('op-1', 'ffmpeg');
     let now = rig.now;
     const close = openStatusFile(
-      dir,
+      { stateDir: dir, name: 'bridgeStatus' },
       facts,
       () => now,
       (at) => statusOf(rig.state, at),
@@ -182,7 +182,7 @@ describe('status file', () => {
   it('says when the bridge dials next, while it waits for that', () => {
     const rig = new Rig().connected().closed(1006);
     openStatusFile(
-      dir,
+      { stateDir: dir, name: 'bridgeStatus' },
       facts,
       () => rig.now,
       (at) => statusOf(rig.state, at),

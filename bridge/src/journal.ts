@@ -1,24 +1,22 @@
 /**
  * The bridge's own journal: one row for each remote job that it holds or owes a message for. One small SQLite file,
- * 0600. It holds no URL, no result and no op arguments. It holds job tokens, because a restart within the lease needs
- * them.
+ * 0600. It holds no URL and no op arguments. A row may hold a lease's token or an unacknowledged result, because a
+ * restart needs them.
  */
 
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Database from 'better-sqlite3';
 import { ConfigError } from './config-error.js';
-import { type JournalRow, RESTART_MARGIN_MS } from './core/upstream.js';
+import { FOREVER, type JournalRow, RESTART_MARGIN_MS } from './core/upstream.js';
 
 /** Layout of the file. A newer one is refused. */
 const SCHEMA_VERSION = 1;
 
 export type Journal = ReturnType<typeof journalOf>;
 
-/** Moves a damaged file aside: leases end after 45 s, so its content is not worth a stopped runner. */
-export function openJournal(stateDir: string, bootId: string, onDamage: (movedTo: string) => void): Journal {
-  const path = join(stateDir, 'bridge.sqlite');
+/** Moves a damaged file aside: the broker has the results too, so its content is not worth a stopped runner. */
+export function openJournal(path: string, bootId: string, onDamage: (movedTo: string) => void): Journal {
   try {
     return journalOf(path, bootId);
   } catch (error) {
@@ -69,9 +67,11 @@ function journalOf(path: string, bootId: string) {
     }
   });
   return {
-    /** The texts of all rows of this boot that are still valid. Everything else is removed. */
+    /** The texts of all rows that are still valid. Everything else is removed. */
     restore: (now: number): string[] => {
-      database.prepare('DELETE FROM jobs WHERE boot_id <> ? OR lease_until <= ?').run(bootId, now + RESTART_MARGIN_MS);
+      database
+        .prepare('DELETE FROM jobs WHERE (boot_id <> ? AND lease_until < ?) OR lease_until <= ?')
+        .run(bootId, FOREVER, now + RESTART_MARGIN_MS);
       return database.prepare<[], string>('SELECT job FROM jobs').pluck().all();
     },
     /** Commits all rows of one step together. */

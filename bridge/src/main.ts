@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { exitOnCrash } from '@reelhost/daemon';
 import { eventLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
+import type { CheckResult } from '@reelhost/daemon/host-check';
 import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
 import { tryNativeModule } from '@reelhost/daemon/native-module';
 import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
@@ -14,7 +15,7 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import Database from 'better-sqlite3';
 import { serve } from './compose.js';
 import { ConfigError } from './config-error.js';
-import { type BridgeOptions, readOptions } from './options.js';
+import { type BridgeOptions, definitionOf, readOptions } from './options.js';
 
 /** Runs the daemon with arguments as after `reelhost bridge`. Resolves with the exit code once it has ended. */
 export async function run(argv: string[]): Promise<number> {
@@ -25,7 +26,11 @@ export async function run(argv: string[]): Promise<number> {
     tryNativeModule((path) => new Database(path));
     takeStateDir(options);
     if (options.check) return ExitCode.done;
-    const unlock = lockStateDir(options.stateDir, (error) => process.exit(refuseSecond(error)));
+    const unlock = lockStateDir(
+      options.stateDir,
+      (error) => process.exit(refuseSecond(error)),
+      options.definition.files.stem,
+    );
     const endCrashWatch = exitOnCrash('bridge');
     try {
       return await serve(options);
@@ -39,6 +44,16 @@ export async function run(argv: string[]): Promise<number> {
     eventLog('bridge', 'error')('error', 'config.invalid', { reason: error.message });
     return ExitCode.badConfig;
   }
+}
+
+/** For `reelhost doctor`: the checks of the protocol that these arguments select. */
+export function checkUpstream(argv: readonly string[], skewMs: number | null): Promise<CheckResult[]> {
+  const dial = (): BridgeOptions['dial'] => {
+    const options = readOptions(argv);
+    if (typeof options === 'number') throw new ConfigError('the arguments of the bridge are wrong');
+    return options.dial;
+  };
+  return definitionOf(argv).check({ skewMs, dial });
 }
 
 function refuseSecond({ message, pid }: LockedError): number {
@@ -60,13 +75,13 @@ function takeStateDir({ stateDir, check }: BridgeOptions): void {
 const LOOK_EVERY_MS = 1_000;
 
 /**
- * One bridge per state directory. A second bridge could start only after the removal of the lock file. So this one
+ * One bridge per protocol and state directory. A second could start only after the removal of the lock file. So this one
  * checks its file and locks a new one if needed. If another bridge was faster (`onLost`), this one must end at once: both
  * would work on the same journal. Returns a function that releases the lock. @throws LockedError
  */
-export function lockStateDir(stateDir: string, onLost: (error: LockedError) => void): () => void {
+export function lockStateDir(stateDir: string, onLost: (error: LockedError) => void, stem = 'bridge'): () => void {
   const lock = LifeLock.take(
-    join(stateDir, 'bridge.lock'),
+    join(stateDir, `${stem}.lock`),
     (path) => new Database(path, { timeout: 0, fileMustExist: true }),
   );
   const look = setInterval(() => {

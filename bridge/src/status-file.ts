@@ -1,5 +1,5 @@
-/** Writes `bridge.status.json`, 0600, always as a whole. Its age reveals a stuck bridge. */
-import { type BridgeStatusFile, writeHostFile } from '@reelhost/daemon/host-files';
+/** Writes the status file, 0600, always as a whole. Its age reveals a stuck bridge. */
+import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import type { StatusView } from './core/upstream.js';
 
 /** A visible change is written after this time at the latest. */
@@ -12,8 +12,8 @@ const REFRESH_MS = 5_000;
  * `note` are asked at each look. `clock` is the one of the view.
  */
 export function openStatusFile(
-  stateDir: string,
-  facts: Pick<BridgeStatusFile, 'gateway' | 'name' | 'kind' | 'version'>,
+  file: { readonly stateDir: string; readonly name: keyof typeof HOST_FILES },
+  facts: Pick<BridgeStatusFile, 'protocol' | 'gateway' | 'name' | 'kind' | 'version'>,
   clock: () => number,
   view: (now: number) => StatusView,
   note: () => Pick<BridgeStatusFile, 'pauseCode' | 'pauseNote' | 'pausedUntil'>,
@@ -50,7 +50,7 @@ export function openStatusFile(
       updatedAt: now.toISOString(),
     };
     try {
-      writeHostFile(stateDir, 'bridgeStatus', status);
+      writeHostFile(file.stateDir, file.name, status);
     } catch {
       // A full disk: the old file shows it by its age.
     }

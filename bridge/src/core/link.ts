@@ -14,10 +14,11 @@ export type LinkEvent = {
   | { readonly kind: 'linkPressed'; readonly pressed: boolean }
   | { readonly kind: 'textReceived'; readonly data: Uint8Array }
   | { readonly kind: 'binaryReceived' }
+  | { readonly kind: 'pongReceived' }
 );
 
 export type LinkOrder = { readonly generation: number } & (
-  | { readonly kind: 'dial' | 'destroyLink' }
+  | { readonly kind: 'dial' | 'destroyLink' | 'ping' }
   | { readonly kind: 'send'; readonly text: string }
   | { readonly kind: 'closeLink'; readonly code: number; readonly reason: string }
 );

@@ -1,7 +1,6 @@
 /**
  * The place for a remote protocol. An upstream is one folder in ../upstreams: a machine that turns inputs into rows to
- * commit and orders to carry out. It owns no socket, no timer and no file. A protocol of single jobs without leases
- * fits as well: its jobs are sessions with one op.
+ * commit and orders to carry out. It owns no socket, no timer and no file.
  */
 import type { BridgeView } from '@reelhost/daemon/host-files';
 import type { LinkEvent, LinkOrder } from './link.js';
@@ -32,6 +31,9 @@ export type UpstreamOrder = LinkOrder | WorkOrder | LogOrder | { readonly kind: 
 
 /** Two processes of one boot agree about the time to within this. */
 export const RESTART_MARGIN_MS = 1_000;
+
+/** As `validUntil`: the row outlives a reboot, and the orders of its step wait until it is on the disk. */
+export const FOREVER = Number.MAX_SAFE_INTEGER;
 
 /** A row of the journal. It means nothing after `validUntil` or a reboot. `text` null: the row is removed. */
 export type JournalRow = { readonly id: string; readonly validUntil: number; readonly text: string | null };

@@ -9,6 +9,7 @@ import type { IncomingMessage } from 'node:http';
 import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import WebSocket from 'ws';
+import { ConfigError } from '../config-error.js';
 import type { LinkEvent } from '../core/link.js';
 
 /** With more unsent data than this the link is pressed: progress waits. */
@@ -18,10 +19,15 @@ const PAUSE_BYTES = 4 * 1024 * 1024;
 /** With more unsent data than this the connection ends. */
 const MAX_BUFFERED_BYTES = 40 * 1024 * 1024;
 
-export type DialOptions = {
+export type Endpoint = {
   readonly url: URL;
-  readonly subprotocol: string;
+  readonly subprotocol?: string;
+  /** Called for each dial, so a new credential needs no restart. @throws ConfigError */
+  readonly headers?: () => Record<string, string>;
   readonly maxMessageBytes: number;
+};
+
+export type DialOptions = Endpoint & {
   /** Trusted root certificates in PEM. Undefined: the default ones. */
   readonly ca: readonly string[] | undefined;
   readonly environment: ProxyVariables;
@@ -44,7 +50,7 @@ export class SocketLink {
   /** Opens connection number `generation` and destroys an older one. */
   dial(generation: number): void {
     this.stop();
-    const { url, subprotocol, maxMessageBytes, ca, environment } = this.options;
+    const { url, subprotocol, headers, maxMessageBytes, ca, environment } = this.options;
     const isSecure = url.protocol === 'wss:';
     const port = url.port === '' ? 443 : Number(url.port);
     const failed = (message: string, rateLimitedSec: number | null = null): LinkEvent => {
@@ -57,7 +63,8 @@ export class SocketLink {
       const trust = ca === undefined ? {} : { ca: [...ca] };
       const proxy = isSecure ? proxyFor(host, port, environment) : undefined;
       if (proxy !== undefined) route = proxyName(new URL(proxy));
-      socket = new WebSocket(url, [subprotocol], {
+      socket = new WebSocket(url, subprotocol, {
+        headers: headers?.(),
         perMessageDeflate: false,
         maxPayload: maxMessageBytes,
         followRedirects: false,
@@ -93,6 +100,7 @@ export class SocketLink {
       if (socket.readyState !== WebSocket.OPEN) return;
       this.emit(isBinary ? { kind: 'binaryReceived', generation } : { kind: 'textReceived', generation, data });
     });
+    socket.on('pong', () => this.emit({ kind: 'pongReceived', generation }));
     socket.on('error', (error) => {
       if ('code' in error && error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') tooLarge = true;
       failure ??= failed(causeOf(error, url, route));
@@ -115,6 +123,11 @@ export class SocketLink {
       return socket.terminate();
     }
     this.#measure(current);
+  }
+
+  ping(generation: number): void {
+    const current = this.#current;
+    if (current?.generation === generation && current.socket.readyState === WebSocket.OPEN) current.socket.ping();
   }
 
   /** Begins the close handshake. The upstream destroys the socket when that takes too long. */
@@ -156,6 +169,7 @@ function proxyName(proxy: URL): string {
 
 /** Describes an error for a person. Never quotes a foreign error: that text may hold the password of a proxy. */
 function causeOf(error: unknown, url: URL, route: string): string {
+  if (error instanceof ConfigError) return error.message;
   const code =
     error instanceof Error && 'code' in error ? String(error.code) : error instanceof Error ? error.name : 'error';
   const where = route === 'direct' ? url.host : `${url.host} through ${route}`;

@@ -1,10 +1,100 @@
 /** `reelbolt.runner.v1` as an upstream. The machine in core/ alone knows the rules of the protocol. */
-import { type Auth, gatewayHostOf } from '@reelhost/reelbolt-protocol';
+import { randomUUID } from 'node:crypto';
+import { type Auth, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
+import { type Command, InvalidArgumentError } from 'commander';
+import { ConfigError } from '../../config-error.js';
 import type { Upstream } from '../../core/upstream.js';
-import { type BridgeState, statusOf, step } from './core/index.js';
-import type { Identity } from './identity.js';
+import type { ConfiguredUpstream, UpstreamDefinition } from '../../definition.js';
+import { gatewayUrl } from '../../link/gateway-url.js';
+import { wholeNumber } from '../../whole-number.js';
+import { checkClock } from './clock-check.js';
+import { BridgeState, DEFAULT_SETTINGS, readAssignment, type Settings, statusOf, step } from './core/index.js';
+import { deviceIdentity, type Identity, poolIdentity } from './identity.js';
 
-export function reelbolt(state: BridgeState, identity: Identity, gateway: URL): Upstream {
+type Raw = {
+  gateway: string;
+  insecureDev?: boolean;
+  deviceId?: string;
+  deviceKey?: string;
+  workerName?: string;
+  poolCredentialFile?: string;
+  slots: number;
+  jobType: string[];
+  drainLimitSec: number;
+  drainIdleSec: number;
+};
+
+const MAX_SLOTS = 64;
+
+export const reelbolt: UpstreamDefinition = {
+  protocol: 'reelbolt',
+  files: { stem: 'bridge', status: 'bridgeStatus' },
+  declare,
+  configure,
+  check: async ({ skewMs }) => [checkClock(skewMs)],
+};
+
+function declare(command: Command): void {
+  command
+    .requiredOption('--gateway <url>', 'wss://host (without a path: /v1/connect)')
+    .option('--insecure-dev', 'allow ws:// to this host')
+    .option('--device-id <id>', 'id of the paired device')
+    .option('--device-key <file>', 'Ed25519 private key of the device (PKCS#8 PEM, mode 0600)')
+    .option('--worker-name <name>', 'name of this pool worker')
+    .option('--pool-credential-file <file>', 'file with the pool credential (mode 0600)')
+    .option('--slots <n>', 'jobs at the same time', wholeNumber(1, MAX_SLOTS), DEFAULT_SETTINGS.slots)
+    .option('--job-type <name>', 'offer this job type too; the gateway must know it (repeatable)', addJobType, [])
+    .option('--drain-limit-sec <sec>', 'longest drain', wholeNumber(1, 3_600), DEFAULT_SETTINGS.drainLimitMs / 1_000)
+    .option(
+      '--drain-idle-sec <sec>',
+      'a drain ends an idle session after this',
+      wholeNumber(0, 3_600),
+      DEFAULT_SETTINGS.drainIdleMs / 1_000,
+    );
+}
+
+function addJobType(name: string, others: readonly string[]): string[] {
+  if (!/^[\w.-]{1,100}$/.test(name)) throw new InvalidArgumentError('1 to 100 letters, digits, "_", "-" and "."');
+  return [...others, name];
+}
+
+function configure(command: Command): ConfiguredUpstream {
+  const raw = command.opts<Raw>();
+  const url = gatewayUrl(raw.gateway, raw.insecureDev === true, CONNECT_PATH);
+  const identity = identityOf(raw);
+  return {
+    endpoint: { url, subprotocol: SUBPROTOCOL, maxMessageBytes: MAX_MESSAGE_BYTES },
+    identity,
+    create: ({ rows, paused, now, version }) => {
+      const settings: Settings = {
+        slots: raw.slots,
+        jobTypes: raw.jobType,
+        agentVersion: version,
+        os: process.platform === 'darwin' ? 'darwin' : 'linux',
+        arch: process.arch === 'arm64' ? 'arm64' : 'amd64',
+        kind: identity.kind,
+        identity: identity.label,
+        drainLimitMs: raw.drainLimitSec * 1_000,
+        drainIdleMs: raw.drainIdleSec * 1_000,
+        instance: randomUUID(),
+      };
+      return upstreamOf(new BridgeState(settings, rows.map(readAssignment), paused, now), identity, url);
+    },
+  };
+}
+
+function identityOf(raw: Raw): Identity {
+  const { deviceId, deviceKey, workerName, poolCredentialFile } = raw;
+  if (workerName === undefined && poolCredentialFile === undefined) {
+    if (deviceId !== undefined && deviceKey !== undefined) return deviceIdentity(deviceId, deviceKey);
+  } else if (deviceId === undefined && deviceKey === undefined) {
+    if (workerName !== undefined && poolCredentialFile !== undefined)
+      return poolIdentity(workerName, poolCredentialFile);
+  }
+  throw new ConfigError('no identity: use --device-id with --device-key, or --worker-name with --pool-credential-file');
+}
+
+function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstream {
   /** Made for each hello, because the signature holds the time. */
   const authNow = (): Auth | null => {
     try {

@@ -1,0 +1,5 @@
+import type { UpstreamDefinition } from '../definition.js';
+import { reelbolt } from './reelbolt/upstream.js';
+
+/** The remote protocols. The first is the default. */
+export const UPSTREAMS: readonly [UpstreamDefinition, ...UpstreamDefinition[]] = [reelbolt];
