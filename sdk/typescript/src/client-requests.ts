@@ -3,8 +3,22 @@ import { type JsonObject, type MessageFields, RawJson } from '@reelhost/protocol
 import { jsonTextOf } from './core/json-text.js';
 import { BrokerError } from './errors.js';
 
+/** Options of jobs and schedules that need a reelhost broker. */
+export interface JobTerms {
+  /** Higher runs first; default 0. */
+  readonly priority?: number | undefined;
+  /** Resources of the host to hold while the job runs: `['gpu']`, or counts such as `{ cpu: 4 }`. */
+  readonly uses?: readonly string[] | Readonly<Record<string, number>> | undefined;
+  /** Takes the whole host: no other job runs meanwhile. */
+  readonly exclusive?: boolean | undefined;
+  /** The absolute directory to which relative paths in `args` refer. A command task runs there. */
+  readonly cwd?: string | undefined;
+}
+
 /** A job to enqueue. */
-export interface EnqueueRequest {
+export interface EnqueueRequest extends JobTerms {
+  /** Ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`. */
+  readonly after?: readonly string[] | undefined;
   readonly task: string;
   /** An object, or its JSON text. The text arrives byte for byte. */
   readonly args: JsonObject | RawJson;
@@ -29,13 +43,13 @@ export interface EnqueueRequest {
 }
 
 /** A schedule with either `cron` or `everyMs`. */
-export interface ScheduleRequest {
+export interface ScheduleRequest extends JobTerms {
   readonly task: string;
   readonly args?: JsonObject | RawJson | undefined;
   /** Five fields: minute, hour, day, month, weekday. */
   readonly cron?: string | undefined;
   readonly everyMs?: number | undefined;
-  /** `UTC`, `Z`, `±HH` or `±HH:MM`; only with `cron`. */
+  /** An IANA name such as `Europe/Berlin`, `UTC`, `Z`, `±HH` or `±HH:MM`; only with `cron`. */
   readonly timezone?: string | undefined;
   readonly overlap?: 'allow' | 'skip' | 'queue' | undefined;
   readonly catchUp?: 'latest' | 'all' | undefined;
@@ -46,6 +60,28 @@ export interface ScheduleRequest {
   readonly retries?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly queue?: string | undefined;
+}
+
+/** Whether a request has an option that a plain Tay broker lacks. */
+export function hasTerms(request: JobTerms): boolean {
+  return Object.values(termFields(request)).some((value) => value !== undefined);
+}
+
+/** Defaults are left out, so that they work with every broker. */
+function termFields({
+  priority,
+  after,
+  uses,
+  exclusive,
+  cwd,
+}: JobTerms & Pick<EnqueueRequest, 'after'>): MessageFields {
+  return {
+    priority: priority === 0 ? undefined : priority,
+    after: after?.length === 0 ? undefined : after,
+    uses: Object.keys(uses ?? {}).length === 0 ? undefined : uses,
+    exclusive: exclusive === false ? undefined : exclusive,
+    cwd,
+  };
 }
 
 function rawArgs(args: JsonObject | RawJson): RawJson {
@@ -66,6 +102,7 @@ export function enqueueFields(request: EnqueueRequest, id: string | undefined, e
     retries,
     timeout_ms: timeoutMs,
     queue,
+    ...termFields(request),
   };
   const fields: MessageFields = { task, args: rawArgs(request.args), options };
   return extension ? { ...fields, session_id: sessionId, watch: true, secrets } : fields;
@@ -86,6 +123,6 @@ export function scheduleFields(request: ScheduleRequest): MessageFields {
     delay: delayMs === undefined ? undefined : delayMs / 1000,
     start_at: startAt,
     declaration_id: declarationId,
-    options: { retries, timeout_ms: timeoutMs, queue },
+    options: { retries, timeout_ms: timeoutMs, queue, ...termFields(request) },
   };
 }

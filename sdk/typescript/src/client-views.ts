@@ -43,6 +43,8 @@ export interface SessionInfo {
 /** An executor that is connected to the broker. */
 export interface RuntimeInfo {
   readonly runtimeId: string;
+  /** Its name in the host's configuration. */
+  readonly name?: string;
   readonly mode: string;
   readonly software: string | null;
   readonly pid: number | null;
@@ -89,6 +91,8 @@ export interface OutcomeError {
   readonly message: string;
   readonly retryable: boolean;
   readonly details?: JsonValue;
+  /** The stack of an unexpected error in the handler. */
+  readonly traceback?: string;
 }
 
 /** A completed outcome. Its result is parsed on first use. */
@@ -104,8 +108,14 @@ export function completed(resultJson: string): JobOutcome {
 
 /** A kept error of a job. */
 export function outcomeError(error: JobError): OutcomeError {
-  const { type, message, retryable, details } = error;
-  return { type, message, retryable, ...(details === undefined ? {} : { details: details.value() }) };
+  const { type, message, retryable, details, traceback } = error;
+  return {
+    type,
+    message,
+    retryable,
+    ...(details === undefined ? {} : { details: details.value() }),
+    ...(traceback === undefined ? {} : { traceback }),
+  };
 }
 
 function violation(what: string): BrokerError {
@@ -174,6 +184,7 @@ export function readRuntimes(envelope: Envelope): RuntimeInfo[] {
   if (!Array.isArray(runtimes)) throw violation('runtimes');
   return (runtimes as unknown as RuntimeView[]).map((runtime) => ({
     runtimeId: runtime.runtime_id,
+    ...(typeof runtime.name === 'string' && { name: runtime.name }),
     mode: runtime.mode,
     software: runtime.software ?? null,
     pid: runtime.pid ?? null,

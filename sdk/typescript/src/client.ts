@@ -14,7 +14,13 @@ import {
   submissionJobId,
 } from '@reelhost/protocol';
 import { ClientConnection, type ConnectionOwner } from './client-connection.js';
-import { type EnqueueRequest, enqueueFields, type ScheduleRequest, scheduleFields } from './client-requests.js';
+import {
+  type EnqueueRequest,
+  enqueueFields,
+  hasTerms,
+  type ScheduleRequest,
+  scheduleFields,
+} from './client-requests.js';
 import {
   type JobInfo,
   type RuntimeInfo,
@@ -69,6 +75,14 @@ export interface SessionRequest {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
+/** A failed job that is queued again. */
+export interface RetryReply {
+  readonly job: JobInfo;
+  /** Ids of the jobs that had failed because of it, and wait for it again. */
+  readonly revived: readonly string[];
+}
+
+const TERMS = 'priority, after, uses, exclusive and cwd';
 const REPEATABLE = { repeatable: true };
 
 /** A connection to a broker. */
@@ -124,6 +138,7 @@ export class BrokerClient implements ConnectionOwner {
     if (request.sessionId !== undefined || request.secrets !== undefined) {
       this.#connection.requireExtension('sessions and secrets');
     }
+    if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const known = this.#jobs.has(jobId);
     const watched = this.#jobs.watched(jobId);
     watched.enqueuing += 1;
@@ -180,6 +195,26 @@ export class BrokerClient implements ConnectionOwner {
     return readCancel(await this.#connection.request('cancel', { job_id: jobId, wait_ms: waitMs }, manner));
   }
 
+  /**
+   * Queues a failed or cancelled job again under its id. `attach` follows the new run.
+   * @throws BrokerError `retry_rejected` with a reason, `not_found`, `unknown_outcome`
+   */
+  async retry(jobId: string): Promise<RetryReply> {
+    const reply = await this.#extended('retry', { job_id: jobId }, { repeatable: false });
+    const revived = reply.value('revived');
+    return { job: readJob(reply), revived: Array.isArray(revived) ? revived.map(String) : [] };
+  }
+
+  /** For supervisors: makes the broker read its policy file and the pause again. @throws BrokerError `invalid_policy` */
+  async reloadPolicy(): Promise<void> {
+    await this.#extended('reload_policy', {});
+  }
+
+  /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running. */
+  async executorExited(name: string, reason: string): Promise<number> {
+    return Number((await this.#extended('executor_exited', { name, reason })).value('jobs') ?? 0);
+  }
+
   /** Opens a session, or returns the open one with this id. @throws BrokerError */
   async openSession(session: SessionRequest): Promise<SessionInfo> {
     const { sessionId, task, labels } = session;
@@ -218,6 +253,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** Declares a schedule; the same declaration id replaces it. @throws BrokerError */
   async schedule(request: ScheduleRequest): Promise<ScheduleInfo> {
+    if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const repeatable = request.declarationId !== undefined;
     return readScheduleInfo(await this.#connection.request('schedule', scheduleFields(request), { repeatable }));
   }
@@ -273,7 +309,7 @@ export class BrokerClient implements ConnectionOwner {
   async #extended(
     type: string,
     fields: Parameters<ClientConnection['request']>[1],
-    manner: { readonly patient?: boolean; readonly extraMs?: number } = {},
+    manner: { readonly repeatable?: boolean; readonly patient?: boolean; readonly extraMs?: number } = {},
   ): Promise<Envelope> {
     this.#connection.requireExtension(type);
     return this.#connection.request(type, fields, { repeatable: true, ...manner });

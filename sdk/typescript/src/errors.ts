@@ -13,6 +13,8 @@ import { toWellFormed } from './core/unicode.js';
 export interface TaskErrorOptions {
   /** Whether doing the same work again may succeed; default false. */
   readonly retryable?: boolean;
+  /** Fails the job now, even if it has retries left; default false. */
+  readonly final?: boolean;
   /** Further facts for the producer, at most 16 KiB of JSON. */
   readonly details?: JsonObject;
   readonly cause?: unknown;
@@ -26,12 +28,14 @@ export class TaskError extends Error {
   override readonly name = 'TaskError';
   readonly code: string;
   readonly retryable: boolean;
+  readonly final: boolean;
   readonly details: JsonObject | undefined;
 
   constructor(code: string, message: string, options: TaskErrorOptions = {}) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.code = code;
     this.retryable = options.retryable ?? false;
+    this.final = options.final ?? false;
     this.details = options.details;
   }
 }
@@ -138,6 +142,7 @@ function failureFields(thrown: unknown, withDetails: boolean, extension: boolean
       type: clip(thrown.code, 120),
       message: clip(thrown.message, characters),
       ...(extension ? { retryable: thrown.retryable } : {}),
+      ...(extension && thrown.final ? { final: true } : {}),
       ...(withDetails ? detailsOf(thrown) : {}),
     };
   }

@@ -4,6 +4,9 @@
  */
 import { writeSync } from 'node:fs';
 import type { EventListener } from './executor.js';
+import { hostSettings } from './host-settings.js';
+
+const LEVELS: Readonly<Record<string, number>> = { info: 30, warn: 40, error: 50 };
 
 /** A repeated line is written at most once in this time, in milliseconds. */
 const REPEAT_AFTER_MS = 60_000;
@@ -14,6 +17,8 @@ const TEXTS: Readonly<Record<string, (fields: Readonly<Record<string, unknown>>)
   'executor.stopped': () => 'stopped',
   'job.abandoned': ({ jobId, task, graceMs }) =>
     `job ${jobId} (${task}) still runs ${graceMs} ms after its abort signal; its slot is free again`,
+  'job.stuck': ({ jobId, task, graceMs, onStuck }) =>
+    `job ${jobId} (${task}) still runs ${graceMs} ms after its abort signal; ${onStuck === 'restart' ? 'this process exits when its other jobs are done' : "it keeps its slot (onStuck: 'restart' ends the process instead)"}`,
   'report.refused': ({ code }) => `the broker refused a report: ${code}`,
   'task.unserved': ({ task }) => `no connected executor serves the task ${task}; its jobs wait`,
   'request.refused': ({ code }) => `the broker refused a request: ${code}`,
@@ -23,6 +28,7 @@ const TEXTS: Readonly<Record<string, (fields: Readonly<Record<string, unknown>>)
 export function stderrLog(who: 'executor' | 'client'): EventListener {
   const writtenAt = new Map<string, number>();
   return (event, fields) => {
+    if (event === 'job.log') return writeJobLine(fields);
     const text = TEXTS[event]?.(fields);
     const now = performance.now();
     if (text === undefined || now - (writtenAt.get(text) ?? Number.NEGATIVE_INFINITY) < REPEAT_AFTER_MS) return;
@@ -34,4 +40,12 @@ export function stderrLog(who: 'executor' | 'client'): EventListener {
       // Standard error is closed or full. The executor goes on.
     }
   };
+}
+
+function writeJobLine({ level, jobId, task, msg }: Readonly<Record<string, unknown>>): void {
+  const line = hostSettings().logsJson
+    ? JSON.stringify({ level: LEVELS[String(level)], event: 'job.log', jobId, task, msg })
+    : `${level} job ${jobId}: ${msg}`;
+  // Unlike writeSync it loses nothing on a full pipe, and unlike stderr.write it survives a closed one.
+  console.error('%s', line);
 }

@@ -13,6 +13,7 @@ import {
   RawJson,
 } from '@reelhost/protocol';
 import {
+  type AbortCause,
   type ExecutionEffect,
   type ExecutionOrder,
   ExecutionTable,
@@ -20,7 +21,7 @@ import {
   type Report,
 } from './core/execution-table.js';
 import { BrokerError } from './errors.js';
-import type { EventListener } from './executor.js';
+import type { EventListener, StuckPolicy } from './executor.js';
 import { NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
 import type { TaskDefinition } from './task-definition.js';
 
@@ -30,6 +31,13 @@ export interface RunsOutlet {
   mayReport(): boolean;
   requestId(): string;
   send(text: string): void;
+  /** Ends the process once the other jobs are done. */
+  restart(): void;
+}
+
+interface AbortRules {
+  readonly graceMs: number;
+  readonly onStuck: StuckPolicy;
 }
 
 /**
@@ -50,6 +58,8 @@ export class ExecutorRuns {
   limits: ReportLimits = NO_LIMITS_YET;
   /** Handlers that did not end after their abort signal. */
   abandoned = 0;
+  /** Executions whose handler ignores its abort signal and still has its slot. */
+  readonly stuck = new Set<string>();
   /** Called after every change of the table. */
   onChange: (() => void) | undefined;
   #waiting: NodeJS.Timeout | undefined;
@@ -62,13 +72,13 @@ export class ExecutorRuns {
    * bytes.
    */
   readonly #unreadable = new Map<string, number>();
-  readonly #abortGraceMs: number;
+  readonly #abort: AbortRules;
   readonly #outlet: RunsOutlet;
   readonly #event: EventListener;
 
-  constructor(capacity: number, abortGraceMs: number, outlet: RunsOutlet, event: EventListener) {
+  constructor(capacity: number, abort: AbortRules, outlet: RunsOutlet, event: EventListener) {
     this.table = new ExecutionTable(capacity);
-    this.#abortGraceMs = abortGraceMs;
+    this.#abort = abort;
     this.#outlet = outlet;
     this.#event = event;
   }
@@ -167,22 +177,38 @@ export class ExecutorRuns {
       return;
     }
     const fields = { jobId: order.job_id, task: order.task };
-    const run = new Run(order, this.#abortGraceMs, {
+    const run = new Run(order, this.#abort.graceMs, {
       limits: () => this.limits,
       progress: (report) => this.#sendProgress(order, report),
       ended: (report) => {
         this.#runs.delete(executionId);
+        this.stuck.delete(executionId);
         this.#event('job.finished', { ...fields, outcome: report.type });
         this.perform(this.table.finished(executionId, report));
       },
-      abandoned: () => {
-        this.abandoned += 1;
-        this.#event('job.abandoned', { ...fields, graceMs: this.#abortGraceMs });
-      },
+      log: (level, msg) => this.#event('job.log', { ...fields, level, msg }),
+      stuck: (cause, graceMs) => this.#stuck(order, cause, graceMs),
     });
     this.#runs.set(executionId, run);
     this.#event('job.started', { ...fields, attempt: order.attempt ?? 1 });
     void run.start(definition);
+  }
+
+  /** A report frees the job's resources at the broker, so it waits for the handler if there are any. */
+  #stuck(order: Execute, cause: AbortCause, graceMs: number): 'abandon' | 'wait' {
+    const { onStuck } = this.#abort;
+    const fields = { jobId: order.job_id, task: order.task, graceMs };
+    const holdsResources = order.uses !== undefined || order.exclusive === true;
+    if (!holdsResources && (onStuck === 'abandon' || cause === 'stopping')) {
+      this.abandoned += 1;
+      this.#event('job.abandoned', fields);
+      return 'abandon';
+    }
+    this.stuck.add(order.execution_id);
+    this.#event('job.stuck', { ...fields, onStuck });
+    this.onChange?.();
+    if (onStuck === 'restart') this.#outlet.restart();
+    return 'wait';
   }
 
   #sendReport(execution: ExecutionOrder, report: Report): void {

@@ -6,13 +6,21 @@ import type { TaskDefinition, TaskHandler } from './task-definition.js';
 /** Receives the events of an executor or client, for a log. `fields` never hold arguments or results. */
 export type EventListener = (event: string, fields: Readonly<Record<string, unknown>>) => void;
 
+/**
+ * What to do about a handler that ignores its abort signal.
+ * - `wait`: the job keeps its slot and resources until the handler returns.
+ * - `restart`: finish the other jobs, then exit with code 75, so that a supervisor starts a new process.
+ * - `abandon`: free the slot, so the next job runs beside the handler. A job that holds resources is still awaited.
+ */
+export type StuckPolicy = 'wait' | 'restart' | 'abandon';
+
 /** How an executor is set up. */
 export interface ExecutorOptions {
   /** Default: the path of `resolveSocketPath`. */
   readonly socketPath?: string | undefined;
   /**
-   * Default: `worker-<pid>`. After a lost connection, this process finds its jobs and pinned sessions again under this
-   * name. A new process with the same name starts with none.
+   * Default: its name under `reelhost up`, else `worker-<pid>`. After a lost connection, this process finds its jobs and
+   * pinned sessions again under this name. A new process with the same name starts with none.
    */
   readonly runtimeId?: string | undefined;
   /**
@@ -23,11 +31,14 @@ export interface ExecutorOptions {
   readonly mode?: 'worker' | 'embedded' | undefined;
   /** Name and version for `status`. */
   readonly software?: string | undefined;
-  /**
-   * How long a handler may take to end after its abort signal; default 10,000. Then the executor reports the job as
-   * ended and frees its slot.
-   */
+  /** How long a handler may take to end after its abort signal; default 10,000. Then `onStuck` applies. */
   readonly abortGraceMs?: number | undefined;
+  /** Default: `wait`, or `abandon` if `abortGraceMs` is set. */
+  readonly onStuck?: StuckPolicy | undefined;
+  /** How long running jobs may go on at a stop. Default: `stop_sec` under `reelhost up`, else 10,000. */
+  readonly stopGraceMs?: number | undefined;
+  /** How long a job may block the event loop before the executor counts as hung. Default: the broker's limit. */
+  readonly maxSilenceMs?: number | undefined;
   /** Default: lines on standard error about the connection and about problems that need a person. */
   readonly onEvent?: EventListener | undefined;
   /** By task key. */
@@ -57,9 +68,9 @@ export interface Executor {
   /** Connects, and resolves after the first registration or `stop`. It waits for a broker that is not there yet. */
   start(): Promise<void>;
   /**
-   * Takes no more jobs, gives running ones `graceMs` (default 10,000) and then their abort signal, delivers reports,
-   * disconnects, 14 s in all. A job that does not end in time is interrupted, not failed: if it is idempotent, another executor runs
-   * it.
+   * Takes no more jobs, gives running ones `graceMs` (default `stopGraceMs`) and then their abort signal, delivers
+   * reports and disconnects within 4 s more. A job that does not end in time is interrupted, not failed: if it is
+   * idempotent, it runs again.
    */
   stop(options?: { readonly graceMs?: number | undefined }): Promise<void>;
   /** Adds or replaces a task; jobs already running are not touched. */

@@ -18,8 +18,8 @@ export {
   sessionTaskKey,
   submissionJobId,
 } from '@reelhost/protocol';
-export { BrokerClient, type ClientOptions, type InspectQuery, type SessionRequest } from './client.js';
-export type { EnqueueRequest, ScheduleRequest } from './client-requests.js';
+export { BrokerClient, type ClientOptions, type InspectQuery, type RetryReply, type SessionRequest } from './client.js';
+export type { EnqueueRequest, JobTerms, ScheduleRequest } from './client-requests.js';
 export type {
   JobInfo,
   JobOutcome,
@@ -37,12 +37,12 @@ export {
   TaskError,
   type TaskErrorOptions,
 } from './errors.js';
-export type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
+export type { EventListener, Executor, ExecutorOptions, ExecutorState, StuckPolicy } from './executor.js';
 export type { ConnectionTerms } from './hello-reply.js';
 export type { CancelReply, JobHandle } from './job-handle.js';
 export { createExecutor, DEFAULT_ABORT_GRACE_MS, DEFAULT_STOP_GRACE_MS } from './local-executor.js';
 export type { SessionOp, SessionOps } from './session-task.js';
-export type { TaskContext } from './task-context.js';
+export type { JobLog, TaskContext } from './task-context.js';
 export {
   type TaskDeclaration,
   type TaskDefinition,

@@ -23,6 +23,7 @@ import { stderrLog } from './event-log.js';
 import type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
 import { ExecutorRuns } from './executor-runs.js';
 import { type ConnectionTerms, readHelloOk } from './hello-reply.js';
+import { hostSettings, MAX_GRACE_MS } from './host-settings.js';
 import { Link, type LinkOwner } from './link.js';
 import { runWithProcess } from './process-end.js';
 import { STOPPING_GRACE_MS } from './run.js';
@@ -42,6 +43,9 @@ const REPORT_GRACE_MS = 1_000;
 
 /** How long the process may go on after `run` when a handler never ended, in milliseconds. */
 const LEAVE_WITHIN_MS = 1_000;
+
+/** EX_TEMPFAIL: asks the supervisor for a new process. */
+const RESTART_EXIT_CODE = 75;
 
 /** Counts the executors of this process. Each needs its own runtime id, or the broker would mix up their jobs. */
 let executors = 0;
@@ -66,20 +70,30 @@ export class LocalExecutor implements Executor, LinkOwner {
   readonly #finished = new Deferred<void>();
   #helloId = '';
   #lastRequest = 0;
+  #isRestarting = false;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
     executors += 1;
-    this.#ownRuntimeId = executors === 1 ? `worker-${process.pid}` : `worker-${process.pid}-${executors}`;
+    const { name = `worker-${process.pid}` } = hostSettings();
+    this.#ownRuntimeId = executors === 1 ? name : `${name}-${executors}`;
     this.#event = options.onEvent ?? stderrLog('executor');
     this.#link = new Link(options.socketPath, this);
     const outlet = {
       mayReport: () => this.#isGreeted(),
       requestId: () => this.#requestId(),
       send: (text: string) => this.#link.send(text),
+      restart: () => this.#restart(),
     };
     this.#abortGraceMs = options.abortGraceMs ?? DEFAULT_ABORT_GRACE_MS;
-    this.#runs = new ExecutorRuns(options.maxConcurrency ?? 1, this.#abortGraceMs, outlet, this.#event);
+    const { onStuck = options.abortGraceMs === undefined ? 'wait' : 'abandon' } = options;
+    if (!['wait', 'restart', 'abandon'].includes(onStuck)) throw new TypeError('onStuck is wait, restart or abandon');
+    this.#runs = new ExecutorRuns(
+      options.maxConcurrency ?? 1,
+      { graceMs: this.#abortGraceMs, onStuck },
+      outlet,
+      this.#event,
+    );
     for (const [key, task] of Object.entries(options.tasks ?? {})) this.#runs.tasks.set(key, taskDefinition(task));
     for (const [jobType, ops] of Object.entries(options.ops ?? {})) {
       const key = sessionTaskKey(jobType);
@@ -95,7 +109,8 @@ export class LocalExecutor implements Executor, LinkOwner {
   async run(): Promise<void> {
     await runWithProcess(this);
     // A handler that ignores its abort signal must not keep the process alive.
-    if (this.#runs.abandoned > 0) setTimeout(() => process.exit(), LEAVE_WITHIN_MS).unref();
+    if (this.#runs.abandoned > 0 || this.#runs.table.running > 0)
+      setTimeout(() => process.exit(), LEAVE_WITHIN_MS).unref();
   }
 
   get finished(): Promise<void> {
@@ -111,21 +126,37 @@ export class LocalExecutor implements Executor, LinkOwner {
   }
 
   async stop(options: { readonly graceMs?: number | undefined } = {}): Promise<void> {
-    const { table, tasks } = this.#runs;
+    const { table, tasks, stuck } = this.#runs;
+    const graceMs = Math.min(
+      options.graceMs ?? this.#options.stopGraceMs ?? hostSettings().stopGraceMs ?? DEFAULT_STOP_GRACE_MS,
+      MAX_GRACE_MS,
+    );
+    const interrupt = (): void => this.#runs.perform(table.abandon('stopping'));
     if (this.state === 'stopped' || this.state === 'stopping') {
-      if (options.graceMs === 0) this.#runs.perform(table.abandon('stopping'));
+      if (graceMs === 0) interrupt();
+      else if (this.#isRestarting) setTimeout(interrupt, graceMs).unref();
       return this.finished.catch(() => undefined);
     }
     const withdrawn = [...tasks.keys()];
     this.state = 'stopping';
     tasks.clear();
     if (this.#link.phase === 'up') this.#sendTaskKeys('unregister_tasks', withdrawn);
-    const graceMs = options.graceMs ?? DEFAULT_STOP_GRACE_MS;
-    await this.#until(() => table.unfinished === 0, graceMs);
-    this.#runs.perform(table.abandon('stopping'));
-    await this.#until(() => table.unfinished === 0, Math.min(this.#abortGraceMs, STOPPING_GRACE_MS) + 100);
-    await this.#until(() => table.size === 0, Math.min(graceMs, REPORT_GRACE_MS));
+    // Only the end of this process can end a stuck handler, so nothing waits for one.
+    await this.#until(() => table.unfinished === stuck.size, graceMs);
+    interrupt();
+    await this.#until(() => table.unfinished === stuck.size, Math.min(this.#abortGraceMs, STOPPING_GRACE_MS) + 100);
+    await this.#until(
+      () => table.size === stuck.size,
+      this.#isRestarting ? DEFAULT_STOP_GRACE_MS : Math.min(graceMs, REPORT_GRACE_MS),
+    );
+    if (this.#isRestarting) process.exit(RESTART_EXIT_CODE);
     this.#link.stop();
+  }
+
+  #restart(): void {
+    if (this.state === 'stopping' || this.state === 'stopped') return;
+    this.#isRestarting = true;
+    void this.stop({ graceMs: MAX_GRACE_MS });
   }
 
   setTask(key: string, task: TaskHandler | TaskDefinition): void {
@@ -144,7 +175,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     const { entries, effects } = this.#runs.table.resume(MAX_RESUME_ENTRIES);
     this.#runs.perform(effects);
     this.#helloId = this.#requestId();
-    const { mode, runtimeId, maxConcurrency, software } = this.#options;
+    const { mode, runtimeId, maxConcurrency, software, maxSilenceMs } = this.#options;
     const hello = {
       mode: mode ?? 'worker',
       runtime_id: runtimeId ?? this.#ownRuntimeId,
@@ -153,6 +184,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       extensions: [EXTENSION],
       pid: process.pid,
       software,
+      max_silence_ms: maxSilenceMs,
       resume: entries as unknown as JsonObject[],
     };
     this.#link.send(encode('hello', this.#helloId, hello));

@@ -8,13 +8,14 @@ import {
   type JsonLimits,
   type ProgressReport,
   RawJson,
+  redactLine,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
-import { type TaskContext, taskContext } from './task-context.js';
+import { type JobLog, type TaskContext, taskContext } from './task-context.js';
 import type { TaskDefinition } from './task-definition.js';
 
 /** The limits of a report on the current connection. */
@@ -29,17 +30,20 @@ export interface RunHooks {
   progress(report: ProgressReport): void;
   readonly isTest?: boolean;
   ended(report: Report): void;
-  /** The handler ignores its abort signal. The run ends without it. */
-  abandoned(): void;
+  log(level: keyof JobLog, message: string): void;
+  /** The handler ignores its abort signal. `abandon` ends the run without it. */
+  stuck(cause: AbortCause, graceMs: number): 'abandon' | 'wait';
 }
 
 /**
- * How long a handler may take to end when the executor stops, in milliseconds. `reelhost up` kills an executor 15 s after
- * SIGTERM. This, the grace before it and the last replies must fit in.
+ * How long a handler may take to end when the executor stops, in milliseconds. `reelhost up` kills an executor 5 s after
+ * its grace period. This and the last replies must fit in.
  */
 export const STOPPING_GRACE_MS = 3_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
+
+const MAX_LOG_CHARACTERS = 8_000;
 
 const REASONS: Readonly<Record<AbortCause, readonly [string, string]>> = {
   cancel: ['cancelled', 'the job was cancelled'],
@@ -74,7 +78,7 @@ export class Run {
 
   /** Runs the handler to its end. */
   async start(definition: TaskDefinition): Promise<void> {
-    this.#limit(this.#order.timeout_ms);
+    this.#limit(Math.min(this.#order.timeout_ms, definition.maxTimeoutMs ?? Number.POSITIVE_INFINITY));
     let report: Report;
     try {
       const args = this.#order.args.value();
@@ -113,14 +117,14 @@ export class Run {
     this.#hooks.ended(report);
   }
 
-  /** Asks the handler to stop. Only the first cause counts. After the grace, the run ends without the handler. */
+  /** Asks the handler to stop. Only the first cause counts. */
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
     this.#cause = cause;
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
     this.#giveUpTimer = setTimeout(() => {
-      this.#hooks.abandoned();
+      if (this.#hooks.stuck(cause, graceMs) === 'wait') return;
       this.#end(abortReport(cause, `${message}, and did not end within ${graceMs} ms`));
     }, graceMs);
     this.#abortController().abort(new TaskError(code, message));
@@ -138,6 +142,7 @@ export class Run {
       signal: () => this.#abortController().signal,
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),
+      log: (level, message) => this.#hooks.log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
     });
   }
 

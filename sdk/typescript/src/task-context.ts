@@ -6,6 +6,13 @@ import { TaskError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
 import { Workspace } from './workspace.js';
 
+/** Writes lines that carry the job's id. `reelhost jobs ID --log` shows them. */
+export interface JobLog {
+  info(message: string): void;
+  warn(message: string): void;
+  error(message: string): void;
+}
+
 /** The job, as its handler sees it. */
 export interface TaskContext {
   readonly jobId: string;
@@ -13,6 +20,9 @@ export interface TaskContext {
   readonly task: string;
   /** Counts from 1. Always 1 without the extension. */
   readonly attempt: number;
+  /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
+  readonly cwd?: string | undefined;
+  readonly log: JobLog;
   readonly sessionId?: string;
   /** The directory of the session, absolute. Everything in it is removed when the session closes. */
   readonly sessionDir?: string;
@@ -41,12 +51,13 @@ export interface ContextSource {
   readonly order: Execute;
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
+  log(level: keyof JobLog, message: string): void;
   reason(): AbortReason | undefined;
   progress(report: ProgressReport): void;
 }
 
 /** Makes the context of a run. Handlers may take its members apart, except `reason`, which changes. */
-export function taskContext({ order, terms, signal, reason, progress }: ContextSource): TaskContext {
+export function taskContext({ order, terms, signal, reason, progress, log }: ContextSource): TaskContext {
   const { session_id: sessionId } = order;
   const { sessionsDir } = terms;
   const sessionDir = sessionId === undefined || sessionsDir === undefined ? undefined : `${sessionsDir}/${sessionId}`;
@@ -55,6 +66,12 @@ export function taskContext({ order, terms, signal, reason, progress }: ContextS
     executionId: order.execution_id,
     task: order.task,
     attempt: order.attempt ?? 1,
+    cwd: order.cwd,
+    log: {
+      info: (message) => log('info', message),
+      warn: (message) => log('warn', message),
+      error: (message) => log('error', message),
+    },
     ...(sessionId === undefined ? {} : { sessionId }),
     ...(sessionDir === undefined ? {} : { sessionDir }),
     get workspace(): Workspace {

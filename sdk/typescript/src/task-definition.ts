@@ -36,6 +36,8 @@ export interface TaskDeclaration {
 /** A task and its declaration. */
 export interface TaskDefinition extends TaskDeclaration {
   readonly handler: TaskHandler;
+  /** Ends a job as `timeout` after this time, even if its producer allows more. */
+  readonly maxTimeoutMs?: number | undefined;
 }
 
 /** A task whose arguments have a type. */

@@ -62,7 +62,8 @@ export async function runTask(
       progress: (latest) => void progress.push(latest),
       isTest: true,
       ended,
-      abandoned: () => undefined,
+      log: () => undefined,
+      stuck: () => 'abandon',
     });
     job.cancel?.addEventListener('abort', () => run.abort(job.reason ?? 'cancel'), { once: true });
     void run.start({ ...definition, handler });
