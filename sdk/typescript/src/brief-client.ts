@@ -50,6 +50,14 @@ export class BriefClient {
     return this.client.closeSession(sessionId);
   }
 
+  reloadPolicy(): Promise<void> {
+    return this.client.reloadPolicy();
+  }
+
+  executorExited(name: string, reason: string): Promise<{ readonly jobs: number }> {
+    return this.client.executorExited(name, reason);
+  }
+
   /** Disconnects. */
   close(): void {
     void this.client.close();

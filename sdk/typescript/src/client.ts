@@ -211,8 +211,8 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running. */
-  async executorExited(name: string, reason: string): Promise<number> {
-    return Number((await this.#extended('executor_exited', { name, reason })).value('jobs') ?? 0);
+  async executorExited(name: string, reason: string): Promise<{ readonly jobs: number }> {
+    return { jobs: Number((await this.#extended('executor_exited', { name, reason })).value('jobs') ?? 0) };
   }
 
   /** Opens a session, or returns the open one with this id. @throws BrokerError */

@@ -1,5 +1,6 @@
 /** The public surface of @reelhost/sdk, listed by hand. */
 export {
+  type HostPolicy,
   type Inspectable,
   InvalidSocketPath,
   isJobId,
@@ -9,6 +10,8 @@ export {
   jobTypeOfTask,
   type ProgressReport,
   RawJson,
+  RESOURCE_NAME,
+  type ResourcesView,
   raw,
   readSessionOrder,
   redactLine,
@@ -17,6 +20,7 @@ export {
   type SocketPathHost,
   sessionTaskKey,
   submissionJobId,
+  type WaitingView,
 } from '@reelhost/protocol';
 export { BrokerClient, type ClientOptions, type InspectQuery, type RetryReply, type SessionRequest } from './client.js';
 export type { EnqueueRequest, JobTerms, ScheduleRequest } from './client-requests.js';
