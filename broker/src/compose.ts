@@ -125,12 +125,13 @@ export async function serveLocked(
       onBroken(error);
       return await brokenDown;
     }
+    if (options.borrow) take({ kind: 'drain' });
     driver.plan();
     const unclosed = new Set(opened.state.sessions.map(({ id }) => id));
     const swept = directories.sweep((id) => unclosed.has(id), `${opened.generation}`);
     if (swept.directories > 0) log.info({ event: 'sessions.swept', directories: swept.directories });
     await server.listen();
-    noteAddress(stateDirectory, place.path, log);
+    if (!options.borrow) noteAddress(stateDirectory, place.path, log);
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     endChores = keepHouse(chores);

@@ -19,6 +19,7 @@ import SQLite from 'better-sqlite3';
 import { serveLocked } from './compose.js';
 import { type BrokerOptions, parseOptions } from './options.js';
 import { prepareSocketDirectory } from './socket/server.js';
+import { lockOverBorrowers, registerBorrower } from './state/borrowers.js';
 
 /** Runs the broker; resolves with the exit code when it has stopped. */
 export async function run(argv: string[]): Promise<number> {
@@ -76,7 +77,9 @@ async function serve(options: BrokerOptions, log: Logger): Promise<number> {
   refuseSocketInState(place, stateDirectory);
   const stopRequested = stopSignal();
   const endCrashWatch = exitOnCrash('broker');
-  const locks = takeLocks(stateDirectory, place.path);
+  if (options.borrow) registerBorrower(stateDirectory);
+  const lock = (): LifeLock[] => takeLocks(stateDirectory, place.path);
+  const locks = options.borrow ? lock() : await lockOverBorrowers(stateDirectory, lock);
   try {
     return await serveLocked(options, log, place, stateDirectory, locks, stopRequested);
   } finally {

@@ -21,6 +21,8 @@ export interface BrokerOptions {
   readonly logLevel: LogLevel;
   /** Only say whether a broker could start with these options. */
   readonly check: boolean;
+  /** Serves one command while no host runs: takes no work, and yields to a host. See state/borrowers.ts. */
+  readonly borrow?: boolean;
   readonly settings: Settings;
 }
 
@@ -77,6 +79,7 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
       named = readLimit(text, named);
     })
     .option('--check', 'check options and places, start nothing', false)
+    .addOption(new Option('--borrow').hideHelp())
     .option('--limits', 'print the names, defaults and ranges of all limits, and end')
     .addHelpText('after', '\nLimits take units: --limit max_frame_bytes=2MiB --limit hello_timeout_ms=5s')
     .allowExcessArguments(false)
