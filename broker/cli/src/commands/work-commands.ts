@@ -1,7 +1,11 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
+import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
+import type { WatchOptions } from '../watch/watch.js';
 import type { CommandMaker, Places } from './command-maker.js';
+import { afterFlag, withJobFlags } from './job-flags.js';
+import { declareTaskCommands } from './task-commands.js';
 
 interface JobsFlags {
   log?: boolean;
@@ -11,32 +15,9 @@ interface JobsFlags {
   json?: boolean;
 }
 
-interface RunFlags {
-  preset?: string;
-  dryRun?: boolean;
-  allowDamaged?: boolean;
-  replace?: boolean;
-  detach?: boolean;
-  unchecked?: boolean;
-  json?: boolean;
-}
-
-interface WatchFlags {
-  out: string;
-  preset?: string;
-  allowDamaged?: boolean;
-  subfolders?: boolean;
-  once?: boolean;
-  retry?: boolean;
-  atOnce: number;
-  settle?: number;
-  attached?: boolean;
-  json?: boolean;
-}
-
 /** Declares them. */
 export function declareWorkCommands(maker: CommandMaker): void {
-  maker
+  const run = maker
     .hostCommand(
       'run',
       'Run ffmpeg as a job that goes on when the terminal is closed.',
@@ -50,19 +31,29 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--detach', 'print the id of the job and do not wait')
     .option('--unchecked', 'run your own command although a rule refuses it: no sandbox, this job only')
     .option('--json', 'one JSON document at the end')
-    .action(async (words: string[], options: Places & RunFlags) => {
+    .action(async (words: string[], options: RunOptions) => {
       maker.end(await (await import('../run/run.js')).run(words, options));
     });
+  withJobFlags(run).addOption(afterFlag());
 
-  maker
+  declareTaskCommands(maker);
+
+  const watch = maker
     .hostCommand(
       'watch',
-      'Encode every video that comes into a folder. Originals stay as they are.',
-      '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv',
+      'Encode every video that comes into a folder, or feed its files to a task.',
+      '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv\n  $ reelhost watch ~/inbox --task transcribe --ext wav,mp3',
     )
     .argument('<folder>', 'the folder to watch')
-    .argument('[args...]', 'after "--": a command of your own; {in} is the video, {out} the result without extension')
-    .requiredOption('--out <folder>', 'where the results go')
+    .argument('[args...]', 'after "--": an ffmpeg command; {in} is the video, {out} the result without extension')
+    .option('--out <folder>', 'where the results go; optional with --task')
+    .option('--task <name>', 'submit a job of this task for each file')
+    .option('--args <json>', 'with --task: its arguments, with {in}, {name} and {out} (default: {"file":"{in}"})')
+    .option(
+      '--ext <list>',
+      'only these extensions, such as pdf,txt (default: video and audio; with --task all)',
+      addExtensions,
+    )
     .option('--preset <name>', 'a command by its name (see: reelhost presets)')
     .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
     .option('--subfolders', 'videos in subfolders too; the results get the same subfolders')
@@ -72,9 +63,10 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--settle <duration>', 'how long a file must stand still (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'one JSON document per line; the default when the output is no terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
-    .action(async (folder: string, words: string[], options: Places & WatchFlags) => {
+    .action(async (folder: string, words: string[], options: WatchOptions) => {
       maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
     });
+  withJobFlags(watch);
 
   maker
     .command('presets', 'What the presets of "run" and "watch" are for.')
@@ -90,7 +82,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
       '  $ reelhost jobs --since yesterday\n  $ reelhost jobs --failed\n  $ reelhost jobs c4915e20 --log',
     )
     .argument('[id]', 'one job; its first characters suffice')
-    .option('--log', 'with an id: the log of its programs')
+    .option('--log', 'with an id: its whole log and result')
     .option('--failed', 'only jobs in which something failed')
     .option('--since <when>', 'only jobs after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
     .option('--limit <number>', 'how many, the newest first (20; with --since 500)', parseCount)
@@ -113,10 +105,22 @@ export function declareWorkCommands(maker: CommandMaker): void {
     });
 
   maker
-    .hostCommand('cancel', 'End a job that runs or waits.', '  $ reelhost cancel c4915e20')
-    .argument('<id>', 'the job; its first characters suffice')
-    .option('--json', 'one JSON document')
-    .action(async (id: string, options: Places & { json?: boolean }) => {
-      maker.end(await (await import('../jobs/cancel.js')).cancel(id, options));
+    .hostCommand('cancel', 'End jobs that run or wait.', '  $ reelhost cancel c4915e20 7feeec21')
+    .argument('<id...>', 'the jobs; the first characters suffice')
+    .option('--json', 'one JSON document per job')
+    .action(async (ids: string[], options: Places & { json?: boolean }) => {
+      maker.end(await (await import('../jobs/cancel.js')).cancel(ids, options));
     });
+}
+
+function addExtensions(list: string, before: readonly string[] = []): string[] {
+  return [
+    ...before,
+    ...list.split(',').map((each) =>
+      each
+        .trim()
+        .toLowerCase()
+        .replace(/^\*?\./, ''),
+    ),
+  ];
 }

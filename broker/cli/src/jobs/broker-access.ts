@@ -1,119 +1,125 @@
 /**
- * Connects a command to the broker of the host, for one question. When no host runs, a broker alone answers from the
- * journal and ends again. Without an executor it runs nothing.
+ * Connects a command to the broker of the host, for a few requests. When no host runs, the command borrows the journal:
+ * it starts a broker on a private socket, which no executor or producer finds. A host that starts kills that broker, and
+ * the command then asks the host.
  */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
+import { BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
 import { type PathOptions, type RunningHost, runningHost } from '../host/paths.js';
-import { fieldsOf, numberOf } from '../status/json-fields.js';
 
 const JOURNAL_FILE = 'broker.sqlite';
-const CONNECT_WITHIN_MS = 2_000;
+const CONNECT_WITHIN_MS = 4_000;
 const ANSWER_WITHIN_MS = 10_000;
-const LOOK_EVERY_MS = 20;
+/** Longest wait for a journal that other commands or a starting host have locked. */
+const JOURNAL_WITHIN_MS = 60_000;
+const RETRY_MS = 200;
+/** A longer TMPDIR leaves no room in a socket path. */
+const MAX_TMPDIR_BYTES = 70;
 /** The highest limits: how long jobs are kept is decided by the broker of the host. */
 const FORGETS_NOTHING = ['--retain-hours', '87600', '--retain-jobs', '100000000', '--retain-mib', '1048576'];
 
 /** The host that is asked. */
 export interface AskedHost extends RunningHost {
-  /** False: its broker was started for this question only. */
+  /** False: its broker was started for this command only. */
   readonly runs: boolean;
 }
 
-/** @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer */
+/**
+ * `use` is called again if the broker goes away under it, so it must print nothing.
+ * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer
+ */
 export async function withBroker<T>(
   options: PathOptions,
-  use: (client: BriefClient, host: AskedHost) => Promise<T>,
+  use: (client: BrokerClient, host: AskedHost) => Promise<T>,
 ): Promise<T> {
-  const host = runningHost(options);
-  let client: BriefClient | undefined;
-  let endBroker: (() => Promise<void>) | undefined;
-  try {
-    client = await reach(host.socket);
-    const runs = client !== undefined;
-    if (client === undefined && (host.hint !== null || !existsSync(join(host.stateDir, JOURNAL_FILE)))) {
-      const advice = host.hint ?? 'begin with: reelhost run --preset web-1080p in.mov';
-      throw new CommandError(
-        ExitCode.notRunning,
-        `nothing has run here yet, ${host.stateDir} has no journal; ${advice}`,
-      );
-    }
-    for (const until = Date.now() + ANSWER_WITHIN_MS; client === undefined; client = await reach(host.socket)) {
-      const started = await startBroker(host);
-      if (typeof started !== 'number') endBroker = started;
-      // Another command may have the journal for a moment.
-      else if (started !== ExitCode.alreadyRunning || Date.now() > until) {
-        throw new CommandError(ExitCode.unhealthy, 'the journal cannot be read; see: reelhost doctor');
-      }
-    }
-    return await use(client, { ...host, runs });
-  } catch (error) {
-    if (!(error instanceof BrokerError)) throw error;
-    throw new CommandError(ExitCode.unhealthy, `the broker: ${error.message}`, { cause: error });
-  } finally {
-    if (client !== undefined && endBroker !== undefined) await untilAlone(client).catch(() => undefined);
-    client?.close();
-    await endBroker?.();
+  for (const until = Date.now() + JOURNAL_WITHIN_MS; Date.now() < until; await wait(RETRY_MS * Math.random())) {
+    const host = runningHost(options);
+    const answer =
+      (await ask(host.socket, (client) => use(client, { ...host, runs: true }))) ??
+      (await borrowJournal(host, (socket) => ask(socket, (client) => use(client, { ...host, runs: false }))));
+    if (answer !== undefined) return answer.value;
   }
+  throw unreadable();
 }
 
-/** Other commands may have found this broker. They need it for a moment only. */
-async function untilAlone(client: BriefClient): Promise<void> {
-  for (const until = Date.now() + ANSWER_WITHIN_MS; Date.now() < until; await wait(LOOK_EVERY_MS)) {
-    const { connections } = fieldsOf((await client.inspect('stats')).data);
-    if ((numberOf(connections) ?? 1) <= 1) return;
-  }
+/** Turns the broker's refusal into the end of a command; any other error stays as it is. */
+export function asCommandError(error: unknown): unknown {
+  if (!(error instanceof BrokerError)) return error;
+  const isMistake = /^invalid_|^unknown_(?!outcome)|not_found$|_too_large$|_conflict$/.test(error.code);
+  if (isMistake) return new CommandError(ExitCode.usage, error.message, { cause: error });
+  return new CommandError(ExitCode.unhealthy, `the broker: ${error.message}`, { cause: error });
 }
 
-/** Tries twice: a broker that another command had for a moment may just end. */
-async function reach(socketPath: string): Promise<BriefClient | undefined> {
-  return connect(socketPath).catch((error) => {
-    if (error.code !== 'connect_timeout') throw error;
-    return connect(socketPath);
-  });
-}
-
-async function connect(socketPath: string): Promise<BriefClient | undefined> {
+/** Undefined when no broker is there, or when it went away. */
+async function ask<T>(
+  socketPath: string,
+  use: (client: BrokerClient) => Promise<T>,
+): Promise<{ readonly value: T } | undefined> {
+  let client: BrokerClient | undefined;
   try {
-    return await BriefClient.connect({
+    client = await BrokerClient.connect({
       socketPath,
       software: 'reelhost jobs',
       connectTimeoutMs: CONNECT_WITHIN_MS,
       requestTimeoutMs: ANSWER_WITHIN_MS,
+      reconnect: false,
+      onEvent: () => undefined,
     });
+    return { value: await use(client) };
   } catch (error) {
-    if (error instanceof BrokerError && error.code === 'not_running') return undefined;
-    throw error;
+    const isRefusal = error instanceof BrokerError && !['not_running', 'unavailable'].includes(error.code);
+    if (client === undefined ? isRefusal : client.isConnected) throw asCommandError(error);
+    return undefined;
+  } finally {
+    await client?.close();
   }
 }
 
-/** @returns a function that ends it; the exit code when it could not start */
-async function startBroker({ socket, stateDir }: RunningHost): Promise<(() => Promise<void>) | number> {
-  const places = ['--socket', socket, '--state-dir', stateDir];
-  const child = spawn(process.execPath, [COMMAND_FILE, 'broker', ...places, ...FORGETS_NOTHING], {
+/** Undefined when another broker has the journal. */
+async function borrowJournal<T>(
+  { stateDir, hint }: RunningHost,
+  use: (socket: string) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  if (hint !== null || !existsSync(join(stateDir, JOURNAL_FILE))) {
+    const advice = hint ?? 'begin with: reelhost run --preset web-1080p in.mov';
+    throw new CommandError(ExitCode.notRunning, `nothing has run here yet, ${stateDir} has no journal; ${advice}`);
+  }
+  const { spawn } = await import('node:child_process');
+  const folder = mkdtempSync(join(Buffer.byteLength(tmpdir()) > MAX_TMPDIR_BYTES ? '/tmp' : tmpdir(), 'reelhost-'));
+  const socket = join(folder, 'b.sock');
+  const flags = ['--borrow', '--socket', socket, '--state-dir', stateDir, ...FORGETS_NOTHING];
+  const child = spawn(process.execPath, [COMMAND_FILE, 'broker', ...flags], {
     // It ends with this process, also after a kill.
     env: { ...process.env, [PARENT_PIPE_VARIABLE]: '1' },
     stdio: ['pipe', 'ignore', 'pipe'],
   });
-  const ended = once(child, 'exit').then(([code]) => Number(code ?? ExitCode.unexpected));
-  const ready = new Promise<undefined>((resolve) => {
+  const ended = once(child, 'exit').then(([code]) => code as number | null);
+  const ready = new Promise<'ready'>((resolve) => {
     let log = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       log += text;
-      if (log.includes('"broker.ready"')) resolve(undefined);
+      if (log.includes('"broker.ready"')) resolve('ready');
     });
   });
-  const code = await Promise.race([ready, ended]);
-  if (code !== undefined) return code;
-  return async () => {
+  try {
+    const start = await Promise.race([ready, ended]);
+    if (start === 'ready') return await use(socket);
+    if (start === ExitCode.alreadyRunning || child.signalCode === 'SIGKILL') return undefined;
+    throw unreadable();
+  } finally {
     child.kill('SIGTERM');
     await ended;
-  };
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function unreadable(): CommandError {
+  return new CommandError(ExitCode.unhealthy, 'the journal cannot be read; see: reelhost doctor');
 }

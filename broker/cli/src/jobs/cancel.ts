@@ -1,7 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
 import { dirname } from 'node:path';
 import { sweepWorkFolders } from '@reelhost/daemon/local-run';
-import type { BriefClient } from '@reelhost/sdk/brief-client';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { PathOptions } from '../host/paths.js';
 import { readBridgeStatus } from '../status/bridge-status.js';
@@ -9,35 +9,67 @@ import { fieldsOf } from '../status/json-fields.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { withBroker } from './broker-access.js';
 import type { JobEntry } from './history.js';
-import { one, shortId } from './jobs.js';
+import { findJobs, shortId } from './job-ids.js';
 
 /** Longest wait for the end of a cancelled job, in milliseconds. */
 const CANCEL_WITHIN_MS = 10_000;
 
-/** Ends what runs of a job, and what waits. Closes an idle session that no bridge holds. */
-export async function cancel(id: string, options: PathOptions & { readonly json?: boolean }): Promise<number> {
-  return withBroker(options, async (client, { stateDir }) => {
-    const job = await one(client, id);
-    const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
-    const abandoned = live.length === 0 && job.endedAt === null && !(await isHeld(job, stateDir));
-    if (live.length === 0 && !abandoned) {
-      const how = job.endedAt === null ? 'no op of it runs now' : `it has ended already (${job.state})`;
-      throw new CommandError(ExitCode.usage, `${shortId(job)} cannot be cancelled: ${how}`);
-    }
-    const replies = await Promise.all(live.map((op) => client.cancel(op.id, { waitMs: CANCEL_WITHIN_MS })));
-    if (abandoned) replies.push(await closeSession(client, job));
+type Cancellation =
+  | { readonly id: string; readonly text: string; readonly stopped: boolean }
+  | { readonly refusal: string };
+
+/** Ends what runs of each job, and what waits. An unknown id cancels nothing. */
+export async function cancel(
+  ids: readonly string[],
+  options: PathOptions & { readonly json?: boolean },
+): Promise<number> {
+  let jobs: JobEntry[] | undefined;
+  const ends = await withBroker(options, async (client, { stateDir }) => {
+    // Kept if the broker changes: a job that is cancelled by then has not "ended already".
+    jobs ??= await findJobs(client, ids);
+    // Waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
+    const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
+    const order = jobs.toSorted((a, b) => rank(a) - rank(b) || Date.parse(b.createdAt) - Date.parse(a.createdAt));
+    const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
+    const ended = await Promise.all(jobs.flatMap((job) => begun.get(job) ?? []));
     // A killed executor may have left the unfinished output of a local run.
-    const { sessionsDir } = client;
+    const { sessionsDir } = client.terms;
     if (sessionsDir !== undefined) await sweepWorkFolders(dirname(sessionsDir));
-    const hasStopped = replies.every(({ stopped }) => stopped);
-    if (options.json === true) printJson({ schema: 'reelhost.cancel/1', id: job.id, stopped: hasStopped });
-    else if (abandoned) print(`the session of ${shortId(job)} is closed, and its files are removed`);
-    else {
-      const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
-      print(`${shortId(job)} is cancelled${hasStopped ? '' : ', and its program still stops'}${rest}`);
-    }
-    return ExitCode.done;
+    return ended;
   });
+  const refusals: string[] = [];
+  for (const end of ends) {
+    if ('refusal' in end) refusals.push(end.refusal);
+    else if (options.json !== true) print(end.text);
+    else printJson({ schema: 'reelhost.cancel/1', id: end.id, stopped: end.stopped }, ends.length > 1);
+  }
+  if (refusals.length > 0) throw new CommandError(ExitCode.usage, refusals.join('\n'));
+  return ExitCode.done;
+}
+
+/** Also closes an idle session that no bridge holds. */
+async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string): Promise<Cancellation> {
+  const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
+  if (job.endedAt !== null) return refused(`it has ended already (${job.state})`);
+  const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
+  if (live.length === 0) {
+    if (await isHeld(job, stateDir)) return refused('no op of it runs now');
+    const { stopped } = await closeSession(client, job);
+    return { id: job.id, stopped, text: `the session of ${shortId(job)} is closed, and its files are removed` };
+  }
+  try {
+    const replies = await Promise.all(live.map((op) => client.cancel(op.id, { waitMs: CANCEL_WITHIN_MS })));
+    const stopped = replies.every((reply) => reply.stopped !== false);
+    const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
+    return {
+      id: job.id,
+      stopped,
+      text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program still stops'}${rest}`,
+    };
+  } catch (error) {
+    if (error instanceof BrokerError && error.code === 'cancel_rejected') return refused('it has just ended');
+    throw error;
+  }
 }
 
 async function isHeld({ id }: JobEntry, stateDir: string): Promise<boolean> {
@@ -45,7 +77,7 @@ async function isHeld({ id }: JobEntry, stateDir: string): Promise<boolean> {
   return alive && jobs.some(({ jobId }) => jobId === id);
 }
 
-async function closeSession(client: BriefClient, { ops }: JobEntry): Promise<{ readonly stopped: boolean }> {
+async function closeSession(client: BrokerClient, { ops }: JobEntry): Promise<{ readonly stopped: boolean }> {
   const { data } = await client.inspect('job', { id: ops[0]?.id });
   return client.closeSession(String(fieldsOf(data)['session_id']));
 }

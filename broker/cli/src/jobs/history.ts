@@ -9,6 +9,7 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { type Waiting, waitingOf } from './waiting.js';
 
 /** How a job, or one op of it, stands. */
 export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
@@ -32,13 +33,15 @@ export interface OpEntry {
   /** Why it failed. */
   readonly reason: string | null;
   readonly progress: Progress | null;
+  /** Only while it waits. */
+  readonly waiting?: Waiting | undefined;
 }
 
 /** One job as a person means it. */
 export interface JobEntry {
   /** The gateway's id of the job, else the broker's. */
   readonly id: string;
-  readonly from: 'gateway' | 'local';
+  readonly from: 'gateway' | 'bencher' | 'local';
   /** The job type, the task, or the command of `reelhost run`. */
   readonly what: string;
   readonly state: JobState;
@@ -48,11 +51,6 @@ export interface JobEntry {
   readonly reason: string | null;
   readonly failedOps: number;
   readonly ops: readonly OpEntry[];
-}
-
-export interface Notice {
-  readonly code: string;
-  readonly message: string;
 }
 
 /** Which entries are wanted; the newest come first. */
@@ -157,34 +155,6 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
 }
 
-/** The end of the log of an op, as its program wrote it; null without one. */
-export async function readLog(client: Pick<BriefClient, 'inspect' | 'result'>, jobId: string): Promise<string | null> {
-  const job = fieldsOf((await client.inspect('job', { id: jobId })).data);
-  const result = job['state'] === 'completed' ? await readResult(client, jobId) : fieldsOf(job['error'])['details'];
-  const { stderrTail, stderr } = fieldsOf(result);
-  return textOf(stderrTail) ?? textOf(stderr);
-}
-
-/** What a preset decided that its user should know, from the result of a local job. */
-export async function readNotices(client: Pick<BriefClient, 'result'>, job: JobEntry): Promise<Notice[]> {
-  if (job.state !== 'done' || job.ops[0]?.id !== job.id) return [];
-  const { notices } = fieldsOf(await readResult(client, job.id));
-  return listOf(notices)
-    .map(fieldsOf)
-    .flatMap(({ code, message }) =>
-      typeof code === 'string' && typeof message === 'string' ? [{ code, message }] : [],
-    );
-}
-
-async function readResult(client: Pick<BriefClient, 'result'>, id: string): Promise<unknown> {
-  try {
-    return (await client.result(id)).result;
-  } catch (error) {
-    if (['not_found', 'job_expired'].includes((error as { code?: string }).code ?? '')) return null;
-    throw error;
-  }
-}
-
 /** A gateway's job is a session here. */
 function keyOf(job: Fields): string {
   return textOf(job['session_id']) ?? String(job['id']);
@@ -207,9 +177,10 @@ async function jobsOf(client: Broker, id: string): Promise<Fields[]> {
 /** @param jobs those of one session, or a single one; newest first */
 function entryOf(jobs: readonly Fields[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
-  const { id, task, title, session_id, session } = jobs[0] ?? {};
+  const { id, task, title, queue, session_id, session } = jobs[0] ?? {};
   const jobId = textOf(fieldsOf(fieldsOf(session)['labels'])['jobId']);
   const jobType = jobTypeOfTask(String(task));
+  const isBencher = queue === 'bencher';
   const failed = ops.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => ops.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
@@ -218,8 +189,11 @@ function entryOf(jobs: readonly Fields[]): JobEntry {
   const isOver = state !== 'running' && state !== 'waiting';
   return {
     id: jobId ?? textOf(session_id) ?? String(id),
-    from: jobId === null ? 'local' : 'gateway',
-    what: (session_id !== undefined && jobType) || (task === LOCAL_RUN_TASK && textOf(title)) || String(task),
+    from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
+    what:
+      (session_id !== undefined && jobType) ||
+      ((task === LOCAL_RUN_TASK || isBencher) && textOf(title)) ||
+      String(task),
     state,
     createdAt: ops[0]?.createdAt ?? '',
     startedAt: ops[0]?.startedAt ?? null,
@@ -257,6 +231,7 @@ function opOf(job: Fields): OpEntry {
     startedAt: timeOf(job['started_at']),
     endedAt: timeOf(job['completed_at']),
     reason,
+    waiting: waitingOf(job['waiting']),
     progress:
       job['progress'] === undefined
         ? null
@@ -269,7 +244,8 @@ function timeOf(value: unknown): string | null {
   return at === null ? null : new Date(at).toISOString();
 }
 
-async function inBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+/** Maps with a bounded number of requests at once. */
+export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   for (let at = 0; at < items.length; at += AT_ONCE) {
     results.push(...(await Promise.all(items.slice(at, at + AT_ONCE).map(work))));

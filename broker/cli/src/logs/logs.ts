@@ -7,6 +7,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { type PathOptions, runningHost } from '../host/paths.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { readHostLog } from './host-log.js';
+import { namesJob } from './job-log.js';
 import { lineText, readLine } from './log-line.js';
 
 /** Lines that are shown when nobody asks for a number. */
@@ -62,10 +63,7 @@ export async function logs(options: LogsOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** The ids by which a line names a job: the gateway's, the broker's, the session. */
-const IDS = ['jobId', 'localId', 'sessionId'];
-
 function isWanted(event: LoggedEvent, { job, since }: LogsOptions): boolean {
   if (since !== undefined && Date.parse(String(event['time'])) < since.getTime()) return false;
-  return job === undefined || IDS.some((id) => String(event[id] ?? '').startsWith(job));
+  return job === undefined || namesJob(event, job);
 }

@@ -1,7 +1,6 @@
 /**
- * The host that `reelhost run` starts when none runs: a broker and an ffmpeg executor, without configuration or
- * gateway. It is `reelhost up` with a fixed configuration, detached from the terminal. It ends when it has had nothing
- * to do for a while, and makes way for an `up` with a configuration.
+ * The host that `run`, `submit` and `watch` start when none runs: `reelhost up --local`, detached from the terminal and
+ * without a gateway. It ends when it has had nothing to do for a while, and makes way for `reelhost up`.
  */
 import { spawn } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -13,12 +12,13 @@ import { BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type PathOptions, runningHost } from '../host/paths.js';
+import { type HostPaths, type PathOptions, runningHost } from '../host/paths.js';
 import { HostLog, readHostLog } from '../logs/host-log.js';
 import { LEVELS, readLine } from '../logs/log-line.js';
 import { readBrokerStatus } from '../status/broker-status.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
 import { describeGate } from '../status/work-gate.js';
+import { readSchedules } from '../tasks/schedule-list.js';
 import { readUpStatus } from '../up/status-file.js';
 
 /** Stands for the name of the file, in logs and in `up.status.json`. */
@@ -43,6 +43,8 @@ const IDLE_MS = 10 * 60_000;
 export interface HostChoice extends PathOptions {
   /** Use the host that runs, and start none. */
   readonly attached?: boolean | undefined;
+  /** False: the broker suffices. */
+  readonly needsFfmpeg?: boolean;
 }
 
 /**
@@ -71,7 +73,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host runs at ${host.socket}`);
     } else if (starting === undefined) {
       note('no host runs yet: starting one, it ends by itself when it is idle');
-      starting = startHost(host.stateDir, host.socket);
+      starting = startHost(host);
     }
     if (starting?.end === 'killed') return undefined;
     if (starting?.end === 'not needed') {
@@ -91,6 +93,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       note(`new jobs wait, because this host does no work now. It is ${describeGate(gate)}`);
       return client;
     }
+    if (options.needsFfmpeg === false) return client;
     const state = await Promise.race([canRun(client), lost]);
     if (state === 'ready') return client;
     if (state === 'lost') {
@@ -141,7 +144,7 @@ export async function endLocalHost(stateDir: string): Promise<void> {
   while (processMark(host.pid) === host.mark && Date.now() < until) await wait(LOOK_EVERY_MS);
 }
 
-/** Calls `onIdle` when no job has been unfinished for a while. Returns a function that ends the watch. */
+/** Calls `onIdle` when there was no unfinished job and no schedule for a while. Returns a function that ends the watch. */
 export function watchIdle(socket: string, onIdle: () => void): () => void {
   let busyAt = Date.now();
   const look = async (): Promise<void> => {
@@ -149,11 +152,16 @@ export function watchIdle(socket: string, onIdle: () => void): () => void {
     const jobs = fieldsOf(fieldsOf(fieldsOf(stats)['journal'])['jobs']);
     const live = ['scheduled', 'available', 'executing', 'retryable'];
     const isIdle = stats !== null && live.every((state) => (numberOf(jobs[state]) ?? 0) === 0);
-    if (!isIdle) busyAt = Date.now();
+    if (!isIdle || (await hasSchedules(socket).catch(() => true))) busyAt = Date.now();
     else if (Date.now() - busyAt > IDLE_MS) onIdle();
   };
   const timer = setInterval(() => void look(), IDLE_LOOK_MS);
   return () => clearInterval(timer);
+}
+
+async function hasSchedules(socket: string): Promise<boolean> {
+  const client = (await connect(socket))?.client;
+  return client !== undefined && (await readSchedules(client).finally(() => client.close())).length > 0;
 }
 
 interface Connection {
@@ -204,14 +212,14 @@ interface StartedHost {
   end: 'killed' | 'failed' | 'not needed' | undefined;
 }
 
-function startHost(stateDir: string, socket: string): StartedHost {
+function startHost({ stateDir, socket, config }: HostPaths): StartedHost {
   takeStateFolder(stateDir);
   const log = new HostLog(stateDir);
   // `up` writes the log itself. This is for what it says when it cannot start.
   const output = log.open();
   // A host that npm seems to have started would end with npm.
   const { npm_command: _, ...env } = process.env;
-  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: socket };
+  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: socket, REELHOST_CONFIG: config };
   const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local'], {
     cwd: '/',
     detached: true,

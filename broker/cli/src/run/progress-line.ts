@@ -11,6 +11,7 @@ export class ProgressLine {
   readonly #redraws = canRedraw(process.stderr);
   #toldAt = 0;
   #drawn = '';
+  #noted = '';
   #isHidden = false;
 
   /** @param hint what the person can do, at the end of the line */
@@ -29,6 +30,17 @@ export class ProgressLine {
       return remark(`${this.name}  ${facts}`);
     }
     const text = `${this.name}  ${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);
+    this.#draw(text);
+  }
+
+  /** Shows a sentence in place of the bar. Without a terminal, one of the same `kind` as the last is left out. */
+  note(sentence: string, kind: string): void {
+    if (this.#redraws) this.#draw(`${this.name}  ${sentence}`);
+    else if (kind !== this.#noted) remark(`${this.name}  ${sentence}`);
+    this.#noted = kind;
+  }
+
+  #draw(text: string): void {
     this.#drawn = `\r${printable(`${text}  ${this.hint}`, (process.stderr.columns || 80) - 1)}\u001b[K`;
     if (!this.#isHidden) process.stderr.write(this.#drawn);
   }

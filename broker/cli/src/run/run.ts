@@ -8,6 +8,9 @@ import { jobFile } from '@reelhost/daemon/local-run';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type PathOptions, runningHost } from '../host/paths.js';
+import { asCommandError } from '../jobs/broker-access.js';
+import { type JobFlags, jobOptions } from '../tasks/job-options.js';
+import { showWaits } from '../tasks/wait-notes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { openHost, untilLost } from './local-host.js';
@@ -23,7 +26,7 @@ const CANCEL_WITHIN_MS = 10_000;
 const INTERRUPTED = 130;
 
 /** The options of `run`. */
-export interface RunOptions extends PathOptions, PresetFlags {
+export interface RunOptions extends PathOptions, PresetFlags, JobFlags {
   readonly detach?: boolean;
   readonly unchecked?: boolean;
   /** An older output may be replaced. */
@@ -55,7 +58,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
     throw new CommandError(ExitCode.usage, `ffmpeg would write to ${unread} and not read it; ${advice}`);
   }
-  const missing = missingInput(own);
+  // An earlier job may still have to make the input.
+  const missing = options.after === undefined ? missingInput(own) : undefined;
   if (missing !== undefined) {
     const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
@@ -81,9 +85,10 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
   let pipes: Pipes | undefined;
   try {
     const stateDir = stateDirOf(client);
+    const terms = await jobOptions(client, options);
     const argv = await savePipedLists(command.argv, stateDir, id);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);
-    let job = await submit(client, { ...command, argv, pipes: pipes.order }, id);
+    let job = await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
     if (options.detach === true) {
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id });
       else print(id);
@@ -94,7 +99,10 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     let ended: Ended | undefined;
     for (;;) {
       const { lost, end } = untilLost(client);
-      ended = await follow(job, lost, isSilent ? undefined : line).finally(end);
+      const endNotes = isSilent ? undefined : showWaits(client, () => id, line);
+      ended = await follow(job, lost, isSilent ? undefined : line)
+        .finally(end)
+        .finally(endNotes);
       if (ended !== undefined) break;
       line.clear();
       remark('the host has gone: starting it again');
@@ -118,6 +126,8 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     if (isCancelled) return INTERRUPTED;
     if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
     return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
+  } catch (error) {
+    throw asCommandError(error);
   } finally {
     pipes?.close();
     await client.close();
@@ -133,10 +143,21 @@ function missingInput(argv: readonly string[]): string | undefined {
 }
 
 /** The words after `ffmpeg`, which may be left out. @throws CommandError for another program */
-export function withoutProgram(words: readonly string[]): string[] {
+export function withoutProgram(words: readonly string[], instead = 'reelhost submit NAME'): string[] {
   const program = /^(?:.*\/)?(ffmpeg|ffprobe)$/.exec(words[0] ?? '')?.[1];
   if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg runs as a job; run ffprobe directly');
+  const [first = '-'] = words;
+  // ffmpeg would take it for an output.
+  if (program === undefined && isProgram(first)) {
+    const advice = `declare ${first} as a [[task]] in the configuration, then: ${instead}`;
+    throw new CommandError(ExitCode.usage, `this command runs only ffmpeg; ${advice}`);
+  }
   return words.slice(program === undefined ? 0 : 1);
+}
+
+/** A first word that is neither an option nor the name of a media file. */
+function isProgram(word: string): boolean {
+  return !/^[-{]/.test(word) && !/\.(?!(?:sh|bash|py|pl|rb|[cm]?js|php|exe|\d\d?)$)\w{1,8}$/.test(word);
 }
 
 /** @returns undefined when the host is lost */

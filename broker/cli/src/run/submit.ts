@@ -10,10 +10,8 @@ import {
 } from '@reelhost/daemon/local-run';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import type { JobOptions } from '../tasks/job-options.js';
 import { passedVariables } from './environment.js';
-
-/** The longest time that the broker lets a job run. */
-const TIMEOUT_MS = 86_400_000;
 
 /** What to run, and where. */
 export interface Command {
@@ -31,13 +29,14 @@ export interface Command {
 export async function submit(
   client: BrokerClient,
   { argv, cwd, unchecked = false, found, preset, pipes, ffmpeg }: Command,
-  id: string = newJobId(),
+  id: string,
+  options: JobOptions,
 ): Promise<JobHandle> {
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, preset, pipes, ffmpeg, ...user } as const;
   writeLocalOrder(stateDirOf(client), id, found === undefined ? order : { ...order, found });
   const args = { title: titleOf(argv) };
-  return client.enqueue({ id, task: LOCAL_RUN_TASK, args, timeoutMs: TIMEOUT_MS });
+  return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
 }
 
 /** A random id. */

@@ -25,5 +25,5 @@ export function progressText({ stage, percent, detail }: ProgressFacts): string 
     left === undefined ? '' : `${left} left`,
     isFfmpeg ? '' : (detail ?? ''),
   ];
-  return facts.filter((fact) => fact !== '').join('   ') || 'waiting';
+  return facts.filter((fact) => fact !== '').join('   ') || stage || 'waiting';
 }

@@ -99,7 +99,11 @@ export function print(...lines: readonly string[]): void {
 
 /** Writes one JSON document, on one line when it is one of many. What a terminal would obey is escaped. */
 export function printJson(value: unknown, isOneOfMany = false): void {
-  const text = JSON.stringify(value, null, isOneOfMany ? 0 : 2);
+  printJsonText(JSON.stringify(value, null, isOneOfMany ? 0 : 2));
+}
+
+/** The same for JSON text whose only white space is spaces and line feeds. */
+export function printJsonText(text: string): void {
   const safe = text.replace(OBEYED, (character) => (character === '\n' ? character : escapeCharacter(character)));
   process.stdout.write(`${safe}\n`);
 }

@@ -44,11 +44,26 @@ export function isSidecar(name: string, mediaStems: ReadonlySet<string>): boolea
   return SIDECARS.has(extension) || (IMAGES.has(extension) && (mediaStems.has(stem) || ARTWORK.test(stem)));
 }
 
-/** Why a file of this name is not encoded; undefined if it is. */
-export function whyNotEncoded(name: string): string | undefined {
+/** Whether `--ext` selects the name. `extensions` are in lower case and without the dot; `*` selects all. */
+export function hasExtension(name: string, extensions: readonly string[]): boolean {
+  return extensions.some((extension) => extension === '*' || name.toLowerCase().endsWith(`.${extension}`));
+}
+
+/**
+ * Whether a file is named after another one in its folder, as `a.wav.txt` or `a.srt` after `a.wav`. A task that writes
+ * beside its input would otherwise be fed its own results without end.
+ */
+export function isDerived(name: string, names: ReadonlySet<string>, mediaStems: ReadonlySet<string>): boolean {
+  const stem = parse(name).name;
+  return (stem !== name && names.has(stem)) || (!isMedia(name) && mediaStems.has(stemOf(name)));
+}
+
+/** Why a file of this name is not encoded; undefined if it is. Without `extensions`, video and audio are. */
+export function whyNotEncoded(name: string, extensions?: readonly string[]): string | undefined {
   if (name.startsWith('.')) return 'it is hidden';
   if (UNFINISHED.has(extensionOf(name))) return 'it is an unfinished download or copy';
-  return isMedia(name) ? undefined : 'it has no known video or audio extension; "reelhost run" takes any name';
+  if (extensions !== undefined) return hasExtension(name, extensions) ? undefined : '--ext does not list its extension';
+  return isMedia(name) ? undefined : 'it has no known video or audio extension; --ext takes others';
 }
 
 /** The name in lower case, without its extension. */

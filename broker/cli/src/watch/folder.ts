@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { markOf } from '@reelhost/daemon/local-run';
-import { isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
+import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
 /** A film as it lies there now. */
 export interface Film {
@@ -61,7 +61,7 @@ export function isRemote(folder: string): boolean {
 }
 
 /** Looks once. `except` is the folder of the results, which may lie inside. */
-export function look(folder: string, except: string, withSubfolders: boolean): Look {
+export function look(folder: string, except: string, withSubfolders: boolean, extensions?: readonly string[]): Look {
   const films: Film[] = [];
   const links: string[] = [];
   const unnamed: string[] = [];
@@ -79,7 +79,7 @@ export function look(folder: string, except: string, withSubfolders: boolean): L
       visit(name, depth + 1);
     } else if (!seen.isFile()) return 'it is not a regular file';
     else {
-      const reason = whyNotEncoded(entry.name) ?? (seen.size === 0n ? 'it is empty so far' : undefined);
+      const reason = whyNotEncoded(entry.name, extensions) ?? (seen.size === 0n ? 'it is empty so far' : undefined);
       if (reason !== undefined) return reason;
       films.push({ name, path, ...factsOf(seen) });
     }
@@ -93,12 +93,14 @@ export function look(folder: string, except: string, withSubfolders: boolean): L
         .filter(isMedia)
         .map(stemOf),
     );
+    const files = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
     for (const entry of found) {
       const file = join(within, entry.name);
       if (join(folder, file) === except || isHousekeeping(entry.name, entry.isDirectory())) continue;
-      if (!entry.isDirectory() && isSidecar(entry.name, stems)) continue;
+      if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
       try {
-        const reason = take(entry, file, depth);
+        const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, files, stems);
+        const reason = isResult ? 'it is named after another file; --ext takes it' : take(entry, file, depth);
         if (reason !== undefined) skipped.push({ file, reason });
       } catch (error) {
         // A subfolder may vanish during a look, or belong to somebody else.

@@ -20,6 +20,7 @@ export type WatchEvent =
       readonly durationMs: number;
       readonly notices: readonly Notice[];
     }
+  | { readonly event: 'done'; readonly file: string; readonly job: string; readonly result: unknown }
   | { readonly event: 'failed'; readonly file: string; readonly job: string; readonly reason: string }
   | { readonly event: 'held'; readonly reason: string; readonly againInMs: number }
   | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
@@ -40,7 +41,7 @@ export class Voice {
     const text = sentence(event);
     if (this.listener === 'up' || event.event === 'watching' || event.event === 'ends') print(text);
     else print(`${new Date().toTimeString().slice(0, 5)}  ${text}`);
-    if (event.event !== 'done') return;
+    if (!('notices' in event)) return;
     for (const { message } of event.notices)
       print(`${this.listener === 'up' ? event.file : '       note'}: ${message}`);
   }
@@ -56,7 +57,7 @@ export class Voice {
 function sentence(event: WatchEvent): string {
   switch (event.event) {
     case 'watching':
-      return `watching ${event.folder}, ${event.command}, results go to ${event.out}`;
+      return `watching ${event.folder}, ${event.command}${event.out === '' ? '' : `, results go to ${event.out}`}`;
     case 'arrived':
       return `${event.file}${event.more === 0 ? ' has' : ` and ${event.more} more have`} come in, and must be complete first`;
     case 'link':
@@ -68,6 +69,7 @@ function sentence(event: WatchEvent): string {
     case 'begins':
       return `${event.file} begins${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}`;
     case 'done': {
+      if ('result' in event) return `${event.file} is done (its result: reelhost jobs ${event.job.slice(0, 8)})`;
       const [first] = event.outputs;
       const bytes = event.outputs.reduce((sum, output) => sum + output.bytes, 0);
       const made =

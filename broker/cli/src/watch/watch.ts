@@ -1,7 +1,7 @@
 /**
  * `reelhost watch FOLDER --out FOLDER`: encodes every film that comes into a folder, and never touches it.
  *
- * A film is a job of `reelhost run`. Its id comes from the folder, the film's name, inode, size and time, and the
+ * A film is one job (feed.ts). Its id comes from the folder, the film's name, inode, size and time, and the
  * command. So whatever dies, the next look finds the same job at the broker and no film is encoded twice. Two watches of
  * one folder share their jobs.
  *
@@ -10,22 +10,21 @@
  * folder whose disk was taken away is waited for.
  */
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
-import { dirname, extname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { fileMark, type PresetOrder } from '@reelhost/daemon/local-run';
+import { fileMark } from '@reelhost/daemon/local-run';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchParentPipe } from '../host/parent-pipe.js';
-import { expandHome, type PathOptions, runningHost } from '../host/paths.js';
-import { openHost, untilLost } from '../run/local-host.js';
+import { expandHome, runningHost } from '../host/paths.js';
+import { asCommandError } from '../jobs/broker-access.js';
+import { untilLost } from '../run/local-host.js';
 import { noticesOf } from '../run/preset-result.js';
-import { fillIn, findPreset, presetOrder } from '../run/presets.js';
-import { withoutProgram } from '../run/run.js';
-import { submit } from '../run/submit.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
-import { remark } from '../terminal/terminal.js';
+import { endOf } from '../tasks/job-end.js';
 import { afterFailure } from './after-failure.js';
+import { type Feed, type FeedFlags, feedOf } from './feed.js';
 import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
 import { type Memo, WatchMemory } from './memory.js';
@@ -49,10 +48,8 @@ const INTERRUPTED = 130;
 const SOON_MS = 5_000;
 
 /** The options of `watch`. */
-export interface WatchOptions extends PathOptions {
-  readonly out: string;
-  readonly preset?: string;
-  readonly allowDamaged?: boolean;
+export interface WatchOptions extends FeedFlags {
+  readonly ext?: readonly string[];
   readonly subfolders?: boolean;
   readonly once?: boolean;
   readonly retry?: boolean;
@@ -64,27 +61,15 @@ export interface WatchOptions extends PathOptions {
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
-  const template = templateOf(words, options.preset);
-  const preset = presetOrder(options);
+  const feed = feedOf(words, options);
   const isSeen = process.stdout.isTTY === true && options.json !== true;
   const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
   const places = await findPlaces(folder, options, voice);
-  const command = options.preset ?? 'with your command';
-  const watcher = new Watcher({ ...places, template, preset, options, voice });
+  const watcher = new Watcher({ ...places, feed, options, voice });
   const endSignals = onStopSignal(() => watcher.stop());
-  voice.tell({ event: 'watching', ...places, command });
+  voice.tell({ event: 'watching', ...places, command: feed.title });
   return watcher.run().finally(endSignals);
-}
-
-/** @throws CommandError usage */
-function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {
-  const own = withoutProgram(words);
-  if (preset !== undefined && own.length === 0) return findPreset(preset).argv;
-  const has = (place: string): boolean => own.some((word) => word.includes(place));
-  if (preset === undefined && has('{in}') && has('{out}')) return own;
-  const example = '-- -i {in} -c:v libx265 {out}.mkv';
-  throw new CommandError(ExitCode.usage, `give either --preset NAME (see: reelhost presets), or a command: ${example}`);
 }
 
 /** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
@@ -93,11 +78,11 @@ async function findPlaces(
   options: WatchOptions,
   voice: Voice,
 ): Promise<{ folder: string; out: string }> {
-  const [from, to] = [expandHome(folder), expandHome(options.out)];
+  const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
   for (let told = ''; ; await wait(SOON_MS)) {
     // Only the last folder is made: the others may belong to a disk that is not there.
     // `recursive` tolerates a second watch that makes it at the same moment.
-    if (!existsSync(to) && isFolder(dirname(to))) mkdirSync(to, { recursive: true });
+    if (to !== from && !existsSync(to) && isFolder(dirname(to))) mkdirSync(to, { recursive: true });
     const missing = [from, to].find((path) => !isFolder(path));
     if (missing === undefined) break;
     const reason = `${missing} is not a folder; make it first`;
@@ -105,7 +90,7 @@ async function findPlaces(
     if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
     told = reason;
   }
-  const places = { folder: realpathSync(from), out: realpathSync(to) };
+  const places = { folder: realpathSync(from), out: options.out === undefined ? '' : realpathSync(to) };
   if (places.folder === places.out) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
   }
@@ -123,9 +108,9 @@ function isFolder(path: string): boolean {
 /** What a watch works with. */
 interface Setup {
   readonly folder: string;
+  /** Empty for a task without `--out`. */
   readonly out: string;
-  readonly template: readonly string[];
-  readonly preset: PresetOrder | undefined;
+  readonly feed: Feed;
   readonly options: WatchOptions;
   readonly voice: Voice;
 }
@@ -152,10 +137,10 @@ class Watcher {
   #endPause: () => void = () => undefined;
 
   constructor(private readonly setup: Setup) {
-    const { folder, out, template, options } = setup;
+    const { folder, out, feed, options } = setup;
     this.#isRemote = isRemote(folder);
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
-    this.#command = commandKey(folder, out, options.preset ?? template);
+    this.#command = commandKey(folder, out, feed.key);
     this.#memory = new WatchMemory(
       join(runningHost(options).stateDir, 'watched', `${digest(this.#command)}.jsonl`),
       options.retry === true,
@@ -203,7 +188,7 @@ class Watcher {
   #look(): { ready: Film[]; growing: number } {
     const { folder, out, options } = this.setup;
     try {
-      const gone = [folder, out].find((path) => !isFolder(path));
+      const gone = [folder, out || folder].find((path) => !isFolder(path));
       if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} is not there any more`);
       return this.#next();
     } catch (error) {
@@ -215,7 +200,8 @@ class Watcher {
 
   #next(): { ready: Film[]; growing: number } {
     const { folder, out, options, voice } = this.setup;
-    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true);
+    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
+    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true, extensions);
     const earlier = films
       .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
       .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
@@ -252,16 +238,21 @@ class Watcher {
   }
 
   async #begin(film: Film, waiting: number): Promise<void> {
-    const { out, template, preset, voice } = this.setup;
-    const { name, path, mark } = film;
+    const { out, feed, options, voice } = this.setup;
+    const { name } = film;
     const identity = this.#identityOf(film);
     const known = this.#memory.of(name);
     const attempt = known?.identity === identity ? known.attempt : 0;
     const memo = { name, identity, attempt, results: known?.results ?? [] };
-    const argv = fillIn(template, path, join(out, name.slice(0, name.length - extname(name).length)));
+    const id = digest([identity, attempt]);
     try {
-      const found = { path, mark, results: memo.results };
-      const job = await submit(await this.#host(), { argv, cwd: out, found, preset }, digest([identity, attempt]));
+      const client = await this.#host();
+      const job = await feed.submit(client, { id, film, out, results: memo.results }).catch(async (error: unknown) => {
+        if (!(error instanceof BrokerError && error.code === 'invalid_enqueue')) throw error;
+        // An earlier watch may have submitted it with other options, such as another priority.
+        await client.status(id).catch(() => Promise.reject(error));
+        return client.attach(id);
+      });
       this.#named.delete(HELD);
       voice.tell({ event: 'begins', file: name, job: job.jobId, waiting });
       const followed = this.#follow(job, memo).finally(() => {
@@ -272,13 +263,18 @@ class Watcher {
       this.#running.set(name, followed);
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof BrokerError)) throw error;
+      const mistake = asCommandError(error) as CommandError;
+      if (mistake.code === ExitCode.usage && options.attached !== true) {
+        await this.#leaveHost();
+        throw mistake;
+      }
       // A broker that has just gone is back soon, or the next look starts another one.
       this.#hold(error.message, error instanceof BrokerError ? SOON_MS : HELD_MS);
     }
   }
 
   async #follow(job: JobHandle, memo: Omit<Memo, 'state'>): Promise<void> {
-    const { voice } = this.setup;
+    const { voice, options } = this.setup;
     const shown = (async () => {
       for await (const { percent, detail } of job.progress()) voice.progress(memo.name, percent, detail);
     })().catch(() => undefined);
@@ -287,6 +283,15 @@ class Watcher {
     await shown;
     if (outcome === undefined) return;
     const about = { file: memo.name, job: job.jobId };
+    if (options.task !== undefined) {
+      // A task may have side effects, so only --retry runs it again.
+      const end = endOf(job.jobId, outcome);
+      const state = end.state === 'done' ? 'done' : 'failed';
+      this.#memory.add({ ...memo, state });
+      this.#tally[state] += 1;
+      if (end.error !== undefined) return voice.tell({ event: 'failed', ...about, reason: end.error.message });
+      return voice.tell({ event: 'done', ...about, result: end.result?.value() ?? null });
+    }
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);
       const outputs = listOf(result['outputs']).map((output) => {
@@ -322,7 +327,7 @@ class Watcher {
     if (this.#client?.isConnected === false) await this.#leaveHost();
     if (this.#client === undefined) {
       this.#isOpening = true;
-      const client = await openHost(this.setup.options, remark).finally(() => {
+      const client = await this.setup.feed.open().finally(() => {
         this.#isOpening = false;
       });
       this.#client = client;

@@ -1,0 +1,34 @@
+/** The flags that all commands which make jobs share. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { parseDurationMs } from '../terminal/amounts.js';
+
+/** Adds priority, resources and timeout. */
+export function withJobFlags(command: Command): Command {
+  return command
+    .option('--priority <number>', 'higher starts first; may be negative (0)', parseInteger)
+    .option('--uses <resource>', 'hold one of [resources] while it runs: gpu, or cpu=4; may be repeated', addResources)
+    .option('--exclusive', 'take the whole host: no other job runs meanwhile')
+    .option('--timeout <duration>', 'how long one attempt may run (24h)', parseDurationMs);
+}
+
+/** `--after`, which collects its values. */
+export function afterFlag(): Option {
+  return new Option('--after <id>', 'start once this job has succeeded; may be repeated').argParser(
+    (id: string, before: string[] = []) => [...before, id],
+  );
+}
+
+/** The broker checks the range. @throws InvalidArgumentError */
+export function parseInteger(text: string): number {
+  if (!/^[+-]?\d{1,15}$/.test(text)) throw new InvalidArgumentError('Give a whole number.');
+  return Number(text);
+}
+
+function addResources(list: string, before: Record<string, number> = {}): Record<string, number> {
+  const entries = list.split(',').map((each): [string, number] => {
+    const [, name, amount = '1'] = /^([^=\s]+)(?:=([1-9]\d{0,8}))?$/.exec(each.trim()) ?? [];
+    if (name === undefined) throw new InvalidArgumentError('Write it like gpu or cpu=4.');
+    return [name, Number(amount)];
+  });
+  return { ...before, ...Object.fromEntries(entries) };
+}

@@ -1,0 +1,105 @@
+/** The commands for jobs of any task: submit, wait, retry and schedules. */
+import { type Command, Option } from 'commander';
+import type { RetryOptions } from '../tasks/retry.js';
+import type { ScheduleOptions } from '../tasks/schedules.js';
+import type { SubmitOptions } from '../tasks/submit.js';
+import type { WaitOptions } from '../tasks/wait.js';
+import { parseDurationMs, parsePast } from '../terminal/amounts.js';
+import type { CommandMaker } from './command-maker.js';
+import { afterFlag, parseInteger, withJobFlags } from './job-flags.js';
+
+/** Declares them. */
+export function declareTaskCommands(maker: CommandMaker): void {
+  const submit = maker
+    .hostCommand(
+      'submit',
+      'Submit a job of any task and print its id.',
+      `  $ reelhost submit transcribe '{"file":"a.wav"}' --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
+    )
+    .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
+    .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
+    .addOption(afterFlag())
+    .option('--delay <duration>', 'start no earlier than this from now', parseDurationMs)
+    .option('--json', 'one JSON line per job');
+  withTask(submit).action(async (task: string, json: string | undefined, options: SubmitOptions) => {
+    maker.end(await (await import('../tasks/submit.js')).submitTask(task, json, options));
+  });
+
+  maker
+    .hostCommand('wait', 'Wait for jobs and print their results; exit 1 if one fails.', '  $ reelhost wait c4915e20')
+    .argument('<id...>', 'the jobs; the first characters suffice')
+    .option('--timeout <duration>', 'exit 6 after this time; the jobs go on', parseDurationMs)
+    .option('--json', 'one JSON line per job')
+    .action(async (ids: string[], options: WaitOptions) => {
+      maker.end(await (await import('../tasks/wait.js')).waitForJobs(ids, options));
+    });
+
+  maker
+    .hostCommand(
+      'retry',
+      'Run failed or cancelled jobs again, with their dependents.',
+      '  $ reelhost retry c4915e20 --wait\n  $ reelhost retry --failed --since today',
+    )
+    .argument('[id...]', 'the jobs; the first characters suffice')
+    .option('--failed', 'all failed local jobs')
+    .option('--since <when>', 'with --failed: only failures after this: 2h, today, 08:30', parsePast)
+    .option('--task <name>', 'with --failed: only jobs of this task')
+    .option('--wait', 'then wait for them, as "reelhost wait" does')
+    .option('--json', 'one JSON line per job')
+    .action(async (ids: string[], options: RetryOptions) => {
+      maker.end(await (await import('../tasks/retry.js')).retry(ids, options));
+    });
+
+  declareSchedules(maker);
+}
+
+function declareSchedules(maker: CommandMaker): void {
+  const schedules = maker
+    .hostCommand(
+      'schedules',
+      'List, add and remove recurring jobs.',
+      `  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules remove backup`,
+    )
+    .option('--json', 'one JSON document')
+    .configureHelp({ showGlobalOptions: true });
+  schedules
+    .command('list', { isDefault: true })
+    .description('The schedules, and when each is due.')
+    .action(async () => {
+      maker.end(await (await import('../tasks/schedules.js')).listSchedules(schedules.opts()));
+    });
+  const add = schedules
+    .command('add')
+    .description('Add a schedule and print its name.')
+    .option('--cron <expression>', 'minute, hour, day, month and weekday, in quotes')
+    .addOption(
+      new Option('--every <duration>', 'an interval, such as 15m')
+        .argParser(parseDurationMs)
+        .conflicts(['cron', 'timezone']),
+    )
+    .option('--timezone <zone>', "with --cron: an IANA name or an offset (default: this host's zone)")
+    .option('--name <name>', "its name; replaces a schedule of that name (default: the task's name)")
+    .addOption(
+      new Option('--overlap <rule>', 'if the last job is unfinished (skip)').choices(['skip', 'queue', 'allow']),
+    )
+    .addOption(new Option('--catch-up <rule>', 'which missed times to run (latest)').choices(['latest', 'all']));
+  withTask(add).action(async (task: string, json: string | undefined) => {
+    const options = add.optsWithGlobals<ScheduleOptions>();
+    maker.end(await (await import('../tasks/schedules.js')).addSchedule(task, json, options));
+  });
+  schedules
+    .command('remove')
+    .description('Remove schedules. Jobs that they have made go on.')
+    .argument('<name...>', 'as in the list')
+    .action(async (names: string[]) => {
+      maker.end(await (await import('../tasks/schedules.js')).removeSchedules(names, schedules.opts()));
+    });
+}
+
+function withTask(command: Command): Command {
+  return withJobFlags(command)
+    .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
+    .argument('[json]', 'its arguments, a JSON object; - is standard input ({})')
+    .option('--retries <number>', 'further attempts after a failure (0)', parseInteger)
+    .option('--queue <name>', "the broker's queue (default)");
+}

@@ -1,0 +1,54 @@
+/** Reads what the lists of the broker leave out: arguments, result and error of one job. */
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
+
+export interface JobDetails {
+  readonly task: string;
+  readonly args: unknown;
+  readonly queue: string;
+  readonly attempt: number;
+  readonly maxAttempts: number;
+  readonly interruptions: number;
+  readonly timeoutMs: number;
+  readonly priority: number;
+  readonly after: readonly string[];
+  readonly uses: Fields;
+  readonly exclusive: boolean;
+  readonly cwd: string | null;
+  /** As the executor sent it; null without a result. */
+  readonly resultJson: string | null;
+  /** Of the last attempt that failed: `type`, `message`, and perhaps `traceback` and `details`. */
+  readonly error: Fields | null;
+  /** The end of its program's standard error. */
+  readonly stderr: string | null;
+}
+
+/** Undefined if the broker has just forgotten the job. */
+export async function readDetails(client: BrokerClient, id: string): Promise<JobDetails | undefined> {
+  try {
+    const job = fieldsOf((await client.inspect('job', { id })).data);
+    const completed = job['state'] === 'completed' ? await client.result(id) : undefined;
+    const error = completed === undefined && isFields(job['error']) ? job['error'] : null;
+    const { stderrTail, stderr } = fieldsOf(completed?.result ?? error?.['details']);
+    return {
+      task: String(job['task']),
+      args: job['args'],
+      queue: String(job['queue']),
+      attempt: Number(job['attempt']),
+      maxAttempts: Number(job['max_attempts']),
+      interruptions: Number(job['interruptions']),
+      timeoutMs: Number(job['timeout_ms']),
+      priority: numberOf(job['priority']) ?? 0,
+      after: listOf(job['after']).map(String),
+      uses: fieldsOf(job['uses']),
+      exclusive: job['exclusive'] === true,
+      cwd: textOf(job['cwd']),
+      resultJson: completed?.resultJson ?? null,
+      error,
+      stderr: textOf(stderrTail) ?? textOf(stderr),
+    };
+  } catch (error) {
+    if (error instanceof BrokerError && ['not_found', 'job_expired'].includes(error.code)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,50 @@
+/** What the list of jobs and the view of one job share. */
+import { formatDuration } from '../terminal/amounts.js';
+import { progressText } from '../terminal/progress-text.js';
+import { cut } from '../terminal/table.js';
+import type { Colors } from '../terminal/terminal.js';
+import type { JobEntry, JobState, OpEntry } from './history.js';
+import { ID_SHOWN } from './job-ids.js';
+import { type Waiting, waitText } from './waiting.js';
+
+export const NO_HOST = 'No host runs now. What waits goes on with your next "run" or "submit", or with: reelhost up';
+/** Where a terminal does not tell its width. */
+const COLUMNS = 80;
+const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
+
+/** Without a host nothing runs, although the journal says so. */
+export function withoutHost(job: JobEntry): JobEntry {
+  const ops = job.ops.map((op): OpEntry => {
+    const holds = op.endedAt !== null || ['time', 'dependency'].includes(op.waiting?.reason ?? '');
+    return holds ? op : { ...op, state: 'waiting', waiting: FOR_HOST };
+  });
+  return { ...job, state: job.state === 'running' ? 'waiting' : job.state, ops };
+}
+
+/** The state, with what it waits for, how far it is, or why it failed. */
+export function stateText({ state, reason, progress, waiting }: OpEntry): string {
+  if (state === 'waiting' && waiting) return waitText(waiting);
+  if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
+  return reason === null ? state : `${state}: ${reason}`;
+}
+
+/** Without the time that it waited for others. */
+export function tookText({ createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
+  return endedAt === null ? '' : formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
+}
+
+/** The result takes what is left of the line. Without a terminal it is whole. */
+export function withResult(
+  line: string,
+  { state }: { readonly state: JobState },
+  result: string,
+  colors: Colors,
+): string {
+  const room = process.stdout.isTTY ? (process.stdout.columns || COLUMNS) - line.length : Number.POSITIVE_INFINITY;
+  return `${line}${paint(state, colors)(cut(result.replace(/\s+/g, ' '), Math.max(room, ID_SHOWN)))}`;
+}
+
+export function paint(state: JobState, colors: Colors): (text: string) => string {
+  if (state === 'failed') return colors.red;
+  return state === 'done' ? colors.green : colors.yellow;
+}

@@ -1,0 +1,151 @@
+/** `reelhost jobs ID`: everything about one job. */
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import type { LoggedEvent } from '../core/narration.js';
+import { ExitCode } from '../exit-codes.js';
+import type { PathOptions } from '../host/paths.js';
+import { readJobLog } from '../logs/job-log.js';
+import { LEVELS } from '../logs/log-line.js';
+import { fieldsOf, listOf, textOf } from '../status/json-fields.js';
+import { count, formatMoment } from '../terminal/amounts.js';
+import { cut, table } from '../terminal/table.js';
+import { type ColorFlag, type Colors, colorsFor, print, printJson } from '../terminal/terminal.js';
+import { withBroker } from './broker-access.js';
+import { inBatches, type JobEntry } from './history.js';
+import { type JobDetails, readDetails } from './job-details.js';
+import { findJob, isSingleJob, shortId } from './job-ids.js';
+import { NO_HOST, paint, stateText, tookText, withoutHost, withResult } from './job-text.js';
+
+/** How much is shown without `--log`. */
+const LOG_LINES_SHOWN = 20;
+const VALUE_CHARS_SHOWN = 1_000;
+const ORIGINS = { gateway: ', for the gateway', bencher: ', for Bencher', local: '' };
+
+interface ShowOptions extends PathOptions {
+  readonly log?: boolean;
+  readonly json?: boolean;
+  readonly color?: ColorFlag;
+}
+
+/** Prints the job whose id begins with `id`. */
+export async function showJob(id: string, options: ShowOptions): Promise<number> {
+  const isWhole = options.log === true;
+  const { job, ofOps, host } = await withBroker(options, async (client, host) => {
+    const job = await findJob(client, id);
+    const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
+    return { job: host.runs ? job : withoutHost(job), ofOps, host };
+  });
+  const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
+  const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
+  const result: unknown = JSON.parse(details?.resultJson ?? 'null');
+  const notices = listOf(fieldsOf(result)['notices'])
+    .map(fieldsOf)
+    .flatMap(({ code, message }) => (textOf(code) && textOf(message) ? [{ code, message }] : []));
+  const waiting = job.ops.at(-1)?.waiting ?? null;
+  if (options.json === true) {
+    const ops = isWhole ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null })) : job.ops;
+    const own = details && { ...details, resultJson: undefined, stderr: undefined, result, logLines: lines };
+    printJson({ schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices });
+    return ExitCode.done;
+  }
+  const colors = colorsFor(process.stdout, options.color);
+  printHead(job, colors);
+  for (const { message } of notices) print(`note: ${message}`);
+  if (details !== undefined) print('', ...factLines(details, isWhole, colors));
+  if (job.ops.length > 1) printOps(job, colors);
+  if (job.state === 'waiting' && !host.runs) print('', NO_HOST);
+
+  const section = (title: string, text: string | null | undefined): void => {
+    if (!text) return;
+    const all = text
+      .trimEnd()
+      .replaceAll('\t', '    ')
+      .split(/\r\n|[\r\n]/);
+    const left = isWhole ? 0 : Math.max(0, all.length - LOG_LINES_SHOWN);
+    print('', colors.bold(title));
+    if (left > 0) print(colors.dim(`${count(left, 'earlier line')}: reelhost jobs ${shortId(job)} --log`));
+    for (const line of all.slice(left)) print(line);
+  };
+  section('traceback', textOf(details?.error?.['traceback']));
+  if (isWhole || job.state === 'failed')
+    section('standard output', textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']));
+  const logged = lines.map(logLine).join('\n');
+  section('log', logged);
+  for (const [at, op] of job.ops.entries()) {
+    const stderr = ofOps[at]?.stderr;
+    // A command task logs its standard error too.
+    const isShown = lines.length > 0 && logged.includes(stderr?.trim().split('\n').at(-1) ?? '');
+    if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
+  }
+  if (isWhole && lines.length === 0 && !ofOps.some((op) => op?.stderr)) print('', 'no program of it has left a log');
+  if (job.state !== 'failed') return ExitCode.done;
+  if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
+  if (details !== undefined && job.from === 'local') {
+    const cause = details.error?.['type'] === 'dependency_failed' && fieldsOf(details.error['details'])['job_id'];
+    print('', colors.dim(`Run it again: reelhost retry ${shortId({ id: textOf(cause) ?? job.id })}`));
+  }
+  return ExitCode.done;
+}
+
+/** The arguments of a job of `run` are in a file of its user, not in the journal. */
+function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
+  const order = details.task === LOCAL_RUN_TASK ? readLocalOrder(stateDir, id) : null;
+  if (order === null) return details;
+  const { argv, preset, cwd } = order;
+  const args = preset ? { preset: preset.name, input: argv[argv.indexOf('-i') + 1], output: argv.at(-1) } : { argv };
+  return { ...details, args, cwd };
+}
+
+function printHead(job: JobEntry, colors: Colors): void {
+  const took = tookText(job);
+  const began = job.startedAt && `, began ${formatMoment(new Date(job.startedAt))}${took && `, took ${took}`}`;
+  const last = job.ops.at(-1);
+  const state = last?.state === job.state ? stateText(last) : [job.state, job.reason].filter(Boolean).join(': ');
+  print(`${colors.bold(job.what)}${ORIGINS[job.from]}`, `job ${job.id}`);
+  print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
+  print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);
+}
+
+function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] {
+  const { error, attempt, maxAttempts, interruptions } = job;
+  const uses = Object.entries(job.uses).map(([name, amount]) => (amount === 1 ? name : `${name}=${amount}`));
+  const interrupted = interruptions === 0 ? '' : `, interrupted ${count(interruptions, 'time')}`;
+  // Logs have sections of their own.
+  const brief = (value: unknown): string =>
+    JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
+  const facts = {
+    arguments: JSON.stringify(job.args),
+    folder: job.cwd,
+    queue: job.queue !== 'default' && job.queue,
+    priority: job.priority !== 0 && String(job.priority),
+    after: job.after.map((id) => shortId({ id })).join(' '),
+    uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
+    attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
+    result: job.resultJson && (job.task === LOCAL_RUN_TASK ? brief(JSON.parse(job.resultJson)) : job.resultJson),
+    error: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
+    details: error?.['details'] !== undefined && brief(error['details']),
+  };
+  return Object.entries(facts).flatMap(([name, value]) =>
+    value
+      ? [`${colors.dim(name)}${' '.repeat(11 - name.length)}${isWhole ? value : cut(value, VALUE_CHARS_SHOWN)}`]
+      : [],
+  );
+}
+
+function printOps({ ops }: JobEntry, colors: Colors): void {
+  const rows = ops.map((op) => [clockOf(op.createdAt), op.op ?? '?', tookText(op)]);
+  const [head, ...lines] = table(['when', 'op', 'took'], rows);
+  print(
+    '',
+    colors.dim(`${head}result`),
+    ...ops.map((op, at) => withResult(lines[at] ?? '', op, stateText(op), colors)),
+  );
+}
+
+function logLine(event: LoggedEvent): string {
+  const level = event.level >= LEVELS.error ? 'error: ' : event.level >= LEVELS.warn ? 'warning: ' : '';
+  return `${clockOf(String(event['time']))}  ${level}${event['msg']}`;
+}
+
+function clockOf(time: string): string {
+  return new Date(time).toTimeString().slice(0, 8);
+}

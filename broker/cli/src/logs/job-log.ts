@@ -1,0 +1,25 @@
+/** Finds the lines of one job in the host's log. */
+import type { LoggedEvent } from '../core/narration.js';
+import { withoutDashes } from '../jobs/job-ids.js';
+import { readHostLog } from './host-log.js';
+import { readLine } from './log-line.js';
+
+/** The ids by which a line names a job: the gateway's, the broker's, the session. */
+const IDS = ['jobId', 'localId', 'sessionId'];
+
+/** `id` may be the beginning of one. */
+export function namesJob(event: LoggedEvent, id: string): boolean {
+  if (event.event === 'output' && String(event['msg']).includes(id)) return true;
+  return IDS.some((key) => withoutDashes(String(event[key] ?? '')).startsWith(withoutDashes(id)));
+}
+
+/** What the job itself logged, in all attempts; oldest first. */
+export async function readJobLog(stateDir: string, id: string): Promise<LoggedEvent[]> {
+  const events: LoggedEvent[] = [];
+  for await (const line of readHostLog(stateDir)) {
+    if (!line?.includes(id)) continue;
+    const event = readLine(line);
+    if (['job.log', 'output'].includes(event.event) && namesJob(event, id)) events.push(event);
+  }
+  return events;
+}

@@ -1,0 +1,65 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { parseArgumentLines, parseArguments, readInput } from './arguments.js';
+import { adviceFor } from './task-host.js';
+
+it.each([
+  ['{"a":1,}', 'line 1, column 8'],
+  ['{"é😀":x}', 'line 1, column 7'],
+  ['{\n  "a": 1\n  "b": 2\n}', 'line 3, column 3'],
+  ['{"a":', 'column 6: unexpected end'],
+  ['{file:a.wav}', 'single quotes around the JSON'],
+  ['{“a”:1}', 'straight double quotes'],
+  ['{"a":"C:\\Videos"}', 'backslash'],
+  ['{"a":1,"a":2}', 'duplicate key'],
+  ['[1]', 'must be a JSON object'],
+  [`{"a":${'['.repeat(40)}${']'.repeat(40)}}`, 'too deep'],
+])('explains %j', (text, message) => {
+  expect(() => parseArguments(text)).toThrow(message);
+});
+
+it('agrees with JSON.parse on every text that is one edit from a valid one', () => {
+  const valid = '{"é":[1.50,true,{"b":"x\\ny"}],"big":12345678901234567890}';
+  const accepts = (parse) => {
+    try {
+      return parse() !== undefined;
+    } catch {
+      return false;
+    }
+  };
+  for (let at = 0; at < valid.length; at += 1) {
+    for (const piece of ['', ' ', '"', ',', '\\', '0', '}', '\n']) {
+      const text = valid.slice(0, at) + piece + valid.slice(at + 1);
+      if (accepts(() => JSON.parse(text))) expect(parseArguments(text).text).toBe(text);
+      else expect(() => parseArguments(text)).toThrow(/line \d, column \d+/);
+    }
+  }
+});
+
+it('names the bad lines of a batch, and tells how to convert an array', () => {
+  expect(() => parseArgumentLines('{}\n\n{"a"}\n7\n')).toThrow(/line 3, column 5.*line 4: .*No job was submitted/s);
+  expect(() => parseArgumentLines('[\n{},\n{}\n]')).toThrow("jq -c '.[]'");
+});
+
+it('reads batches as Windows saves them, and refuses to guess a legacy encoding', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'rh-jsonl-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const read = async (bytes) => {
+    writeFileSync(join(dir, 'a'), bytes);
+    return parseArgumentLines(await readInput(join(dir, 'a'))).map(({ line, args }) => `${line} ${args.text}`);
+  };
+  const text = '{}\r\n\r\n{"a":"é"}';
+  const marked = (encoding) => Buffer.from(`\ufeff${text}`, encoding);
+  for (const bytes of [marked('utf8'), marked('utf16le'), marked('utf16le').swap16()])
+    expect(await read(bytes)).toEqual(['1 {}', '3 {"a":"é"}']);
+  await expect(read(Buffer.from(text, 'latin1'))).rejects.toThrow('line 3 is not UTF-8');
+});
+
+it('suggests the nearest task', () => {
+  const names = ['acme.stt.v1', 'transcribe'];
+  expect(adviceFor('trancsribe', names)).toBe('did you mean transcribe?');
+  expect(adviceFor('stt', names)).toBe('did you mean acme.stt.v1?');
+  expect(adviceFor('zip', names)).toBe('this host has: acme.stt.v1, transcribe');
+});

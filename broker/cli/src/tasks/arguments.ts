@@ -1,0 +1,110 @@
+/** Reads the arguments of jobs as a user typed or saved them. They stay text, so large integers keep their digits. */
+import { isUtf8 } from 'node:buffer';
+import { createReadStream } from 'node:fs';
+import { type RawJson, raw } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { formatBytes } from '../terminal/amounts.js';
+
+/** The arguments of one job of a batch. */
+export interface ArgumentLine {
+  readonly line: number;
+  readonly args: RawJson;
+}
+
+/** A batch is validated in memory before its first job is submitted. */
+const MAX_INPUT_BYTES = 64 * 1_048_576;
+const MAX_ERRORS_SHOWN = 5;
+const EXCERPT_CHARS = 30;
+const LINE_END = /\r\n|[\r\n]/;
+
+const HINTS: readonly (readonly [found: RegExp, hint: string])[] = [
+  [/^['\u2018-\u201f]/, 'JSON takes straight double quotes'],
+  [/^(?:True|False|None|NaN)/, 'JSON has true, false and null'],
+  [/^\p{L}/u, 'keys and strings need double quotes; in a shell, put single quotes around the JSON'],
+  [/^\\/, 'write a backslash as \\\\'],
+  [/^[#/]/, 'JSON has no comments'],
+  [/^[\u00a0\u200b\u202f\u3000]/, 'this is not an ordinary space'],
+];
+
+/** The operand of a command: a JSON object, or `-` for standard input. @throws CommandError usage */
+export async function readArguments(operand = '{}'): Promise<RawJson> {
+  return parseArguments(operand === '-' ? await readInput('-') : operand);
+}
+
+/** One JSON object. `firstLine` is its line in a file. @throws CommandError usage, with line and column */
+export function parseArguments(text: string, firstLine?: number): RawJson {
+  const where = firstLine === undefined ? '' : `line ${firstLine}: `;
+  let args: RawJson;
+  try {
+    args = raw(text);
+  } catch (cause) {
+    const { at, reason = '', message } = cause as Error & { at?: number; reason?: string };
+    const problem = at === undefined ? `${where}${message}` : syntaxError(text, at, reason, firstLine ?? 1);
+    throw new CommandError(ExitCode.usage, problem, { cause });
+  }
+  if (text.trimStart().startsWith('{')) return args;
+  throw new CommandError(ExitCode.usage, `${where}the arguments must be a JSON object, such as {"file":"a.wav"}`);
+}
+
+function syntaxError(text: string, atByte: number, reason: string, firstLine: number): string {
+  const before = Buffer.from(text).toString('utf8', 0, atByte);
+  const lines = before.split(LINE_END);
+  const left = [...(lines.at(-1) ?? '').replaceAll('\t', ' ')];
+  const [right = ''] = text.slice(before.length, before.length + EXCERPT_CHARS).split(LINE_END);
+  const shown = left.slice(-EXCERPT_CHARS);
+  const hint = HINTS.find(([found]) => found.test(right))?.[1];
+  const position = `line ${firstLine + lines.length - 1}, column ${left.length + 1}`;
+  return [
+    `invalid JSON at ${position}: ${reason.replaceAll('_', ' ')}${hint === undefined ? '' : ` (${hint})`}`,
+    `  ${shown.join('')}${right}`,
+    `  ${' '.repeat(shown.length)}^`,
+  ].join('\n');
+}
+
+/** JSON Lines; blank lines are skipped. @throws CommandError usage, which names the first bad lines */
+export function parseArgumentLines(text: string): ArgumentLine[] {
+  const batch: ArgumentLine[] = [];
+  const errors: string[] = [];
+  for (const [at, line] of text.split(LINE_END).entries()) {
+    if (line.trim() === '') continue;
+    try {
+      // Concatenated files have a byte order mark in the middle.
+      batch.push({ line: at + 1, args: parseArguments(line.replace(/^\ufeff/, '').trimEnd(), at + 1) });
+    } catch (error) {
+      if (errors.push((error as Error).message) === MAX_ERRORS_SHOWN) break;
+    }
+  }
+  if (errors.length === 0) return batch;
+  const start = text.trimStart();
+  const filter = start.startsWith('[') ? "'.[]'" : /^\{ *[\r\n]/.test(start) ? '.' : undefined;
+  const advice = `--jsonl takes one JSON object per line; convert the file with: jq -c ${filter}`;
+  const shown = filter === undefined ? errors : [errors[0], advice];
+  throw new CommandError(ExitCode.usage, [...shown, 'No job was submitted.'].join('\n'));
+}
+
+/** A file, or standard input for `-`: UTF-8, or UTF-16 with a byte order mark. @throws CommandError usage */
+export async function readInput(file: string): Promise<string> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const chunk of (file === '-' ? process.stdin : createReadStream(file)) as AsyncIterable<Buffer>) {
+      size += chunk.length;
+      if (size > MAX_INPUT_BYTES) throw new RangeError(`it is larger than ${formatBytes(MAX_INPUT_BYTES)}; split it`);
+      chunks.push(chunk);
+    }
+    return decode(Buffer.concat(chunks));
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const why = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message;
+    throw new CommandError(ExitCode.usage, `cannot read ${file === '-' ? 'standard input' : file}: ${why}`, { cause });
+  }
+}
+
+function decode(bytes: Buffer): string {
+  const utf16 = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
+  const isText = (part: Buffer): boolean => isUtf8(part) && !part.includes(0);
+  if (utf16 !== undefined || isText(bytes)) return new TextDecoder(utf16, { fatal: true }).decode(bytes);
+  const lines = bytes.toString('latin1').split(LINE_END);
+  const bad = lines.findIndex((line) => !isText(Buffer.from(line, 'latin1')));
+  throw new RangeError(`line ${bad + 1} is not UTF-8; save the file as UTF-8`);
+}

@@ -1,0 +1,109 @@
+/**
+ * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
+ * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
+ */
+import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { shortId } from '../jobs/job-ids.js';
+import { ProgressLine } from '../run/progress-line.js';
+import { count, formatDuration } from '../terminal/amounts.js';
+import { canRedraw, remark } from '../terminal/terminal.js';
+import { endOf, type JobEnd, printEnd } from './job-end.js';
+import { showWaits } from './wait-notes.js';
+
+/** The exit code after Ctrl-C. */
+export const INTERRUPTED = 130;
+const CANCEL_WITHIN_MS = 10_000;
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export interface FollowedJob {
+  readonly handle: JobHandle;
+  readonly line?: number | undefined;
+}
+
+export interface FollowOptions {
+  /** One record per job, in place of the bare result. */
+  readonly asRecords: boolean;
+  readonly interrupt: AbortSignal;
+  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  readonly cancels?: boolean;
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Aborted by the first SIGINT or SIGTERM. A second one ends the process. */
+export function interruptSignal(): AbortSignal {
+  const controller = new AbortController();
+  process.once('SIGINT', () => controller.abort()).once('SIGTERM', () => controller.abort());
+  return controller.signal;
+}
+
+/** @returns 0 if all succeeded, else 1, or 130 after an interrupt @throws CommandError timedOut */
+export async function follow(
+  client: BrokerClient,
+  jobs: readonly FollowedJob[],
+  options: FollowOptions,
+): Promise<number> {
+  const { asRecords, interrupt, cancels, timeoutMs } = options;
+  const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
+  const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
+  const bar = new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
+  const ends: (JobEnd | undefined)[] = [];
+  const tally = { done: 0, failed: 0, cancelled: 0 };
+  const tallyText = (): string =>
+    Object.entries(tally)
+      .flatMap(([state, number]) => (number === 0 ? [] : `${number} ${state}`))
+      .join(', ');
+  let [printed, ended] = [0, 0];
+  const all = Promise.all(
+    jobs.map(async ({ handle, line }, at) => {
+      const end = { ...endOf(handle.jobId, await handle.outcome), line };
+      ends[at] = end;
+      tally[end.state] += 1;
+      ended += 1;
+      bar.clear();
+      for (let next = ends[printed]; next !== undefined; next = ends[++printed]) printEnd(next, asRecords);
+      if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
+    }),
+  );
+  const unfinished = (): JobHandle[] => jobs.filter((_, at) => ends[at] === undefined).map(({ handle }) => handle);
+  if (canRedraw(process.stderr)) bar.show(undefined, 'in progress');
+  if (only !== undefined) void showProgress(only, bar, () => ended > 0).catch(() => undefined);
+  const endNotes = showWaits(client, () => jobs[printed]?.handle.jobId ?? '', bar);
+  try {
+    await untilEnd(all, interrupt, timeoutMs);
+    if (ended < jobs.length && interrupt.aborted && cancels && client.isConnected) {
+      // The last first, so that none starts in the slot of a cancelled one.
+      const replies = unfinished()
+        .reverse()
+        .map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
+      await untilEnd(Promise.allSettled([...replies, all]), undefined, CANCEL_WITHIN_MS);
+    }
+  } finally {
+    endNotes();
+    bar.clear();
+  }
+  for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
+  if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
+  const left = jobs.length - ended;
+  const rest = only ? `the job goes on: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
+  if (left > 0 && !interrupt.aborted)
+    throw new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(timeoutMs ?? 0)}; ${rest}`);
+  if (left > 0) remark(rest);
+  if (tally.done === jobs.length) return ExitCode.done;
+  return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
+}
+
+async function showProgress(job: JobHandle, bar: ProgressLine, hasEnded: () => boolean): Promise<void> {
+  for await (const { stage, percent, detail } of job.progress())
+    if (!hasEnded()) bar.show(percent, detail ?? stage, stage === 'paused');
+}
+
+/** Resolves with `work`, the signal or the timeout, whichever comes first. */
+function untilEnd(work: Promise<unknown>, signal: AbortSignal | undefined, timeoutMs?: number): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    work.then(resolve, reject);
+    if (signal?.aborted) resolve(undefined);
+    signal?.addEventListener('abort', resolve);
+    if (timeoutMs !== undefined) setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS)).unref();
+  });
+}

@@ -1,0 +1,40 @@
+/** How a job ended, for scripts. */
+import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
+import { shortId } from '../jobs/job-ids.js';
+import { fieldsOf, numberOf } from '../status/json-fields.js';
+import { printJsonText, remark } from '../terminal/terminal.js';
+
+export interface JobEnd {
+  readonly id: string;
+  /** Its line in the file of `--jsonl`. */
+  readonly line?: number | undefined;
+  readonly state: 'done' | 'failed' | 'cancelled';
+  /** As the executor sent it, so numbers keep their digits. */
+  readonly result?: RawJson;
+  readonly error?: OutcomeError;
+}
+
+/** As for the broker, a result with an `exitCode` other than 0 is a failure. */
+export function endOf(id: string, outcome: JobOutcome): JobEnd {
+  if (outcome.state !== 'completed')
+    return { id, state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
+  // These characters can only stand between tokens.
+  const result = RawJson.trusted(outcome.resultJson.replace(/[\t\r\n]/g, ''));
+  const exitCode = numberOf(fieldsOf(outcome.result)['exitCode']) ?? 0;
+  if (exitCode === 0) return { id, state: 'done', result };
+  const error = { type: 'program_failed', message: `its program ended with exit code ${exitCode}`, retryable: false };
+  return { id, state: 'failed', result, error };
+}
+
+/** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
+export function printEnd({ result, ...end }: JobEnd, isRecord: boolean): void {
+  const record = JSON.stringify({ schema: 'reelhost.outcome/1', ...end });
+  if (isRecord) printJsonText(result === undefined ? record : `${record.slice(0, -1)},"result":${result.text}}`);
+  else if (result !== undefined) printJsonText(result.text);
+  const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line})`}`;
+  if (end.state === 'cancelled') remark(`${name} is cancelled`);
+  else if (end.error !== undefined) {
+    const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
+    remark(`${name} failed: ${end.error.type}: ${end.error.message}${more}`);
+  }
+}

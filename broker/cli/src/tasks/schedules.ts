@@ -1,0 +1,108 @@
+/** `reelhost schedules`: list, add and remove. */
+import { nearest } from '@reelhost/daemon/nearest';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { PathOptions } from '../host/paths.js';
+import { withBroker } from '../jobs/broker-access.js';
+import { shortId } from '../jobs/job-ids.js';
+import { formatDuration, formatMoment } from '../terminal/amounts.js';
+import { cut, table } from '../terminal/table.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+import { readArguments } from './arguments.js';
+import { type JobFlags, jobOptions } from './job-options.js';
+import { readSchedules, type ScheduleEntry } from './schedule-list.js';
+import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
+
+const ARGS_SHOWN = 60;
+
+/** The options of `schedules` and its subcommands. */
+export interface ScheduleOptions extends PathOptions, JobFlags {
+  readonly cron?: string;
+  /** Milliseconds. */
+  readonly every?: number;
+  readonly timezone?: string;
+  readonly name?: string;
+  readonly overlap?: 'skip' | 'queue' | 'allow';
+  readonly catchUp?: 'latest' | 'all';
+  readonly json?: boolean;
+}
+
+/** Also those that programs declared through an SDK. */
+export async function listSchedules(options: ScheduleOptions): Promise<number> {
+  const { schedules, runs } = await withBroker(options, async (client, { runs }) => ({
+    schedules: await readSchedules(client),
+    runs,
+  }));
+  if (options.json === true) printJson({ schema: 'reelhost.schedules/1', schedules });
+  else if (schedules.length === 0) print("no schedules; add one: reelhost schedules add TASK --cron '0 3 * * *'");
+  else {
+    const rows = schedules.map((each) => [
+      ...[each.id, each.task, whenText(each), nextText(each)],
+      shortId({ id: each.lastJobId ?? '' }),
+      cut(JSON.stringify(each.args), ARGS_SHOWN),
+    ]);
+    const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
+    for (const line of lines) print(line.trimEnd());
+    if (!runs) print('', 'No host runs now, so no schedule fires. Start it: reelhost up');
+  }
+  return ExitCode.done;
+}
+
+/** Only `--name` replaces a schedule. */
+export async function addSchedule(
+  task: string,
+  operand: string | undefined,
+  options: ScheduleOptions,
+): Promise<number> {
+  const { cron, every: everyMs, name = task, overlap, catchUp } = options;
+  if (cron === undefined && everyMs === undefined)
+    throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
+  const args = await readArguments(operand);
+  const timezone = cron && (options.timezone ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
+  return withTaskHost(options, async (client) => {
+    const find = async (): Promise<ScheduleEntry | undefined> =>
+      (await readSchedules(client)).find(({ id }) => id === name);
+    const before = await find();
+    if (before !== undefined && options.name === undefined) {
+      const advice = `--name ${name} replaces it, another --name adds a second one`;
+      throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
+    }
+    const { warning, required } = await lookUpTask(client, task);
+    requireArguments(task, required, args);
+    const job = { ...(await jobOptions(client, options)), task, args, cwd: process.cwd() };
+    await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
+    if (warning !== undefined) remark(`warning: ${warning}`);
+    const added = await find();
+    if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
+    else {
+      print(name);
+      if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)}`);
+    }
+    return ExitCode.done;
+  });
+}
+
+/** An unknown name removes nothing. */
+export async function removeSchedules(names: readonly string[], options: ScheduleOptions): Promise<number> {
+  let known: string[] | undefined;
+  await withBroker(options, async (client) => {
+    known ??= (await readSchedules(client)).map(({ id }) => id);
+    const unknown = names.find((name) => !known?.includes(name));
+    if (unknown !== undefined) {
+      const meant = nearest(unknown, known);
+      const advice = meant === undefined ? 'see: reelhost schedules' : `did you mean ${meant}?`;
+      throw new CommandError(ExitCode.usage, `there is no schedule "${unknown}"; ${advice}`);
+    }
+    for (const name of names) await client.cancelSchedule(name);
+  });
+  if (options.json === true) printJson({ schema: 'reelhost.schedules-removed/1', removed: names });
+  else print(...names.map((name) => `${name} is removed`));
+  return ExitCode.done;
+}
+
+function whenText({ cron, everyMs, timezone }: ScheduleEntry): string {
+  return cron === null ? `every ${formatDuration(everyMs ?? 0).replace(/ 0 \w+$/, '')}` : `${cron} ${timezone}`;
+}
+
+function nextText({ nextAt }: ScheduleEntry): string {
+  return nextAt === null ? 'never' : formatMoment(new Date(nextAt));
+}

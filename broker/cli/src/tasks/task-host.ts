@@ -1,0 +1,85 @@
+/** Connects to a host for jobs of any task, and finds out whether it serves a task. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { nearest } from '@reelhost/daemon/nearest';
+import type { BrokerClient, RawJson } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { asCommandError } from '../jobs/broker-access.js';
+import { type HostChoice, openHost } from '../run/local-host.js';
+import { stateDirOf } from '../run/submit.js';
+import { fieldsOf, listOf } from '../status/json-fields.js';
+import { remark } from '../terminal/terminal.js';
+import { readUpStatus } from '../up/status-file.js';
+
+/** How long the executors of a new host get to register, before a task is called unserved. */
+const REGISTER_WITHIN_MS = 10_000;
+const LOOK_EVERY_MS = 100;
+const MAX_NAMES_SHOWN = 10;
+/** Tasks that only `run` and the bridges can use. */
+const INTERNAL = /^(?:reelhost|reelbolt|bencher)\./;
+
+/** What the host knows of a task. */
+export interface TaskFacts {
+  /** Set if no executor serves it now. */
+  readonly warning?: string;
+  /** No executor that the host starts is still to come. */
+  readonly isUnknown: boolean;
+  /** The placeholders of a command task that have no default. */
+  readonly required: readonly string[];
+}
+
+/** Connects to the host that runs, or starts one. @throws CommandError */
+export function openTaskHost(options: HostChoice): Promise<BrokerClient> {
+  return openHost({ ...options, needsFfmpeg: false }, remark);
+}
+
+/** The same for the time of `use`. */
+export async function withTaskHost<T>(options: HostChoice, use: (client: BrokerClient) => Promise<T>): Promise<T> {
+  const client = await openTaskHost(options);
+  try {
+    return await use(client);
+  } catch (error) {
+    throw asCommandError(error);
+  } finally {
+    await client.close();
+  }
+}
+
+/** Waits a little for the executors of a host that has just started. */
+export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
+  for (; ; await wait(LOOK_EVERY_MS)) {
+    const runtimes = listOf((await client.inspect('runtimes')).data).map((runtime) =>
+      Object.entries(fieldsOf(fieldsOf(runtime)['tasks'])),
+    );
+    const served = new Map(runtimes.flat());
+    if (served.has(task)) {
+      const { required, placeholders } = fieldsOf(fieldsOf(served.get(task))['attributes']);
+      return { isUnknown: false, required: placeholders === undefined ? [] : listOf(required).map(String) };
+    }
+    const up = readUpStatus(stateDirOf(client));
+    const parts = up?.parts.filter(({ name }) => /^(?:executor|task) /.test(name)) ?? [];
+    const isLoading = runtimes.filter((tasks) => tasks.length > 0).length < parts.length;
+    if (isLoading && Math.abs(Date.now() - (up?.startedAt ?? 0)) < REGISTER_WITHIN_MS) continue;
+    const declared = parts.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
+    const names = [...new Set([...served.keys(), ...declared])].filter((name) => !INTERNAL.test(name)).sort();
+    const advice = declared.includes(task) ? 'see: reelhost status' : adviceFor(task, names);
+    const warning = `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`;
+    return { warning, isUnknown: !isLoading, required: [] };
+  }
+}
+
+/** The nearest name, also for `stt` in place of `acme.stt.v1`; else what there is. */
+export function adviceFor(task: string, names: readonly string[]): string {
+  const typed = task.toLowerCase();
+  const meant = nearest(typed, names) ?? names.find((name) => typed.length > 2 && name.toLowerCase().includes(typed));
+  if (meant !== undefined) return `did you mean ${meant}?`;
+  if (names.length === 0) return 'add a [[task]] or an [[executor]] to the configuration, then: reelhost reload';
+  return `this host has: ${names.slice(0, MAX_NAMES_SHOWN).join(', ')}${names.length > MAX_NAMES_SHOWN ? ', …' : ''}`;
+}
+
+/** `where` begins the message. @throws CommandError usage if the job could only fail */
+export function requireArguments(task: string, required: readonly string[], args: RawJson, where = ''): void {
+  const given = required.length === 0 ? [] : Object.keys(fieldsOf(args.value()));
+  const missing = required.filter((name) => !given.includes(name)).map((name) => `"${name}"`);
+  if (missing.length > 0)
+    throw new CommandError(ExitCode.usage, `${where}${task} needs ${missing.join(', ')} in its arguments`);
+}

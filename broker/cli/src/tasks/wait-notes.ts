@@ -1,0 +1,30 @@
+/** Tells a waiting user why a job has not started. The broker pushes progress, but not this. */
+import type { BrokerClient } from '@reelhost/sdk';
+import { findEntries } from '../jobs/history.js';
+import { waitText } from '../jobs/waiting.js';
+import type { ProgressLine } from '../run/progress-line.js';
+
+const LOOK_EVERY_MS = 1_000;
+
+/** `awaited` returns the id of the job. @returns a function that ends the notes */
+export function showWaits(client: BrokerClient, awaited: () => string, line: Pick<ProgressLine, 'note'>): () => void {
+  let isOver = false;
+  let hasWaited = false;
+  const look = async (): Promise<void> => {
+    if (!client.isConnected) {
+      hasWaited = true;
+      return line.note('waiting for the host to come back', 'no_host');
+    }
+    const op = (await findEntries(client, awaited()))[0]?.ops[0];
+    if (isOver || op === undefined) return;
+    if (op.waiting !== undefined) line.note(waitText(op.waiting), op.waiting.reason);
+    else if (hasWaited && op.state === 'running') line.note('running', 'running');
+    hasWaited = op.waiting !== undefined;
+  };
+  // A look that fails is made up for by the next one.
+  const timer = setInterval(() => void look().catch(() => undefined), LOOK_EVERY_MS);
+  return () => {
+    isOver = true;
+    clearInterval(timer);
+  };
+}

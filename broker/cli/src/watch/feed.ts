@@ -1,0 +1,132 @@
+/** What a watch makes of a file: an ffmpeg job, or a job of any task. */
+import { mkdirSync } from 'node:fs';
+import { dirname, extname, join } from 'node:path';
+import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { type HostChoice, openHost } from '../run/local-host.js';
+import { fillIn, findPreset, type PresetFlags, presetOrder } from '../run/presets.js';
+import { withoutProgram } from '../run/run.js';
+import { submit } from '../run/submit.js';
+import { parseArguments } from '../tasks/arguments.js';
+import { type JobFlags, jobOptions } from '../tasks/job-options.js';
+import { lookUpTask, openTaskHost, requireArguments } from '../tasks/task-host.js';
+import { remark } from '../terminal/terminal.js';
+import type { Film } from './folder.js';
+
+/** The flags of `watch` that say what to do with a file. */
+export interface FeedFlags extends PresetFlags, JobFlags, HostChoice {
+  readonly out?: string;
+  readonly task?: string;
+  readonly args?: string;
+}
+
+/** A complete file. */
+export interface Arrival {
+  readonly id: string;
+  readonly film: Film;
+  /** The folder of the results; empty for a task without `--out`. */
+  readonly out: string;
+  /** Marks of its older results. */
+  readonly results: readonly string[];
+}
+
+export interface Feed {
+  readonly title: string;
+  /** Part of the stored identity of the watch. */
+  readonly key: string | readonly string[];
+  /** Connects to a host that can do the work. @throws CommandError */
+  open(): Promise<BrokerClient>;
+  submit(client: BrokerClient, arrival: Arrival): Promise<JobHandle>;
+}
+
+const PLACEHOLDER = /\{(in|out|name)\}/g;
+
+/** @throws CommandError usage for flags that cannot work */
+export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
+  if (flags.task === undefined) return ffmpegFeed(words, flags);
+  if (words.length > 0 || presetOrder(flags) !== undefined)
+    throw usage(`--task takes no preset or command; give its arguments as JSON: --args '{"file":"{in}"}'`);
+  return taskFeed(flags.task, flags);
+}
+
+function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
+  const template = templateOf(words, flags.preset);
+  const preset = presetOrder(flags);
+  if (flags.args !== undefined) throw usage('--args needs --task NAME');
+  if (flags.out === undefined) throw usage('name the folder for the results: --out FOLDER');
+  return {
+    title: flags.preset ?? 'with your command',
+    key: flags.preset ?? template,
+    open: () => openHost(flags, remark),
+    async submit(client, { id, film: { name, path, mark }, out, results }) {
+      const argv = fillIn(template, path, join(out, stemOf(name)));
+      const command = { argv, cwd: out, found: { path, mark, results }, preset };
+      return submit(client, command, id, await jobOptions(client, flags));
+    },
+  };
+}
+
+function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {
+  const own = withoutProgram(words, 'reelhost watch FOLDER --task NAME');
+  if (preset !== undefined && own.length === 0) return findPreset(preset).argv;
+  const has = (place: string): boolean => own.some((word) => word.includes(place));
+  if (preset === undefined && has('{in}') && has('{out}')) return own;
+  const example = '-- -i {in} -c:v libx265 {out}.mkv';
+  throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);
+}
+
+function taskFeed(task: string, flags: FeedFlags): Feed {
+  const args = parseArguments(
+    flags.args ?? (flags.out === undefined ? '{"file":"{in}"}' : '{"file":"{in}","out":"{out}"}'),
+  );
+  const hasOut = args.text.includes('{out}');
+  if (!/\{(?:in|name)\}/.test(args.text)) throw usage(`--args must name the file: --args '{"file":"{in}"}'`);
+  if (hasOut && flags.out === undefined) throw usage('{out} needs --out FOLDER');
+  const cwd = process.cwd();
+  let isFirst = true;
+  return {
+    title: `task ${task}`,
+    // Other spacing must not make every file new.
+    key: ['--task', task, JSON.stringify(args.value())],
+    async open() {
+      const client = await openTaskHost(flags);
+      if (!isFirst) return client;
+      try {
+        const { warning, isUnknown, required } = await lookUpTask(client, task);
+        if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
+        if (warning !== undefined) remark(`warning: ${warning}`);
+        requireArguments(task, required, args, '--args: ');
+        isFirst = false;
+        return client;
+      } catch (error) {
+        await client.close();
+        throw error;
+      }
+    },
+    async submit(client, { id, film, out }) {
+      const values = { in: film.path, name: film.name, out: join(out, stemOf(film.name)) };
+      if (hasOut) makeFolder(dirname(values.out));
+      // In valid JSON a placeholder can only stand inside a string.
+      const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
+        JSON.stringify(values[key]).slice(1, -1),
+      );
+      return client.enqueue({ ...(await jobOptions(client, flags)), id, task, args: raw(text), cwd: out || cwd });
+    },
+  };
+}
+
+function makeFolder(path: string): void {
+  try {
+    mkdirSync(path, { recursive: true });
+  } catch (cause) {
+    throw new CommandError(ExitCode.unhealthy, (cause as Error).message, { cause });
+  }
+}
+
+function stemOf(name: string): string {
+  return name.slice(0, name.length - extname(name).length);
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}
