@@ -1,0 +1,73 @@
+/** The tasks of the benchmark executor, for its producers. Both take `BenchmarkArgs` and return `BenchmarkResult`. */
+
+/**
+ * Checks the job against this host and caches its image. It needs no resource and may be repeated. It is a task of its
+ * own because a pull token can expire while the benchmark waits for the host.
+ */
+export const PREPARE_TASK = 'reelhost.benchmark.prepare.v1';
+/** Runs the iterations, after preparing if necessary. Enqueue it for the whole host, without retries. */
+export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
+/** The progress stage from the first iteration on. */
+export const RUNNING_STAGE = 'running';
+
+export type BenchmarkImage = {
+  /** An http or https URL. Only its origin counts. */
+  readonly registry: string;
+  readonly repository: string;
+  readonly digest: string;
+  /** A bearer token. Pass it as a secret of the job, which the broker never stores. */
+  readonly token?: string | undefined;
+};
+
+export type BenchmarkArgs = {
+  /** Shown by `reelhost jobs`. */
+  readonly title?: string | undefined;
+  readonly image: BenchmarkImage;
+  /** As in Docker: an entrypoint also drops the image's cmd. */
+  readonly entrypoint?: readonly string[] | undefined;
+  readonly cmd?: readonly string[] | undefined;
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  /** Default 1. Each gets a new container. */
+  readonly iterations?: number | undefined;
+  /** Go on after a non-zero exit code. */
+  readonly allowFailure?: boolean | undefined;
+  /** Read after each iteration. A relative path starts at the image's working directory. */
+  readonly files?: readonly string[] | undefined;
+  /** Report the size of `files` without their text. */
+  readonly sizesOnly?: boolean | undefined;
+  /** For all iterations together, without the pull. */
+  readonly timeoutSec: number;
+  readonly cpu: number;
+  readonly memoryBytes: number;
+  readonly diskBytes: number;
+  readonly network?: boolean | undefined;
+  /** The isolation that the job asks for, such as `firecracker`. */
+  readonly sandbox?: string | undefined;
+  readonly os?: string | undefined;
+  /** `x86_64` or `aarch64`. */
+  readonly architecture?: string | undefined;
+};
+
+/** Text is UTF-8, with U+FFFD for invalid bytes. */
+export type BenchmarkIteration = {
+  readonly exitCode: number;
+  readonly stdout: string;
+  /** Ends with a `reelhost:` line for each missing file and each text with invalid bytes. */
+  readonly stderr: string;
+  /** The middle of stdout was replaced by a marker, to fit the result. */
+  readonly stdoutTruncated: boolean;
+  /** From the start of the container to its exit. */
+  readonly durationMs: number;
+  /** The requested files that exist, under the requested spelling. */
+  readonly files: readonly { readonly path: string; readonly bytes: number; readonly text?: string }[];
+};
+
+/** A failure before the first iteration fails the job instead. */
+export type BenchmarkResult = {
+  /** Includes the one that failed or was stopped. */
+  readonly iterations: readonly BenchmarkIteration[];
+  readonly failure?: { readonly code: string; readonly message: string };
+  /** With `failure`: makes the broker list the job as failed, with this reason. */
+  readonly exitCode?: number;
+  readonly stderrTail?: string;
+};
