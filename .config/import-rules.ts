@@ -49,7 +49,11 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
     dir: 'sdk/executors/ffmpeg',
     ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
   },
-  { dir: 'sdk/executors/remotion', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  { dir: 'sdk/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  {
+    dir: 'sdk/executors/remotion',
+    ours: ['@reelhost/containers', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
+  },
   {
     dir: 'bridge',
     ours: ['@reelhost/media', '@reelhost/reelbolt-protocol', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'],

@@ -1,18 +1,15 @@
 /**
  * The box in which hostile projects run. The ops know only this interface. What stands behind it is a container engine.
  */
+import type { Command } from '@reelhost/containers/container-run';
+import type { BoxSession } from '@reelhost/containers/labels';
 import type { Logger } from '@reelhost/daemon';
 import type { SessionFiles } from '@reelhost/session-ops/session/session-files';
 
+export type { BoxSession, Command };
+
 /** The folder of the runtime image that every new workspace begins as a copy of. Links in it are copied as links. */
 export const TEMPLATE_FOLDER = '/opt/reelhost/workspace';
-
-/** A session of the broker. */
-export interface BoxSession {
-  readonly id: string;
-  /** The session's folder on this computer. It holds no files. The broker removes it when the session ends. */
-  readonly dir: string;
-}
 
 /** What was proven of this computer, in the words of the task's attributes. */
 export type Containment =
@@ -75,15 +72,6 @@ export interface Entry {
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link' | 'other';
   readonly bytes: number;
-}
-
-/** A command with its limits. The workspace is its working directory. */
-export interface Command {
-  readonly argv: readonly string[];
-  readonly timeoutSec: number;
-  readonly signal: AbortSignal;
-  onStdout(chunk: Buffer): void;
-  onStderr(chunk: Buffer): void;
 }
 
 /**

@@ -1,10 +1,11 @@
 /** The workspaces of this computer's sessions, in the container engine that was proven (see proof.ts). */
+
+import { runContainer } from '@reelhost/containers/container-run';
+import { exists, isOurs, isUseless, LABEL, sessionLabels } from '@reelhost/containers/labels';
 import { TaskError } from '@reelhost/sdk';
 import { commandProblem, SpaceHints } from '../core/command-verdict.js';
 import type { Boxes, BoxOptions, BoxSession, Command, CommandEnd, OpenBoxes, Workspace } from './box.js';
-import { runContainer } from './container-run.js';
 import { type Keeper, openKeeper, removeAll } from './keeper.js';
-import { exists, isOurs, isUseless, LABEL, sessionLabels } from './labels.js';
 import { Proof, type Proven } from './proof.js';
 import { type WorkspaceBox, workspace } from './workspace.js';
 

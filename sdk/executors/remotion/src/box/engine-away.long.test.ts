@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, it } from 'vitest';
-import { type EngineGate, openGate } from '../engine/engine-gate.test-kit.js';
 import { type BoxKit, describeWithEngine, ENGINE, openBoxKit, refusalOf, sh, testDocker } from './box.test-kit.js';
+import { type EngineGate, openGate } from './engine-gate.test-kit.js';
 
 describeWithEngine('an engine that goes away and comes back', () => {
   let gate: EngineGate;

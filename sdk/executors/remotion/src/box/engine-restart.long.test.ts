@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, it } from 'vitest';
-import { type EngineGate, openGate } from '../engine/engine-gate.test-kit.js';
 import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, testDocker, testImage } from './box.test-kit.js';
+import { type EngineGate, openGate } from './engine-gate.test-kit.js';
 
 const SCRIPT = fileURLToPath(new URL('../../../../../.ci/engine', import.meta.url));
 

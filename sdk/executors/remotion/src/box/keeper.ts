@@ -6,13 +6,13 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type Engine, refused, statusOf } from '@reelhost/containers/engine';
+import { type ContainerPlan, makeContainer, volumeOptions } from '@reelhost/containers/hardening';
+import { LABEL, sessionLabels } from '@reelhost/containers/labels';
+import type { Removals } from '@reelhost/containers/removals';
 import { TaskError } from '@reelhost/sdk';
-import { type Engine, refused, statusOf } from '../engine/engine.js';
 import { AgentLink, AgentRefusal } from './agent/link.js';
 import { type BoxSession, TEMPLATE_FOLDER } from './box.js';
-import { type ContainerPlan, makeContainer, volumeOptions } from './hardening.js';
-import { LABEL, sessionLabels } from './labels.js';
-import type { Removals } from './removals.js';
 
 const MARK = 'workspace';
 /** The longest life of a session. A keeper that nobody removes ends by itself. */

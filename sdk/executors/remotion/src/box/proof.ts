@@ -7,15 +7,15 @@
  */
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type Engine, statusOf } from '@reelhost/containers/engine';
+import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
+import { labels } from '@reelhost/containers/labels';
+import { probe } from '@reelhost/containers/probe';
+import { Removals } from '@reelhost/containers/removals';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ImageInspectInfo } from 'dockerode';
-import { type Engine, statusOf } from '../engine/engine.js';
-import { engineSockets, type FoundEngine, findEngine } from '../engine/find.js';
-import type { BoxOptions, Containment } from './box.js';
-import { labels } from './labels.js';
-import { probe } from './probe/probe.js';
-import { Removals } from './removals.js';
+import { type BoxOptions, type Containment, TEMPLATE_FOLDER } from './box.js';
 
 /** An engine may be away this long before the offer is withdrawn. An op waits somewhat longer. */
 const AWAY_MS = 30_000;
@@ -161,7 +161,7 @@ export class Proof {
     const { workspaceBytes, workspaceFiles } = this.options;
     const allowsUserNamespaces = container === 'podman';
     const plan = { ...proven, workspaceBytes, workspaceFiles, allowsUserNamespaces, labels: labels('probe', 60) };
-    return probe(proven, plan, this.#closed.signal);
+    return probe(proven, { ...plan, needs: ['sleep', 'cp', TEMPLATE_FOLDER] }, this.#closed.signal);
   }
 
   async #image(engine: Engine): Promise<ImageInspectInfo | undefined> {

@@ -4,6 +4,8 @@
  * A render that makes no progress for a while is stopped with everything it started. A browser that does not start gets
  * a second try, because that often helps.
  */
+
+import { OutputEnds } from '@reelhost/containers/output-ends';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason, parseArgs } from '@reelhost/session-ops/ops/op';
 import { publish } from '@reelhost/session-ops/ops/transfer-ops';
@@ -12,7 +14,7 @@ import { z } from 'zod';
 import type { CommandEnd } from '../box/box.js';
 import { checkRender } from '../core/exec-allow-list.js';
 import { RenderProgress, withoutProgress } from '../core/render-progress.js';
-import { OUTPUT_BYTES, OutputEnds } from './exec.js';
+import { OUTPUT_BYTES } from './exec.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
 /** Largest render (Presigned URLs, default size caps). */

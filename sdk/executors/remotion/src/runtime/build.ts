@@ -11,11 +11,11 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import type { FoundEngine } from '@reelhost/containers/find';
 import { createLog } from '@reelhost/daemon';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import type { BoxOptions, Containment } from '../box/box.js';
 import { openBoxes } from '../box/boxes.js';
-import type { FoundEngine } from '../engine/find.js';
 
 /** The recipe lies beside `dist/` and `src/`. */
 const RECIPE = fileURLToPath(new URL('../../runtime-image', import.meta.url));

@@ -1,14 +1,14 @@
 /** `reelhost runtime build|show|remove`: the image in which workspace sessions run. */
 import { createInterface } from 'node:readline/promises';
+import { refused, statusOf } from '@reelhost/containers/engine';
+import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
+import { isInUse, isUseless, LABEL } from '@reelhost/containers/labels';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { TaskError } from '@reelhost/sdk';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import { Argument, Command, CommanderError } from 'commander';
-import { isInUse, isUseless, LABEL } from '../box/labels.js';
 import { boxOptions } from '../compose.js';
-import { refused, statusOf } from '../engine/engine.js';
-import { engineSockets, type FoundEngine, findEngine } from '../engine/find.js';
 import { OPTIONS } from '../options.js';
 import { buildRuntime, readImageName } from './build.js';
 

@@ -3,9 +3,9 @@
  * when the engine or the agent was away. Every request may be sent twice (see protocol.ts).
  */
 import type { Duplex } from 'node:stream';
+import { type Engine, EngineAway, statusOf } from '@reelhost/containers/engine';
+import { outputs } from '@reelhost/containers/output';
 import { TaskError } from '@reelhost/sdk';
-import { type Engine, EngineAway, statusOf } from '../../engine/engine.js';
-import { outputs } from '../../engine/output.js';
 import { type AgentAnswer, type AgentOps, frame, MAX_BODY_BYTES, MAX_HEAD_BYTES } from './protocol.js';
 import { agentSource } from './source.js';
 

@@ -11,9 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { Container, ContainerInspectInfo } from 'dockerode';
-import { type Engine, EngineAway, refused, statusOf } from '../engine/engine.js';
-import { outputs } from '../engine/output.js';
-import type { Command } from './box.js';
+import { type Engine, EngineAway, refused, statusOf } from './engine/engine.js';
+import { outputs } from './engine/output.js';
 import { type ContainerPlan, makeContainer } from './hardening.js';
 import type { Removals } from './removals.js';
 
@@ -28,6 +27,15 @@ const SLOW_BYTES_PER_MS = 8 * 1024;
 const WAIT_MS = 60_000;
 /** The engine says that a command has ended soon after the end of its output. */
 const SETTLE_MS = 2_000;
+
+/** A command with its limits. */
+export interface Command {
+  readonly argv: readonly string[];
+  readonly timeoutSec: number;
+  readonly signal: AbortSignal;
+  onStdout(chunk: Buffer): void;
+  onStderr(chunk: Buffer): void;
+}
 
 /** How a container ended by itself. */
 export interface ContainerEnd {

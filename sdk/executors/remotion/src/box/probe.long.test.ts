@@ -1,6 +1,6 @@
 import Docker from 'dockerode';
 import { afterEach, expect, it, vi } from 'vitest';
-import { describeWithEngine, openBoxKit } from '../box.test-kit.js';
+import { describeWithEngine, openBoxKit } from './box.test-kit.js';
 
 afterEach(() => vi.restoreAllMocks());
 

@@ -1,6 +1,5 @@
 import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it } from 'vitest';
-import { refusalOf } from '../box/box.test-kit.js';
 import { Engine, EngineAway } from './engine.js';
 import { type Answer, type FakeEngine, framed, json, openFakeEngine, SILENCE } from './fake-engine.test-kit.js';
 import { engineSockets, findEngine } from './find.js';
@@ -62,7 +61,7 @@ describe('a call to an engine', () => {
     const { path } = await fake({ 'GET /info': endless });
     const engine = new Engine(path);
     const stop = new AbortController();
-    const called = refusalOf(engine.once(() => engine.docker.info(), { signal: stop.signal }));
+    const called = engine.once(() => engine.docker.info(), { signal: stop.signal }).catch(({ code }) => code);
     await cut;
     stop.abort();
     expect(await called).toBe('cancelled');
@@ -72,7 +71,7 @@ describe('a call to an engine', () => {
     const { path } = await fake({ 'GET /info': SILENCE });
     const engine = new Engine(path);
     const signal = AbortSignal.timeout(50);
-    expect(await refusalOf(engine.call(() => engine.docker.info(), { signal }))).toBe('cancelled');
+    await expect(engine.call(() => engine.docker.info(), { signal })).rejects.toMatchObject({ code: 'cancelled' });
     await expect(engine.once(() => engine.docker.info(), { callMs: 50 })).rejects.toBeInstanceOf(EngineAway);
   });
 });

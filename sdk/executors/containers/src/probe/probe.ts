@@ -6,9 +6,9 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { TaskError } from '@reelhost/sdk';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { type ProbeFacts, probeProblem } from '../../core/probe-verdict.js';
-import type { Engine } from '../../engine/engine.js';
 import { runContainer } from '../container-run.js';
+import { type ProbeFacts, probeProblem } from '../core/probe-verdict.js';
+import type { Engine } from '../engine/engine.js';
 import { BOX_USER, type ContainerPlan, volumeOptions } from '../hardening.js';
 import type { Removals } from '../removals.js';
 
@@ -17,6 +17,8 @@ const MAX_ANSWER_BYTES = 256 * 1024;
 
 /** The containers that will be used. */
 export interface ProbePlan extends Omit<ContainerPlan, 'argv' | 'volume' | 'network'> {
+  /** Programs and absolute paths that the image must have. The probe itself needs `node`. */
+  readonly needs: readonly string[];
   readonly workspaceBytes: number;
   readonly workspaceFiles: number;
   readonly allowsUserNamespaces: boolean;
@@ -29,15 +31,16 @@ export async function probe(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { engine, removals } = box;
+  const needs = JSON.stringify(plan.needs);
   const Name = `reelhost-${randomUUID()}`;
   const DriverOpts = volumeOptions(plan.workspaceBytes, plan.workspaceFiles);
   const volume = { Name, Driver: 'local', DriverOpts, Labels: { ...plan.labels } };
   try {
     await engine.call((abortSignal) => engine.docker.createVolume({ ...volume, abortSignal }), { signal });
-    return await lookAround(box, { ...plan, network: 'bridge' }, [], signal, async (control) => {
+    return await lookAround(box, { ...plan, network: 'bridge' }, [needs], signal, async (control) => {
       if (control.listener === null)
         return "a container on the engine's default network has no address, so the probe cannot prove isolation";
-      const target = [control.listener.host, String(control.listener.port)];
+      const target = [needs, control.listener.host, String(control.listener.port)];
       return lookAround(box, { ...plan, volume: Name }, target, signal, async (inside) =>
         probeProblem(control, inside, { ...plan, user: BOX_USER }),
       );

@@ -1,7 +1,7 @@
 /**
- * Runs inside a probe container and prints what it sees as one line of JSON. Without arguments it is the control: it
- * opens a listener, dials it, and stays up. The sandboxed container gets that listener's address and port as arguments.
- * Nothing else is ever dialled.
+ * Runs inside a probe container and prints what it sees as one line of JSON. The first argument lists what the image must
+ * have. With no other it is the control: it opens a listener, dials it, and stays up. The sandboxed container also gets
+ * that listener's address and port. Nothing else is ever dialled.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,14 +17,12 @@ import {
 } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { ProbeFacts } from '../../core/probe-verdict.js';
+import type { ProbeFacts } from '../core/probe-verdict.js';
 
 const TRY_MS = 3_000;
 const LISTEN_MS = 60_000;
 const IFF_UP = 1;
 const DEVICES = new Set(['null', 'zero', 'full', 'random', 'urandom', 'tty', 'console', 'ptmx']);
-const NEEDED_PROGRAMS = ['node', 'sleep', 'cp'];
-const NEEDED_FOLDERS = ['/opt/reelhost/workspace'];
 
 const text = (path: string): string | undefined => {
   try {
@@ -106,7 +104,7 @@ const routes = [
     .map((line) => line.split(/\s+/)[0] ?? ''),
   ...lines('/proc/net/ipv6_route').map((line) => line.split(/\s+/).at(-1) ?? ''),
 ];
-const [host, port] = process.argv.slice(1);
+const [needs = '[]', host, port] = process.argv.slice(1);
 const listener = host === undefined ? await listen() : { host, port: Number(port) };
 // A sandbox with a network has failed already, and on that network the address may be somebody else's.
 const hasFailed = host !== undefined && interfaces.some(({ name, isUp }) => isUp && name !== 'lo');
@@ -134,8 +132,7 @@ const facts: ProbeFacts = {
   writeToRoot: attempt(() => mkdirSync('/written')),
   userNamespace: namespace.error !== undefined ? 'not tried' : namespace.status === 0 ? 'made' : 'refused',
   missing: [
-    ...NEEDED_PROGRAMS.filter((name) => !hasProgram(name)),
-    ...NEEDED_FOLDERS.filter((path) => !existsSync(path)),
+    ...(JSON.parse(needs) as string[]).filter((name) => !(name.startsWith('/') ? existsSync(name) : hasProgram(name))),
     ...(attempt(() => mkdirSync('/tmp/reelhost')) === 'done' ? [] : ['a folder /tmp with mode 1777']),
   ],
   listener,

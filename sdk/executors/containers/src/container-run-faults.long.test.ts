@@ -2,11 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLog } from '@reelhost/daemon';
 import { afterEach, expect, it } from 'vitest';
-import { Engine } from '../engine/engine.js';
-import { type Answer, type FakeEngine, framed, json, openFakeEngine, SILENCE } from '../engine/fake-engine.test-kit.js';
-import type { Command } from './box.js';
-import { refusalOf } from './box.test-kit.js';
-import { type ContainerEnd, runContainer } from './container-run.js';
+import { type Command, type ContainerEnd, runContainer } from './container-run.js';
+import { Engine } from './engine/engine.js';
+import { type Answer, type FakeEngine, framed, json, openFakeEngine, SILENCE } from './engine/fake-engine.test-kit.js';
 import { Removals } from './removals.js';
 
 const PLAN = { image: 'sha256:1', labels: {}, memoryBytes: 2 ** 28, processes: 16, cores: 1 };
@@ -85,6 +83,8 @@ it('a cancelled command ends though the engine answers nothing any more', async 
   const stop = new AbortController();
   const hangs = { 'POST /containers/*/wait': SILENCE, 'DELETE /containers/*': SILENCE };
   const opened = openFakeEngine(hangs, (stream) => void stream.write(framed(1, 'up')));
-  expect(await refusalOf(run(opened, { signal: stop.signal, onStdout: () => stop.abort() }))).toBe('cancelled');
+  await expect(run(opened, { signal: stop.signal, onStdout: () => stop.abort() })).rejects.toMatchObject({
+    code: 'cancelled',
+  });
   expect(fake.requests).toContain('DELETE /containers/*');
 });

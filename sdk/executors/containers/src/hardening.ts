@@ -2,7 +2,7 @@
  * What every container of ours may do, which is next to nothing. The probe checks that the engine obeys (probe.ts).
  */
 import type { ContainerCreateOptions } from 'dockerode';
-import { type Engine, refused, statusOf } from '../engine/engine.js';
+import { type Engine, refused, statusOf } from './engine/engine.js';
 
 /** Where the workspace lies in a container. */
 export const WORKSPACE = '/ws';

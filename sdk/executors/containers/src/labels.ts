@@ -6,11 +6,17 @@ import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
-import type { BoxSession } from './box.js';
+
+/** A session of the broker. */
+export interface BoxSession {
+  readonly id: string;
+  /** The session's folder on this computer. It holds no files. The broker removes it when the session ends. */
+  readonly dir: string;
+}
 
 /** Names of the labels. */
 export const LABEL = {
-  /** `workspace`, `command` or `probe`. */
+  /** `workspace`, `command`, `probe` or `benchmark`. */
   kind: 'reelhost.kind',
   /** The folder of all sessions, as a device and a file number: another host may use the same path. */
   host: 'reelhost.host',

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
-import { type Engine, statusOf } from '../engine/engine.js';
+import { type Engine, statusOf } from './engine/engine.js';
 
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 10_000;
