@@ -15,6 +15,7 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import Database from 'better-sqlite3';
 import { serve } from './compose.js';
 import { ConfigError } from './config-error.js';
+import { checkUpgrade } from './link/upgrade-check.js';
 import { type BridgeOptions, definitionOf, readOptions } from './options.js';
 
 /** Runs the daemon with arguments as after `reelhost bridge`. Resolves with the exit code once it has ended. */
@@ -46,14 +47,15 @@ export async function run(argv: string[]): Promise<number> {
   }
 }
 
-/** For `reelhost doctor`: the checks of the protocol that these arguments select. */
-export function checkUpstream(argv: readonly string[], skewMs: number | null): Promise<CheckResult[]> {
+/** For `reelhost doctor`: the checks of the protocol that these arguments select. Without any it does not dial. */
+export async function checkUpstream(argv: readonly string[], skewMs: number | null): Promise<CheckResult[]> {
   const dial = (): BridgeOptions['dial'] => {
     const options = readOptions(argv);
     if (typeof options === 'number') throw new ConfigError('the arguments of the bridge are wrong');
     return options.dial;
   };
-  return definitionOf(argv).check({ skewMs, dial });
+  const upgrade = argv.length === 0 ? [] : await checkUpgrade(dial);
+  return [...(await definitionOf(argv).check({ skewMs, dial })), ...upgrade];
 }
 
 function refuseSecond({ message, pid }: LockedError): number {

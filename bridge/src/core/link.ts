@@ -8,7 +8,12 @@ export type LinkEvent = {
 } /** The WebSocket is open. `skewMs`: local clock minus the server's, null when the server sent no date. */ & (
   | { readonly kind: 'linkUpgraded'; readonly skewMs: number | null }
   /** `rateLimitedSec`: set when the server asked for fewer connections. Seconds to wait at least. */
-  | { readonly kind: 'linkFailed'; readonly message: string; readonly rateLimitedSec: number | null }
+  | {
+      readonly kind: 'linkFailed';
+      readonly message: string;
+      readonly rateLimitedSec: number | null;
+      readonly isUpgradeStripped?: boolean;
+    }
   | { readonly kind: 'linkClosed'; readonly code: number; readonly reason: string }
   /** `pressed`: much data is waiting to be sent. Send nothing that can be left out. */
   | { readonly kind: 'linkPressed'; readonly pressed: boolean }

@@ -19,6 +19,8 @@ const PAUSE_BYTES = 4 * 1024 * 1024;
 /** With more unsent data than this the connection ends. */
 const MAX_BUFFERED_BYTES = 40 * 1024 * 1024;
 
+export const UPGRADE_FIX = 'it must forward the Upgrade and Connection headers';
+
 export type Endpoint = {
   readonly url: URL;
   readonly subprotocol?: string;
@@ -91,7 +93,10 @@ export class SocketLink {
     });
     socket.on('unexpected-response', (request, response) => {
       const { statusCode = 0 } = response;
-      failure ??= failed(refusalOf(statusCode, route), statusCode === 429 ? retryAfterOf(response) : null);
+      failure ??= {
+        ...failed(refusalOf(statusCode, route), statusCode === 429 ? retryAfterOf(response) : null),
+        ...(statusCode === 426 && { isUpgradeStripped: true }),
+      };
       request.destroy();
       socket.terminate();
     });
@@ -184,6 +189,7 @@ function causeOf(error: unknown, url: URL, route: string): string {
 }
 
 function refusalOf(status: number, route: string): string {
+  if (status === 426) return `a proxy does not pass WebSockets (HTTP 426); ${UPGRADE_FIX}`;
   if (status === 407) return `the ${route} wants other credentials (407): check HTTPS_PROXY`;
   return `the upgrade was refused with HTTP ${status}${route === 'direct' ? '' : ` through ${route}`}`;
 }

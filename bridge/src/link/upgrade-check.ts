@@ -1,0 +1,26 @@
+import { type CheckResult, fail } from '@reelhost/daemon/host-check';
+import { type DialOptions, SocketLink, UPGRADE_FIX } from './socket-link.js';
+
+const ANSWER_WITHIN_MS = 8_000;
+
+/** Finds a proxy that strips the upgrade, and reports nothing else. It sends neither credential nor subprotocol. */
+export function checkUpgrade(dial: () => DialOptions): Promise<CheckResult[]> {
+  return new Promise<CheckResult[]>((resolve) => {
+    const { subprotocol: _subprotocol, headers: _headers, ...anonymous } = dial();
+    const link = new SocketLink(anonymous, (event) =>
+      end(event.kind === 'linkFailed' && event.isUpgradeStripped === true),
+    );
+    const timer = setTimeout(() => end(false), ANSWER_WITHIN_MS);
+    const end = (isStripped: boolean): void => {
+      clearTimeout(timer);
+      link.stop();
+      resolve(
+        isStripped
+          ? [fail('websocket', `a proxy before ${anonymous.url.host} does not pass WebSockets (426)`, UPGRADE_FIX)]
+          : [],
+      );
+    };
+    link.dial(1);
+    // The check of the configuration reports what `dial` throws.
+  }).catch(() => []);
+}
