@@ -36,6 +36,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/protocol', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/media', ours: [], onlyExternal: [] },
   { dir: 'sdk/conformance', ours: [], onlyExternal: [] },
+  { dir: 'bridge/protocols/bencher', ours: [], onlyExternal: ['zod'] },
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['pino'] },
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
@@ -56,7 +57,14 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   },
   {
     dir: 'bridge',
-    ours: ['@reelhost/media', '@reelhost/reelbolt-protocol', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'],
+    ours: [
+      '@reelhost/bencher-protocol',
+      '@reelhost/media',
+      '@reelhost/reelbolt-protocol',
+      '@reelhost/daemon',
+      '@reelhost/protocol',
+      '@reelhost/sdk',
+    ],
   },
   {
     dir: 'bridge/gateway',
@@ -90,7 +98,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
 const FOREIGN = /^sdk\/(?:go|python)\//;
 
 /** What test files of every package may import besides. */
-const FOR_TESTS = ['@reelhost/conformance', '@reelhost/fixtures/harness'];
+const FOR_TESTS = ['@reelhost/conformance', '@reelhost/fixtures/bencher', '@reelhost/fixtures/harness'];
 
 /** Cores with a single entry: other folders may import only this file of them. Tests of single parts are exempt. */
 const DOORS: Readonly<Record<string, string>> = { 'broker/src/core/': 'index.js' };

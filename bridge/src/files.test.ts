@@ -16,7 +16,7 @@ import { LockedError } from '@reelhost/daemon/life-lock';
 import { refusingPort } from '@reelhost/fixtures/harness';
 import Database from 'better-sqlite3';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { JournalRow } from './core/upstream.js';
+import { FOREVER, type JournalRow } from './core/upstream.js';
 import { openJournal } from './journal.js';
 import { lockStateDir, run } from './main.js';
 import { openStatusFile } from './status-file.js';
@@ -64,6 +64,15 @@ describe('journal', () => {
     journal.close();
     const rebooted = open('boot-2');
     expect(rebooted.restore(0)).toEqual([]);
+    rebooted.close();
+  });
+
+  it('keeps a durable row across a reboot', () => {
+    const journal = open();
+    journal.commit([{ id: JOB, validUntil: FOREVER, text: '{}' }]);
+    journal.close();
+    const rebooted = open('boot-2');
+    expect(rebooted.restore(0)).toEqual(['{}']);
     rebooted.close();
   });
 

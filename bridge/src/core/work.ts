@@ -23,7 +23,19 @@ export type RegisteredRuntime = {
   >;
 };
 
+/** A job outside sessions. `secrets` stay in memory. `exclusive`: it has the whole host. */
+export type TaskRequest = {
+  readonly task: string;
+  readonly argsText: string;
+  readonly secrets: Readonly<Record<string, string>>;
+  readonly timeoutMs: number;
+  readonly exclusive: boolean;
+};
+
 export type WorkOrder =
+  /** `id` is the job's id at the broker. Without a request nothing starts, and an unknown job fails as `not_found`. */
+  | { readonly kind: 'followTask'; readonly id: string; readonly request: TaskRequest | null }
+  | { readonly kind: 'cancelTask'; readonly id: string }
   /** Asks for a sign of life on behalf of an assignment. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
   | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string }
@@ -42,6 +54,8 @@ export type WorkOrder =
   | { readonly kind: 'recallOp'; readonly ref: OpRef };
 
 export type WorkEvent =
+  | { readonly kind: 'taskProgressed'; readonly id: string; readonly progress: Progress }
+  | { readonly kind: 'taskSettled'; readonly id: string; readonly outcome: OpOutcome }
   | { readonly kind: 'brokerConnected' }
   | { readonly kind: 'brokerLost' }
   /** It does not answer, or (`isFull`) its disk is full and it cannot write its journal. */

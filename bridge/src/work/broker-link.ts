@@ -22,6 +22,7 @@ import {
   USED,
   within,
 } from './broker-replies.js';
+import { TaskFollower } from './task-follower.js';
 
 const PROBE_EVERY_MS = 3_000;
 /** Pause before a timed-out request is repeated. */
@@ -68,9 +69,11 @@ export class BrokerLink {
   /** Open sessions with the label `earlierOwner`. */
   readonly #inherited = new Set<string>();
   readonly #owners: readonly unknown[];
+  readonly #tasks: TaskFollower;
 
   constructor(private readonly options: BrokerLinkOptions) {
     this.#owners = [options.owner, options.earlierOwner];
+    this.#tasks = new TaskFollower(options.queue, options.emit);
   }
 
   /** Connects, however long that takes. */
@@ -90,6 +93,12 @@ export class BrokerLink {
   /** Carries out one order. Its outcome arrives as an event. */
   perform(order: WorkOrder): void {
     switch (order.kind) {
+      case 'followTask':
+        if (this.#client !== null) void this.#tasks.follow(this.#client, order.id, order.request);
+        return;
+      case 'cancelTask':
+        if (this.#client !== null) this.#tasks.cancel(this.#client, order.id);
+        return;
       case 'probeBroker':
         return void this.#probe().then((alive) => {
           const { jobId, epoch } = order;

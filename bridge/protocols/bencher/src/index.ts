@@ -1,0 +1,9 @@
+/** The Bencher runner channel: one JSON object per WebSocket text frame, tagged by `event`. Strict out, tolerant in. */
+export {
+  type Iteration,
+  messageBytes,
+  type RunnerMessage,
+  type Terminal,
+  writeRunnerMessage,
+} from './runner-messages.js';
+export { type ClaimedJob, readServerMessage, type ServerMessage } from './server-messages.js';

@@ -1,0 +1,82 @@
+/** The conversation on an open connection: matches replies by position, and sends what the server's state permits. */
+import type { ServerMessage } from '@reelhost/bencher-protocol';
+import { leave, send, updateOffered } from './connection.js';
+import { claimed, signal, stop } from './job.js';
+import { acknowledged, explained, isDelivering, nextMessage, post } from './outbox.js';
+import { failed } from './results.js';
+import { log, type OpenLink, type Turn, wantsJob } from './state.js';
+
+const HEARTBEAT_MS = 1_000;
+/** Pings reveal a half-open connection, and keep the server from dropping an idle one. */
+const PING_MS = 4_000;
+/** The shortest poll timeout. A server that answers `no_job` sooner must not cause a busy loop. */
+const MIN_POLL_MS = 1_000;
+
+export function received(turn: Turn, link: OpenLink, message: ServerMessage): void {
+  if (message.event === 'ack') return acked(turn, link, message.job);
+  if (message.event === 'cancel') return canceled(turn, link);
+  if (message.event === 'unknown' || link.phase !== 'polling') {
+    return log(turn, 'debug', 'message.unexpected', { type: message.event });
+  }
+  if (message.event === 'update') return updateOffered(turn, message.version);
+  turn.state.failures = 0;
+  if (message.event === 'no_job') {
+    link.phase = 'idle';
+    return;
+  }
+  link.phase = 'executing';
+  link.claimedJob = message.uuid;
+  link.beatAt = turn.now + HEARTBEAT_MS;
+  link.polledAt = Number.NEGATIVE_INFINITY;
+  if (message.event === 'job') claimed(turn, message);
+  else post(turn, failed(message.uuid, `this runner cannot read the job: ${message.problem}`));
+}
+
+function acked(turn: Turn, link: OpenLink, job: string | undefined): void {
+  const [oldest] = link.pending;
+  if (oldest === undefined || (job !== undefined && job !== oldest.job)) return;
+  link.pending.shift();
+  turn.state.failures = 0;
+  if (oldest.kind === 'liveness') return;
+  link.phase = 'idle';
+  if (oldest.kind === 'terminal') acknowledged(turn, oldest.delivery);
+  else explained(oldest.delivery);
+}
+
+function canceled(turn: Turn, link: OpenLink): void {
+  if (link.phase !== 'executing') return;
+  // The server is idle now. Of the messages on their way, it replies only to a terminal one.
+  link.phase = 'idle';
+  link.pending = link.pending.filter(({ kind }) => kind !== 'liveness');
+  stop(turn, { event: 'canceled', job: link.claimedJob });
+}
+
+export function speak(turn: Turn, link: OpenLink): void {
+  const { state, now } = turn;
+  if (link.pending.some(({ kind }) => kind !== 'liveness')) return;
+  // Only a close withdraws a poll.
+  if (link.phase === 'polling' && (state.paused || state.isLowOnSpace)) return leave(turn, 'paused');
+  if (deliver(turn, link)) return;
+  if (link.phase === 'idle' && wantsJob(state) && !isDelivering(state) && now >= link.polledAt + MIN_POLL_MS) {
+    send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
+    link.phase = 'polling';
+    link.polledAt = now;
+  }
+  if (now < link.beatAt) return;
+  link.beatAt = now + (link.phase === 'executing' ? HEARTBEAT_MS : PING_MS);
+  if (link.phase === 'executing') signal(turn, link.claimedJob, 'heartbeat');
+  else turn.orders.push({ kind: 'ping', generation: state.generation });
+}
+
+function deliver(turn: Turn, link: OpenLink): boolean {
+  for (const [job, delivery] of turn.state.outbox) {
+    // While executing, the server applies any terminal message to the current job, whatever its UUID.
+    const isPermitted = link.phase === 'idle' || (link.phase === 'executing' && job === link.claimedJob);
+    if (!isPermitted || turn.now < delivery.sendAt) continue;
+    const { kind, message } = nextMessage(delivery);
+    send(turn, message);
+    link.pending.push({ kind, delivery, job, sentAt: turn.now });
+    return true;
+  }
+  return false;
+}

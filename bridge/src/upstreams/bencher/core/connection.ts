@@ -1,0 +1,123 @@
+/** Dials, notices a dead connection, and backs off within the server's rate limit. */
+import { type RunnerMessage, writeRunnerMessage } from '@reelhost/bencher-protocol';
+import { backoffMs, between } from '../../../core/back-off.js';
+import { dropped } from './outbox.js';
+import { log, openLink, type Problem, type Turn } from './state.js';
+
+const CONNECT_MS = 20_000;
+const CLOSE_MS = 1_000;
+/** For a pong, and for the answer to a poll after its timeout. */
+const SILENCE_MS = 30_000;
+/** For an ack. A new connection cannot resume a job, so this is as long as the server's own patience. */
+const REPLY_MS = 90_000;
+/** Bencher Cloud allows 16 connections a minute, 256 an hour and 4,096 a day. */
+const BUDGET = { burst: 10, everyMs: 22_000 };
+const REFUSED_MS = { first: 5_000, last: 300_000 };
+const UPDATE_MS = 300_000;
+
+export const REFUSAL =
+  'the server refuses this runner: its key is wrong or rotated, or it is unknown, archived or rate-limited';
+export const REFUSAL_FIX = 'check the runner name and its key; a changed key file needs no restart';
+
+export function send(turn: Turn, message: RunnerMessage): void {
+  turn.orders.push({ kind: 'send', generation: turn.state.generation, text: writeRunnerMessage(message) });
+}
+
+export function dialWhenDue({ state, now, orders }: Turn): void {
+  if (state.link.phase !== 'down' || now < state.link.dialAt) return;
+  state.generation += 1;
+  state.link = { phase: 'dialling', by: now + CONNECT_MS };
+  orders.push({ kind: 'dial', generation: state.generation });
+}
+
+export function upgraded({ state, now, orders }: Turn, skewMs: number | null): void {
+  state.skewMs = skewMs;
+  state.budgetAt = Math.max(state.budgetAt, now) + BUDGET.everyMs;
+  state.link = { phase: 'proving', by: now + CONNECT_MS };
+  orders.push({ kind: 'ping', generation: state.generation });
+}
+
+/** A frame has arrived. */
+export function heard(turn: Turn): void {
+  const { state, now } = turn;
+  const link = openLink(state);
+  if (link !== null) link.heardAt = now;
+  if (state.link.phase !== 'proving') return;
+  state.link = {
+    phase: 'idle',
+    pending: [],
+    claimedJob: '',
+    heardAt: now,
+    beatAt: now,
+    polledAt: Number.NEGATIVE_INFINITY,
+  };
+  state.problem = null;
+  state.refusals = 0;
+  log(turn, 'info', 'link.open', { runnerId: state.settings.runner });
+}
+
+export function closed(turn: Turn, code: number, reason: string): void {
+  const { state } = turn;
+  if (state.link.phase === 'closing') return hangUp(turn, null, 0);
+  if (state.link.phase === 'proving' && code !== 1001) {
+    const waitMs = Math.min(REFUSED_MS.first * 2 ** state.refusals, REFUSED_MS.last);
+    state.refusals += 1;
+    return hangUp(turn, { state: 'refused', reason: REFUSAL }, between([waitMs / 2, waitMs], turn.random));
+  }
+  lost(turn, `the connection to the server ended (${`${code} ${plain(reason)}`.trim()})`);
+}
+
+export function lost(turn: Turn, reason: string, atLeastMs = 0): void {
+  const { state, random } = turn;
+  const waitMs = backoffMs(state.failures, random, state.outbox.size > 0 || state.job !== null);
+  state.failures += 1;
+  hangUp(turn, { state: 'reconnecting', reason }, Math.max(waitMs, atLeastMs));
+}
+
+export function updateOffered(turn: Turn, version: string): void {
+  const reason = `the server offers runner update ${plain(version)} instead of jobs; reelhost never installs it`;
+  hangUp(turn, { state: 'update_offered', reason }, UPDATE_MS);
+}
+
+/** Closes an open connection in an orderly way. */
+export function leave({ state, now, orders }: Turn, reason: string): void {
+  orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason });
+  state.link = { phase: 'closing', by: now + CLOSE_MS };
+}
+
+export function expire(turn: Turn): void {
+  const { link } = turn.state;
+  if (turn.now <= deadlineOf(turn)) return;
+  if (link.phase === 'closing') hangUp(turn, null, 0);
+  else lost(turn, 'the server does not answer');
+}
+
+function deadlineOf({ state: { link, settings } }: Turn): number {
+  if (link.phase === 'down') return Number.POSITIVE_INFINITY;
+  if ('by' in link) return link.by;
+  const [oldest] = link.pending;
+  if (oldest !== undefined) return oldest.sentAt + REPLY_MS;
+  if (link.phase === 'executing') return link.heardAt + REPLY_MS;
+  const pollEnd = link.phase === 'polling' ? link.polledAt + settings.pollTimeoutSec * 1_000 : link.heardAt;
+  return Math.min(link.heardAt, pollEnd) + SILENCE_MS;
+}
+
+function hangUp(turn: Turn, problem: Problem | null, waitMs: number): void {
+  const { state, now } = turn;
+  const dialAt = Math.max(now + waitMs, state.budgetAt - BUDGET.burst * BUDGET.everyMs);
+  if (problem !== null && problem.reason !== state.problem?.reason) {
+    const reason = problem.state === 'refused' ? `${REFUSAL}; ${REFUSAL_FIX}` : problem.reason;
+    log(turn, problem.state === 'reconnecting' ? 'warn' : 'error', `link.${problem.state}`, { reason });
+  }
+  for (const pending of openLink(state)?.pending ?? [])
+    if (pending.kind !== 'liveness') dropped(turn, pending.delivery);
+  if (problem !== null) log(turn, 'info', 'link.redial', { waitMs: Math.round(dialAt - now) });
+  turn.orders.push({ kind: 'destroyLink', generation: state.generation });
+  state.problem = problem;
+  state.link = { phase: 'down', dialAt };
+}
+
+/** The server's text, safe for a terminal. */
+function plain(text: string): string {
+  return text.slice(0, 64).replace(/[^\x20-\x7e]/g, '?');
+}

@@ -1,0 +1,104 @@
+/**
+ * One job, from its claim to its terminal message: pulling → waiting for the host → running. It goes on without a
+ * connection. After a restart, and once it has started, it is only watched and never enqueued, so it cannot run twice.
+ */
+import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
+import { RUNNING_STAGE } from '@reelhost/daemon/benchmark';
+import type { OpOutcome } from '../../../core/work.js';
+import { send } from './connection.js';
+import { post } from './outbox.js';
+import { failed, measuresOf, terminalOf } from './results.js';
+import { type Job, log, record, type Turn } from './state.js';
+import { requestOf, taskIdOf } from './tasks.js';
+
+/** How long a terminal message waits for the cancelled container to stop. */
+const STOP_MS = 4_000;
+const RESTARTED = 'the runner restarted before the benchmark began; submit the job again';
+const FAILURES: ReadonlyMap<string, string> = new Map([
+  ['cancelled', 'the job was cancelled on the runner'],
+  ['not_found', 'the runner restarted and has no record of the benchmark; submit the job again'],
+  ['secrets_lost', RESTARTED],
+]);
+
+export function claimed(turn: Turn, claim: ClaimedJob): void {
+  const { state, now } = turn;
+  const { uuid } = claim;
+  const startBy = now + state.settings.maxWaitMs;
+  state.job = { uuid, claim, measures: measuresOf(claim), startBy, stage: 'pulling', stop: null };
+  log(turn, 'info', 'job.accepted', { jobId: uuid, jobType: 'benchmark' });
+  enter(turn, state.job, 'pulling');
+  submit(turn);
+}
+
+/** Gives the broker its orders. Repeated for each new connection to it. */
+export function submit(turn: Turn): void {
+  const { job, cancelling } = turn.state;
+  for (const id of cancelling) turn.orders.push({ kind: 'cancelTask', id });
+  if (job === null || job.stop !== null) return;
+  const { claim, stage } = job;
+  if (claim === null && stage === 'pulling') return stop(turn, failed(job.uuid, RESTARTED));
+  const request = claim === null || stage === 'running' ? null : requestOf(claim, stage === 'pulling');
+  turn.orders.push({ kind: 'followTask', id: taskIdOf(job), request });
+}
+
+export function progressed(turn: Turn, id: string, stage: string): void {
+  const { job } = turn.state;
+  if (job?.stage !== 'waiting' || id !== taskIdOf(job) || stage !== RUNNING_STAGE) return;
+  enter(turn, job, 'running');
+  log(turn, 'info', 'op.started', { jobId: job.uuid, op: 'benchmark' });
+  signal(turn, job.uuid, 'running');
+}
+
+export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
+  const { job, cancelling, settings } = turn.state;
+  cancelling.delete(id);
+  if (job === null || id !== taskIdOf(job)) return;
+  if (outcome.ok && job.stage !== 'pulling' && job.stop?.terminal.event !== 'canceled') {
+    // The progress may have been missed, and the server rejects a `completed` without `running`.
+    progressed(turn, id, RUNNING_STAGE);
+    return finish(turn, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
+  }
+  if (job.stop !== null) return finish(turn, job.stop.terminal);
+  if (!outcome.ok) return finish(turn, failed(job.uuid, FAILURES.get(outcome.code) ?? outcome.message));
+  enter(turn, job, 'waiting');
+  submit(turn);
+}
+
+/** Cancels the job at the broker. It ends with `terminal`, unless that is a `failed` and the result comes first. */
+export function stop(turn: Turn, terminal: Terminal): void {
+  const { job, cancelling } = turn.state;
+  if (job === null || job.stop !== null) return;
+  job.stop = { terminal, by: turn.now + STOP_MS };
+  cancelling.add(taskIdOf(job));
+  turn.orders.push({ kind: 'cancelTask', id: taskIdOf(job) });
+}
+
+export function expire(turn: Turn): void {
+  const { job, settings } = turn.state;
+  if (job === null) return;
+  if (job.stop !== null && turn.now >= job.stop.by) return finish(turn, job.stop.terminal);
+  if (job.stage === 'running' || turn.now < job.startBy) return;
+  const why = job.stage === 'pulling' ? 'its image was not pulled' : 'the host was busy or paused';
+  stop(
+    turn,
+    failed(job.uuid, `the benchmark did not start within ${settings.maxWaitMs / 1_000} s (--max-wait-sec): ${why}`),
+  );
+}
+
+/** Only the connection that claimed a job accepts these. Any other ignores them without a reply. */
+export function signal(turn: Turn, job: string, event: 'running' | 'heartbeat'): void {
+  const { link } = turn.state;
+  if (link.phase !== 'executing') return;
+  send(turn, { event });
+  link.pending.push({ kind: 'liveness', job, sentAt: turn.now });
+}
+
+function enter(turn: Turn, job: Job, stage: Job['stage']): void {
+  job.stage = stage;
+  record(turn, job.uuid, { uuid: job.uuid, measures: job.measures, stage });
+}
+
+function finish(turn: Turn, terminal: Terminal): void {
+  turn.state.job = null;
+  post(turn, terminal);
+}

@@ -1,0 +1,113 @@
+/**
+ * Turns the executor's result into a terminal message within the server's limit. Text that the server parses is never
+ * cut in a `completed`: the server would record some of the metrics and report success.
+ */
+import { type ClaimedJob, type Iteration, messageBytes, type Terminal } from '@reelhost/bencher-protocol';
+import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/benchmark';
+import type { Measures } from './state.js';
+import { imageNameOf } from './tasks.js';
+
+/** The server's limit for the name of a benchmark. */
+const MAX_NAME_BYTES = 1_024;
+/** Even fully escaped, an error fits the smallest message limit. */
+const MAX_ERROR_CHARS = 2_000;
+const CUT = '\n[truncated by reelhost]\n';
+
+export function measuresOf(claim: ClaimedJob): Measures {
+  const { entrypoint = [], cmd = [], build_time, file_size } = claim.config;
+  const name = [...entrypoint, ...cmd].join(' ') || imageNameOf(claim);
+  return { buildTime: build_time === true ? benchmarkName(name) : null, fileSize: file_size === true };
+}
+
+export function failed(job: string, error: string, results: readonly Iteration[] = []): Terminal {
+  return { event: 'failed', job, results, error: cut(error, MAX_ERROR_CHARS) };
+}
+
+/** `resultText` is the executor's result as JSON. */
+export function terminalOf(job: string, resultText: string, measures: Measures, maxBytes: number): Terminal {
+  let result: BenchmarkResult;
+  let results: Iteration[];
+  try {
+    result = JSON.parse(resultText) as BenchmarkResult;
+    results = result.iterations.map((iteration) => iterationOf(iteration, measures));
+  } catch {
+    return failed(job, 'the executor returned no benchmark result');
+  }
+  let error = result.failure?.message;
+  if (result.iterations.some(({ stdoutTruncated }, at) => stdoutTruncated && results[at]?.output === undefined)) {
+    error ??= 'the output is too large for this runner: print less, or write the results to a file (--file)';
+  }
+  const completed = error === undefined ? fitted({ event: 'completed', job, results }, maxBytes) : null;
+  error ??= `the output is too large for a message of ${maxBytes} bytes: produce less, or raise the runner's --max-message-bytes to the server's request_body_max_bytes`;
+  return completed ?? fitted(failed(job, error, results), maxBytes) ?? failed(job, error);
+}
+
+/** Cuts the texts that the server does not parse until the message fits. Null if that is not enough. */
+function fitted(terminal: Terminal, maxBytes: number): Terminal | null {
+  if (messageBytes(terminal) <= maxBytes) return terminal;
+  for (let chars = maxBytes >> 1; chars >= CUT.length; chars >>= 1) {
+    const shorter = shortened(terminal, chars);
+    if (messageBytes(shorter) <= maxBytes) return shorter;
+  }
+  return null;
+}
+
+/** Cuts each text that the server does not parse to `chars`. */
+export function shortened(terminal: Terminal, chars: number): Terminal {
+  if (terminal.event === 'canceled') return terminal;
+  const isParsed = terminal.event === 'completed';
+  const results = terminal.results.map(({ exit_code, stdout = '', stderr = '', output }) => ({
+    exit_code,
+    stdout: isParsed && output === undefined ? stdout : cut(stdout, chars),
+    stderr: cut(stderr, chars),
+    output: isParsed
+      ? output
+      : Object.fromEntries(Object.entries(output ?? {}).map(([path, text]) => [path, cut(text, chars)])),
+  }));
+  return { ...terminal, results };
+}
+
+function cut(text: string, chars: number): string {
+  if (text.length <= chars) return text;
+  const half = (chars - CUT.length) >> 1;
+  return text.slice(0, half) + CUT + text.slice(text.length - half);
+}
+
+function iterationOf(iteration: BenchmarkIteration, measures: Measures): Iteration {
+  const { exitCode, stdout, stderr, files } = iteration;
+  const entries =
+    measures.buildTime !== null || measures.fileSize
+      ? [['metrics.json', metricsOf(iteration, measures)]]
+      : files.map(({ path, text = '' }) => [path, text]);
+  return {
+    exit_code: exitCode,
+    stdout,
+    stderr,
+    output: entries.length === 0 ? undefined : Object.fromEntries(entries),
+  };
+}
+
+/** In Bencher Metric Format, under the names that Bencher's own runner uses, so that a history continues. */
+function metricsOf({ durationMs, files }: BenchmarkIteration, { buildTime, fileSize }: Measures): string {
+  const metrics = new Map<string, object>();
+  if (buildTime !== null) metrics.set(buildTime, { 'build-time': { value: Math.round(durationMs / 10) / 100 } });
+  const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
+  for (const { path, bytes } of fileSize ? files : []) {
+    const isAmbiguous = files.some((other) => other.path !== path && baseName(other.path) === baseName(path));
+    const name = benchmarkName(isAmbiguous ? path : baseName(path));
+    metrics.set(name, { ...metrics.get(name), 'file-size': { value: bytes } });
+  }
+  return JSON.stringify(Object.fromEntries(metrics));
+}
+
+function benchmarkName(text: string): string {
+  let name = '';
+  let bytes = 0;
+  for (const character of text) {
+    const code = character.codePointAt(0) ?? 0;
+    bytes += [0, 0x80, 0x800, 0x1_0000].filter((first) => code >= first).length;
+    if (bytes > MAX_NAME_BYTES) break;
+    name += character;
+  }
+  return name;
+}

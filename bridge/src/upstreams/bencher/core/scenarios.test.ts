@@ -1,0 +1,259 @@
+/** The channel under faults. fixtures/bencher/runner.long.test.ts has the scenarios that need processes. */
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { iteration, World } from './world.test-kit.js';
+
+let world: World;
+beforeEach(() => {
+  world = new World();
+});
+afterEach(() => expect(world.server.misuse).toEqual([]));
+
+function reach(job, status, sec?: number) {
+  world.until(() => job.status === status, sec);
+  return job;
+}
+const running = (changes?: object) => reach(world.submit(changes), 'running');
+const connections = () => world.server.connectedAt.length;
+const signal = () => world.input({ kind: 'stopRequested', reason: 'shutdown' });
+
+function expectDelivered(job, between: string[], sec?: number) {
+  world.until(() => job.status === 'processed' && world.journal.size === 0, sec);
+  expect(job).toMatchObject({ history: ['claimed', ...between, 'processed'], metrics: [42] });
+  expect(world.runs).toBe(1);
+}
+
+describe('a result arrives once', () => {
+  test("when a heartbeat's late ack follows a result that the server never read", () => {
+    world.replyDelayMs = 1_500;
+    world.fail('completed', 'drop');
+    expectDelivered(world.submit(), ['running']);
+  });
+
+  test.each(['drop-ack', 'mute-ack'])('when the server stored it and the ack is lost (%s)', (fault) => {
+    world.fail('completed', fault);
+    expectDelivered(world.submit(), ['running'], 120);
+    expect(world.count('completed')).toBe(2);
+  });
+
+  test('when the ack takes 8 s, and no job is taken meanwhile', () => {
+    const job = running();
+    const next = world.submit();
+    world.replyDelayMs = 8_000;
+    expectDelivered(job, ['running']);
+    expect([world.count('completed'), next.status]).toEqual([1, 'pending']);
+  });
+
+  test('when running was lost, so that the server rejects it for 90 s', () => {
+    world.fail('running', 'drop');
+    expectDelivered(world.submit(), ['failed'], 130);
+  });
+
+  test.each([false, true])('after an outage of ten minutes during the job (graceful: %s)', (isGraceful) => {
+    world.runSec = 200;
+    const job = running();
+    world.isOffline = true;
+    world.server.restart(isGraceful);
+    world.pass(600);
+    world.isOffline = false;
+    expectDelivered(job, ['running', 'failed'], 10);
+  });
+
+  test('after a reconnect or a restart during the job', () => {
+    world.runSec = 20;
+    const job = running();
+    world.server.restart(true);
+    world.pass(5);
+    world.restart();
+    expectDelivered(job, ['running']);
+  });
+
+  test('from the journal alone, before the next poll', () => {
+    world.fail('completed', 'mute');
+    const job = running();
+    world.pass(10);
+    world.tasks.clear();
+    world.restart();
+    expectDelivered(job, ['running']);
+    expect(world.server.received.slice(-3)).toEqual(['completed', 'completed', 'ready']);
+  });
+
+  test('when the report of the start was missed', () => {
+    world.runSec = 0;
+    expectDelivered(world.submit(), ['running']);
+  });
+
+  test("despite junk, unknown events and another job's ack", () => {
+    world.fail('completed', 'mute');
+    const job = running();
+    world.pass(10);
+    for (const text of ['{', '{"event":"new"}', '{"event":"no_job"}', '{"event":"ack","job":"other"}'])
+      world.peer.send(text);
+    expectDelivered(job, ['running', 'failed'], 120);
+  });
+
+  test('under any sequence of crashes, cuts and delays', () => {
+    const fault = fc.constantFrom('kill', 'cut', 'broker', 'drop', 'drop-ack', 'mute', 'mute-ack');
+    const event = fc.constantFrom('running', 'heartbeat', 'completed');
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.nat(12), fault, event), { maxLength: 6 }), fc.nat(2_000), (faults, delayMs) => {
+        world = new World();
+        world.replyDelayMs = delayMs;
+        const job = reach(world.submit(), 'claimed');
+        for (const [ticks, kind, at] of faults) {
+          world.pass(ticks / 4);
+          if (kind === 'kill') world.restart();
+          else if (kind === 'cut') world.server.restart(false);
+          else if (kind === 'broker') world.input({ kind: 'brokerConnected' });
+          else world.fail(at, kind);
+        }
+        world.pass(400);
+        expect([world.journal.size, world.server.misuse]).toEqual([0, []]);
+        expect(['0 failed', '1 processed']).toContain(`${world.runs} ${job.status}`);
+      }),
+      { seed: 1, numRuns: 60 },
+    );
+  });
+});
+
+describe('a job', () => {
+  test('keeps its claim while it waits for the host, and is running only from its real start', () => {
+    world.isHostBusy = true;
+    const job = world.submit();
+    world.pass(1_000);
+    expect([job.status, world.status.jobs[0].op]).toEqual(['claimed', 'waiting']);
+    world.isHostBusy = false;
+    expectDelivered(job, ['running']);
+  });
+
+  test('fails when the host stays busy, and does not run later', () => {
+    world.isHostBusy = true;
+    expect(reach(world.submit(), 'failed', 3_610).error).toContain('--max-wait-sec');
+    world.isHostBusy = false;
+    world.pass(5);
+    expect(world.runs).toBe(0);
+  });
+
+  test('does not run again when the broker has lost its journal', () => {
+    const job = running();
+    world.tasks.clear();
+    world.input({ kind: 'brokerConnected' });
+    expect([reach(job, 'failed').error, world.runs]).toEqual([expect.stringContaining('no record'), 1]);
+  });
+
+  test('is canceled at the hard limit, with heartbeats on their way, and the next one follows', () => {
+    world.runSec = 1_000;
+    world.replyDelayMs = 3_000;
+    reach(running({ config: { timeout: 5 } }), 'canceled', 70);
+    running();
+    expect([world.count('canceled'), connections(), world.journal.size]).toEqual([1, 1, 1]);
+  });
+
+  test('whose canceled the server rejects does not block the next one', () => {
+    const job = running();
+    job.status = 'canceled';
+    world.until(() => world.orders.some(({ kind }) => kind === 'cancelTask'));
+    job.status = 'failed';
+    running();
+    expect([world.count('canceled'), world.journal.has(job.uuid)]).toEqual([3, false]);
+  });
+
+  test.each([
+    ['spec.sandbox', { spec: { sandbox: 'future' } }],
+    ['config.env', { config: { env: Object.fromEntries(Array.from({ length: 256 }, (_, at) => [`V${at}`, ''])) } }],
+  ])('with an unreadable %s fails with the reason', (field, changes) => {
+    expect(reach(world.submit(changes), 'failed').error).toContain(field);
+    expect([connections(), world.tasks.size]).toEqual([1, 0]);
+  });
+
+  test('that was claimed into a half-open connection fails, and the runner notices', () => {
+    world.fail('job', 'mute');
+    const lost = world.submit();
+    expectDelivered(world.submit(), ['running'], 45);
+    expect(reach(lost, 'failed', 90).history).toEqual(['claimed', 'failed']);
+  });
+});
+
+describe('a server with a smaller message limit than configured', () => {
+  beforeEach(() => {
+    world.server.maxMessageBytes = 20_000;
+  });
+
+  test('gets the result with shorter logs', () => {
+    world.result = { iterations: [iteration({ stderr: 'x'.repeat(50_000) })] };
+    expectDelivered(world.submit(), ['running']);
+  });
+
+  test('is told why, gets other jobs done without a reconnect loop, and gets the result once it fits', () => {
+    world.result = { iterations: [iteration({ stdout: '42'.padEnd(50_000) })] };
+    const job = reach(world.submit(), 'failed');
+    expect(job.error).toContain('request_body_max_bytes');
+    world.result = { iterations: [iteration()] };
+    world.runSec = 320;
+    reach(world.submit(), 'processed', 340);
+    world.pass(3_600);
+    expect(connections()).toBeLessThan(12);
+    world.server.maxMessageBytes = 60_000;
+    expect(reach(job, 'processed', 3_600).metrics).toEqual([42]);
+  });
+});
+
+describe('the connection', () => {
+  test('backs off for a refused key, says so once, and recovers', () => {
+    world.key = 'wrong';
+    world.pass(3_600);
+    expect(world.status).toMatchObject({ state: 'refused', healthy: false, reason: expect.stringContaining('key') });
+    expect(world.orders.filter(({ level }) => level === 'error')).toHaveLength(1);
+    expect(connections()).toBeLessThan(25);
+    world.key = world.server.key;
+    expectDelivered(world.submit(), ['running'], 310);
+  });
+
+  test('stays under the rate limit when it is cut after every job', () => {
+    world.runSec = 0;
+    world.server.fault = (event) => (event === 'completed' && world.count(event) % 2 === 1 ? 'drop-ack' : undefined);
+    const jobs = Array.from({ length: 25 }, () => world.submit());
+    reach(jobs.at(-1), 'processed', 600);
+    expect(connections()).toBe(25);
+  });
+
+  test('is renewed 30 s after the poll timeout, even if pongs arrive', () => {
+    world.server.tick = () => undefined;
+    world.pass(85);
+    expect(connections()).toBe(1);
+    world.until(() => connections() === 2, 3);
+  });
+
+  test('reports an update and asks again only after minutes', () => {
+    world.server.offersUpdate = true;
+    world.pass(290);
+    expect(world.status).toMatchObject({ state: 'update_offered', reason: expect.stringContaining('0.6.12') });
+    expect(connections()).toBe(1);
+    expect(JSON.stringify(world.orders)).not.toContain('update.invalid');
+  });
+
+  test('withdraws its poll for a pause and then stays open', () => {
+    world.pass(5);
+    world.input({ kind: 'pauseChanged', paused: true });
+    world.pass(1);
+    const job = world.submit();
+    world.pass(600);
+    expect([job.status, connections()]).toEqual(['pending', 2]);
+    world.input({ kind: 'pauseChanged', paused: false });
+    expectDelivered(job, ['running']);
+  });
+});
+
+test.each([
+  [100, 1, 'processed', 0, 105],
+  [200, 1, 'failed', 0, 125],
+  [100, 2, 'failed', 75, 5],
+])('a job of %d s and %d signals: %s, close frame, exit code %d', (runSec, signals, status, code, withinSec) => {
+  world.runSec = runSec;
+  const job = running();
+  const next = world.submit();
+  for (let sent = 0; sent < signals; sent += 1) signal();
+  world.until(() => world.status.state === 'stopped', withinSec);
+  expect([job.status, next.status, world.journal.size]).toEqual([status, 'pending', 0]);
+  expect(world.orders.filter((order) => 'code' in order).map((order) => order.code)).toEqual([1000, code]);
+});

@@ -1,0 +1,64 @@
+/** Translates a claimed job into its two broker jobs: the image pull, then the benchmark. */
+import type { ClaimedJob } from '@reelhost/bencher-protocol';
+import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK } from '@reelhost/daemon/benchmark';
+import type { TaskRequest } from '../../../core/work.js';
+import type { Job } from './state.js';
+
+/** The broker's upper bound. */
+const MAX_TIMEOUT_MS = 86_400_000;
+/** The executor enforces the job's timeout, which keeps the output. The broker's is a backstop. */
+const BACKSTOP_MS = 120_000;
+
+/** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. The pull has it reversed. */
+export function taskIdOf({ uuid, stage }: Pick<Job, 'uuid' | 'stage'>): string {
+  const id = uuid.replaceAll('-', '').toLowerCase();
+  return stage === 'pulling' ? [...id].reverse().join('') : id;
+}
+
+export function imageNameOf({ config }: ClaimedJob): string {
+  return config.image ?? `${config.project}@${config.digest}`;
+}
+
+export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
+  const { uuid, spec, config } = claim;
+  const secrets: Record<string, string> = {};
+  const hide = (value: string): string => {
+    // With the UUID in the name, no text of the job's author can refer to a secret.
+    const name = `${uuid}-${Object.keys(secrets).length}`;
+    secrets[name] = value;
+    return `reelhost-secret:${name}`;
+  };
+  const args: BenchmarkArgs = {
+    title: `${isPull ? 'pull' : 'benchmark'} ${imageNameOf(claim)}`,
+    image: {
+      registry: config.registry,
+      repository: config.project,
+      digest: config.digest,
+      token: isPull ? hide(claim.oci_token) : undefined,
+    },
+    entrypoint: config.entrypoint,
+    cmd: config.cmd,
+    // CI systems pass credentials this way.
+    env: Object.fromEntries(Object.entries(config.env ?? {}).map(([name, value]) => [name, hide(value)])),
+    iterations: config.iter,
+    allowFailure: config.allow_failure,
+    files: config.file_paths,
+    sizesOnly: config.file_size === true || config.build_time === true,
+    timeoutSec: Math.min(config.timeout, (MAX_TIMEOUT_MS - BACKSTOP_MS) / 1_000),
+    cpu: spec.cpu,
+    memoryBytes: spec.memory,
+    diskBytes: spec.disk,
+    network: spec.network,
+    sandbox: spec.sandbox,
+    os: spec.os,
+    architecture: spec.architecture,
+  };
+  return {
+    task: isPull ? PREPARE_TASK : BENCHMARK_TASK,
+    argsText: JSON.stringify(args),
+    secrets,
+    // `maxWaitMs` bounds the pull.
+    timeoutMs: isPull ? MAX_TIMEOUT_MS : args.timeoutSec * 1_000 + BACKSTOP_MS,
+    exclusive: !isPull,
+  };
+}

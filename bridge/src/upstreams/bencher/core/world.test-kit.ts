@@ -1,0 +1,145 @@
+/** The runner's core against the fake server on a simulated clock, with a network and a broker that tests control. */
+import { BENCHMARK_TASK } from '@reelhost/daemon/benchmark';
+import { jobPayload, ServerModel } from '@reelhost/fixtures/bencher';
+import { restore, statusOf, step } from './index.js';
+
+const TICK_MS = 250;
+const SETTINGS = {
+  runner: 'reelhost',
+  pollTimeoutSec: 55,
+  maxMessageBytes: 1_048_576,
+  maxWaitMs: 3_600_000,
+  drainLimitMs: 120_000,
+};
+
+export function iteration(changes = {}) {
+  return { exitCode: 0, stdout: '42', stderr: '', stdoutTruncated: false, durationMs: 1, files: [], ...changes };
+}
+
+export class World {
+  now = 0;
+  readonly server = new ServerModel(() => this.now);
+  key = this.server.key;
+  isOffline = false;
+  replyDelayMs = 0;
+  isHostBusy = false;
+  runSec = 3;
+  result = { iterations: [iteration()] };
+  readonly journal = new Map<string, string>();
+  readonly orders = [];
+  /** The broker's jobs. */
+  readonly tasks = new Map();
+  runs = 0;
+  peer;
+  #state;
+  #inputs = [];
+  #replies = [];
+  #followed = new Set();
+
+  constructor() {
+    this.restart();
+  }
+
+  get status() {
+    return statusOf(this.#state, this.now);
+  }
+
+  count(event: string) {
+    return this.server.received.filter((other) => other === event).length;
+  }
+
+  submit(changes = {}) {
+    const uuid = `6f1c2b1e-0d0a-4a55-9a0e-${String(this.server.jobs.length).padStart(12, '0')}`;
+    return this.server.submit({
+      uuid,
+      timeoutSec: changes.config?.timeout ?? 300,
+      payload: () => jobPayload(uuid, 'PULL-TOKEN', changes),
+    });
+  }
+
+  fail(event: string, fault: string, times = 1) {
+    let left = times;
+    this.server.fault = (other) => (other === event && left-- > 0 ? fault : undefined);
+  }
+
+  /** kill -9 and a new process. */
+  restart() {
+    this.server.disconnect(this.peer);
+    this.#replies = [];
+    this.#followed.clear();
+    this.#state = restore(SETTINGS, [...this.journal.values()], false, this.now);
+    this.#inputs = [
+      { kind: 'brokerConnected' },
+      { kind: 'runtimesChanged', runtimes: [{ tasks: { [BENCHMARK_TASK]: {} } }] },
+    ];
+  }
+
+  input(input) {
+    this.#inputs.push(input);
+  }
+
+  pass(sec: number) {
+    const end = this.now + sec * 1_000;
+    this.until(() => this.now >= end, sec);
+  }
+
+  until(isMet: () => boolean, sec = 30) {
+    const end = this.now + sec * 1_000;
+    while (!isMet()) {
+      if (this.now >= end) throw new Error(`not within ${sec} s: ${isMet}`);
+      this.#tick();
+    }
+  }
+
+  #tick() {
+    this.now += TICK_MS;
+    this.server.tick();
+    while (this.#replies[0]?.at <= this.now) this.input(this.#replies.shift().event);
+    for (const [id, task] of this.tasks) this.#advance(id, task);
+    for (const input of [...this.#inputs.splice(0), { kind: 'timePassed' }]) {
+      const { rows, orders } = step(this.#state, input, this.now, 0.5);
+      for (const { id, text } of rows) text === null ? this.journal.delete(id) : this.journal.set(id, text);
+      for (const order of orders) this.#perform(order);
+    }
+  }
+
+  #advance(id, task) {
+    if (!task.exclusive) task.outcome ??= { ok: true, resultText: '{"iterations":[]}' };
+    if (!task.outcome && !task.endsAt && !this.isHostBusy) {
+      this.runs += 1;
+      task.endsAt = this.now + this.runSec * 1_000;
+      if (this.runSec > 0) this.input({ kind: 'taskProgressed', id, progress: { stage: 'running' } });
+    }
+    if (this.now >= task.endsAt) task.outcome ??= { ok: true, resultText: JSON.stringify(this.result) };
+    if (task.outcome && this.#followed.delete(id)) this.input({ kind: 'taskSettled', id, outcome: task.outcome });
+  }
+
+  #perform(order) {
+    this.orders.push(order);
+    const { kind, id, generation } = order;
+    const reply = (event) => this.#replies.push({ at: this.now + this.replyDelayMs, event: { ...event, generation } });
+    if (kind === 'dial') this.#dial(reply);
+    if (kind === 'ping' && this.server.ping(this.peer)) reply({ kind: 'pongReceived' });
+    if (kind === 'closeLink' || kind === 'destroyLink') this.server.disconnect(this.peer);
+    if (kind === 'send') {
+      const { job } = JSON.parse(order.text);
+      if (job && !this.journal.get(job)?.includes('terminal')) throw new Error('sent before it was journaled');
+      this.server.receive(this.peer, order.text);
+    }
+    if (kind !== 'followTask' && kind !== 'cancelTask') return;
+    this.#followed.add(id);
+    if (!this.tasks.has(id))
+      this.tasks.set(id, { ...(order.request ?? { outcome: { ok: false, code: 'not_found' } }) });
+    if (kind === 'cancelTask') this.tasks.get(id).outcome ??= { ok: false, code: 'cancelled' };
+  }
+
+  #dial(reply) {
+    if (this.isOffline) return reply({ kind: 'linkFailed', message: 'unreachable', rateLimitedSec: null });
+    reply({ kind: 'linkUpgraded', skewMs: 0 });
+    this.peer = {
+      send: (text) => reply({ kind: 'textReceived', data: Buffer.from(text) }),
+      close: (code = 1006, reason = '') => reply({ kind: 'linkClosed', code, reason }),
+    };
+    this.server.connect(this.peer, 'reelhost', `Bearer ${this.key}`);
+  }
+}

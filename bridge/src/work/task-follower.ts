@@ -1,0 +1,75 @@
+/** Runs jobs outside sessions at the broker, and reports their progress and outcome. Every order may be repeated. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { type BrokerClient, type JobHandle, RawJson } from '@reelhost/sdk';
+import type { OpOutcome, Progress, TaskRequest, WorkEvent } from '../core/work.js';
+import { codeOf, outcomeOf, PASSING } from './broker-replies.js';
+
+const AGAIN_MS = 1_000;
+/** How long the outcome of a cancelled job waits for its executor to stop. */
+const STOP_WAIT_MS = 10_000;
+
+export class TaskFollower {
+  /** Marks the newest order for each job. Only that one reports. */
+  readonly #followed = new Map<string, symbol>();
+  readonly #stopping = new Map<string, Promise<unknown>>();
+
+  constructor(
+    private readonly queue: string,
+    private readonly emit: (event: WorkEvent) => void,
+  ) {}
+
+  /** Never rejects. */
+  async follow(client: BrokerClient, id: string, request: TaskRequest | null): Promise<void> {
+    const mark = Symbol(id);
+    this.#followed.set(id, mark);
+    const isNewest = (): boolean => this.#followed.get(id) === mark;
+    let outcome: OpOutcome;
+    try {
+      const handle = await this.#handleOf(client, id, request);
+      const progress = this.#reportProgress(client, handle);
+      outcome = outcomeOf(await handle.outcome);
+      await progress;
+    } catch (error) {
+      const code = codeOf(error);
+      if (PASSING.has(code)) {
+        await wait(AGAIN_MS, undefined, { ref: false });
+        // After a lost connection the upstream repeats the order.
+        if (isNewest() && client.isConnected) void this.follow(client, id, request);
+        return;
+      }
+      outcome = { ok: false, code, message: `the runner's broker refused the job (${code})`, retryable: false };
+    }
+    await this.#stopping.get(id);
+    if (!isNewest()) return;
+    this.#followed.delete(id);
+    this.emit({ kind: 'taskSettled', id, outcome });
+  }
+
+  /** Reports the outcome too. That is the job's own if it had ended already. */
+  cancel(client: BrokerClient, id: string): void {
+    const forget = (): boolean => this.#stopping.delete(id);
+    this.#stopping.set(id, client.cancel(id, { waitMs: STOP_WAIT_MS }).then(forget, forget));
+    void this.follow(client, id, null);
+  }
+
+  async #handleOf(client: BrokerClient, id: string, request: TaskRequest | null): Promise<JobHandle> {
+    if (request === null) return client.attach(id);
+    const { argsText, secrets, ...rest } = request;
+    const hidden = Object.keys(secrets).length === 0 ? undefined : secrets;
+    return client.enqueue({ ...rest, id, args: new RawJson(argsText), secrets: hidden, queue: this.queue });
+  }
+
+  async #reportProgress(client: BrokerClient, handle: JobHandle): Promise<void> {
+    const { jobId: id, job } = handle;
+    try {
+      if (job === undefined || job.state === 'executing') {
+        // The broker does not push what was reported while we were away.
+        const { progress } = (await client.inspect('job', { id })).data as { progress?: Progress | null };
+        if (progress != null) this.emit({ kind: 'taskProgressed', id, progress });
+      }
+      for await (const progress of handle.progress()) this.emit({ kind: 'taskProgressed', id, progress });
+    } catch {
+      // The outcome shows what happened.
+    }
+  }
+}
