@@ -29,7 +29,7 @@ export interface PackageRule {
   readonly onlyExternal?: readonly string[];
 }
 
-const EXECUTORS = ['@reelhost/executor-ffmpeg', '@reelhost/executor-remotion'];
+const EXECUTORS = ['@reelhost/executor-command', '@reelhost/executor-ffmpeg', '@reelhost/executor-remotion'];
 
 /** The rules of the design. A package folder without a row here fails the test. */
 export const PACKAGE_RULES: readonly PackageRule[] = [
@@ -45,6 +45,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/compat/bridge-protocol', ours: ['@reelhost/reelbolt-protocol'], onlyExternal: ['zod'] },
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
+  { dir: 'sdk/executors/command', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/daemon', '@reelhost/sdk'] },
   {
     dir: 'sdk/executors/ffmpeg',

@@ -57,6 +57,8 @@ export async function runGateway(argv: string[]): Promise<number> {
 
 /** Becomes a built-in executor. @throws CommandError usage: there is none of that name */
 export function runExecutor(name: string, argv: string[]): Promise<number> {
+  // Not in the table: a `[[task]]` starts it, never an `[[executor]]`.
+  if (name === 'command') return become('executor command', () => import('@reelhost/executor-command/main'), argv);
   const load = Object.hasOwn(EXECUTORS, name) ? EXECUTORS[name] : undefined;
   if (load === undefined) {
     throw new CommandError(

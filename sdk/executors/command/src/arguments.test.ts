@@ -1,0 +1,76 @@
+import { commandTaskProblem } from '@reelhost/daemon/command-task';
+import { sessionTaskKey } from '@reelhost/sdk';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { fillArguments, parseValues } from './arguments.js';
+import { readInvocation } from './options.js';
+import { StderrLog } from './stderr-log.js';
+
+const fill = (template, json) => fillArguments([template], parseValues(json), '/in');
+
+test.each([
+  ['{a}', '{"a":"my file; $(id) *"}', 'my file; $(id) *'],
+  ['{a}', '{"a":""}', ''],
+  ['{a}.{b}', '{"a":"{b}$&","b":true}', '{b}$&.true'],
+  ['{a} {b}', '{"a":1180591620717411303424,"b":1.0}', '1180591620717411303424 1.0'],
+  ['--gain={a}', '{"a":-3e0}', '--gain=-3e0'],
+  ['-{a}', '{"a":9}', '-9'],
+  ['{größe}', '{"größe":"\\u00e4\\"1\\\\"}', 'ä"1\\'],
+  ['{a:path}', '{"a":"-x/"}', '/in/-x/'],
+  ['{a:path}', '{"a":"/x"}', '/x'],
+  [`{{a}} {} {print $1} \${HOME}`, '{}', `{a} {} {print $1} \${HOME}`],
+  ['{"x":{"n":{a}}}', '{"a":1}', '{"x":{"n":1}}'],
+])('fills %s from %s', (template, json, argument) => {
+  expect(fill(template, json)).toEqual([argument]);
+});
+
+test.each([
+  ['{a}', '{"a":"--help"}', 'reads as an option'],
+  ['{a}', '{"a":-9}', 'reads as an option'],
+  ['{a}{b}', '{"a":"","b":"-x"}', 'args.b would start'],
+  ['{a}-x', '{"a":""}', 'reads as an option'],
+  ['--{a}', '{"a":"delete"}', 'would name an option'],
+  ['{file}', '{"fiel":"x"}', 'args.file is missing (the job has "fiel")'],
+  ['{constructor}', '{}', 'is missing'],
+  ['{a}', '{"a":null}', 'not null'],
+  ['{a}', '{"a":["x"]}', 'not an array'],
+  ['{a}', '{"a":"\\u0000"}', 'NUL'],
+  ['{a:path}', '{"a":""}', 'is empty'],
+])('refuses %s from %s', (template, json, message) => {
+  expect(() => fill(template, json)).toThrow(message);
+});
+
+test('any text arrives unchanged as one argument, or is refused', () => {
+  const texts = fc.string({ unit: fc.constantFrom('-', ' ', '"', '\\', '1', 'e', '\n', '\0', '{a}', '😀') });
+  fc.assert(
+    fc.property(texts, (a) => {
+      const json = JSON.stringify({ before: a, n: 1, a });
+      if (a.startsWith('-') || a.includes('\0')) expect(() => fill('{a}', json)).toThrow('args.a');
+      else expect(fill('{a}', json)).toEqual([a]);
+    }),
+    { seed: 1, numRuns: 300 },
+  );
+});
+
+test('a task cannot take the key of remote work, or let a job choose the program', () => {
+  expect(commandTaskProblem(sessionTaskKey('video.compile'), ['true'])?.key).toBe('name');
+  expect(commandTaskProblem('x', ['/bin/{a}'])?.key).toBe('command');
+});
+
+test('flags after -- belong to the program, and a default needs its placeholder', () => {
+  expect(readInvocation(['--task=x', '--working-dir=/w', '--', './p', '--check', '--'])).toMatchObject({
+    isCheck: false,
+    task: { program: '/w/p', templates: ['--check', '--'] },
+  });
+  expect(() => readInvocation(['--task=x', '--defaults={"b":1}', '--check', '--', 'p', '{a}'])).toThrow('no {b}');
+});
+
+test('the log has the last state of a progress bar, and both ends of a flood', () => {
+  const lines = [];
+  const log = new StderrLog((line) => lines.push(line));
+  for (const byte of Buffer.from('1%\r50%\r\x1b[32mgrün\x1b[0m\r\n')) log.feed(Buffer.of(byte));
+  log.feed(Buffer.from(`${'x'.repeat(9_000)}\n${'noise\n'.repeat(997)}last`));
+  log.end();
+  expect(lines).toHaveLength(601);
+  expect([lines[0], lines[1].length, lines[500], lines[600]]).toEqual(['grün', 1_000, '[400 lines omitted]', 'last']);
+});

@@ -1,0 +1,74 @@
+/** Fills a command's placeholders. A value never adds an argument, never starts an option, and is never expanded. */
+import { isAbsolute } from 'node:path';
+import { type Placeholder, parseArgument } from '@reelhost/daemon/command-task';
+import { nearest } from '@reelhost/daemon/nearest';
+import { TaskError } from '@reelhost/sdk';
+
+export type Values = Readonly<Record<string, unknown>>;
+
+/** Parses a JSON object. Numbers become their source text, so that `1.0` and long ids reach the program unchanged. */
+export function parseValues(json: string): Values {
+  let inString = false;
+  const quoted = json.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') inString = !inString;
+    else if (!inString) return `"${token}"`;
+    return token;
+  });
+  return JSON.parse(quoted) as Values;
+}
+
+/**
+ * @param directory the base of `{name:path}`
+ * @throws TaskError `invalid_args`
+ */
+export function fillArguments(templates: readonly string[], values: Values, directory: string): string[] {
+  return templates.map((template) => {
+    let argument = '';
+    let last: Placeholder | undefined;
+    for (const part of parseArgument(template)) {
+      if (typeof part !== 'string') last = part;
+      const text = typeof part === 'string' ? part : textOf(part, values, directory);
+      // Also checked for text after an empty value. A `--` earlier in the command is no excuse: wrappers consume it.
+      if (last !== undefined && argument === '' && text.startsWith('-')) {
+        const fix = `write a file as "./-name", or join the value to its option in the command: --option={${last.name}}`;
+        throw invalid(last, `would start an argument with "-", which the program reads as an option; ${fix}`);
+      }
+      if (part === last && /^--?$/.test(argument) && !/^\d+(?:\.\d+)?$/.test(text)) {
+        throw invalid(last, `must be a number: other text after "${argument}" would name an option`);
+      }
+      argument += text;
+    }
+    return argument;
+  });
+}
+
+function textOf(placeholder: Placeholder, values: Values, directory: string): string {
+  const { name, isPath } = placeholder;
+  if (!Object.hasOwn(values, name)) {
+    const similar = nearest(
+      name,
+      Object.keys(values)
+        .slice(0, 100)
+        .filter((key) => key.length < 100),
+    );
+    throw invalid(
+      placeholder,
+      `is missing${similar === undefined ? '' : ` (the job has "${similar}")`}; pass {"${name}": …}`,
+    );
+  }
+  const value = values[name];
+  if (typeof value === 'object') {
+    const kind = value === null ? 'null' : Array.isArray(value) ? 'an array' : 'an object';
+    throw invalid(placeholder, `must be a string, number or boolean, not ${kind}`);
+  }
+  const text = String(value);
+  if (text.includes('\0')) throw invalid(placeholder, 'contains NUL, which an argument cannot carry');
+  if (!isPath || isAbsolute(text)) return text;
+  if (text === '') throw invalid(placeholder, 'must be a path, but is empty');
+  // Not normalized: a trailing slash and `link/..` keep their meaning.
+  return `${directory === '/' ? '' : directory}/${text}`;
+}
+
+function invalid({ name }: Placeholder, problem: string): TaskError {
+  return new TaskError('invalid_args', `args.${name} ${problem}`, { final: true });
+}

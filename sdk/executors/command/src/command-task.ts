@@ -1,0 +1,159 @@
+/** A program as a task. A job ends only when the program and everything that it started are gone. */
+import { stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { placeholdersOf } from '@reelhost/daemon/command-task';
+import {
+  type JsonObject,
+  type ProgressReport,
+  redactLine,
+  type TaskContext,
+  type TaskDefinition,
+  TaskError,
+} from '@reelhost/sdk';
+import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
+import type { Guardian } from '@reelhost/session-ops/process/guardian';
+import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import { fillArguments, parseValues, type Values } from './arguments.js';
+import { StderrLog } from './stderr-log.js';
+
+export interface CommandTask {
+  /** An absolute path, or a name to find on `PATH`. */
+  readonly program: string;
+  readonly templates: readonly string[];
+  readonly defaults: Values;
+  /** Default: the submitter's directory. */
+  readonly workingDir: string | undefined;
+  readonly maxTimeoutMs: number | undefined;
+  readonly maxStdoutBytes: number;
+  readonly idempotent: boolean;
+}
+
+/** What all jobs of the executor share. */
+export interface CommandHost {
+  readonly env: Readonly<Record<string, string>>;
+  readonly priority: Priority | undefined;
+  readonly guardian: Guardian;
+  readonly hold: WorkHold;
+  nextMarker(): string;
+}
+
+/** Kept of each stream in a failure. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
+const FAILURE_TAIL_BYTES = 1_280;
+const KILL_AFTER_MS = 5_000;
+/** The SDK gives a handler 3 s once the executor's grace period is over. */
+const KILL_AFTER_STOPPING_MS = 2_000;
+
+const START_PROBLEMS: Readonly<Record<string, string>> = {
+  ENOENT: 'it or its interpreter was not found; install it, or put its full path in the command',
+  EACCES: 'permission denied; make it executable',
+  E2BIG: 'the arguments are too long; pass large values in a file',
+};
+
+export function commandTask(task: CommandTask, host: CommandHost): TaskDefinition {
+  const placeholders = placeholdersOf(task.templates);
+  return {
+    idempotent: task.idempotent,
+    maxTimeoutMs: task.maxTimeoutMs,
+    attributes: { placeholders, required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)) },
+    handler(args, job) {
+      // All remote work arrives in sessions, so this holds whatever the task's name is.
+      if (job.sessionId !== undefined) {
+        throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
+      }
+      const unused = Object.keys(args).filter((name) => !placeholders.includes(name));
+      if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
+      return runJob(task, host, job);
+    },
+  };
+}
+
+async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): Promise<JsonObject> {
+  const name = basename(task.program);
+  const cwd = task.workingDir ?? job.cwd ?? process.cwd();
+  const argv = fillArguments(task.templates, { ...task.defaults, ...parseValues(job.rawArgs) }, job.cwd ?? cwd);
+  if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
+    throw new TaskError('command_failed', `${name} cannot start: its working directory ${cwd} is not accessible`);
+  }
+  const stdout = new HeadBuffer(task.maxStdoutBytes);
+  const stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
+  const stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
+  const log = new StderrLog(job.log.info);
+  let isHeld = false;
+  const progress = (report: ProgressReport): void => {
+    isHeld = report.held === true;
+    job.progress(report);
+  };
+  const outcome = await supervise(host, job, progress, {
+    program: task.program,
+    argv,
+    cwd,
+    onStdout(chunk) {
+      stdout.feed(chunk);
+      stdoutTail.feed(chunk);
+    },
+    onStderr(chunk) {
+      stderrTail.feed(chunk);
+      log.feed(chunk);
+      // Output that was still in the pipe must not restart the clock of a suspended job.
+      if (!isHeld) progress(progressOf(name, log.latest));
+    },
+  });
+  log.end();
+  if (outcome.kind === 'not_started') {
+    const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
+    throw new TaskError('command_failed', `${task.program} cannot start: ${problem}`);
+  }
+  if (!outcome.treeGone) job.log.warn(`a process of ${name} survived SIGKILL`);
+  // A program may answer SIGTERM with exit code 0, although its work is incomplete.
+  if (outcome.stopped !== null) throw job.signal.reason;
+  const { exitCode, signal } = outcome;
+  const stderr = redactLine(decode(alignStart(stderrTail.bytes())));
+  if (exitCode === 0) {
+    if (!stdout.truncated) return { exitCode, stdout: decode(stdout.bytes()), stderr };
+    return { exitCode, stdout: decode(alignEnd(stdout.bytes())), stdoutTruncated: true, stderr };
+  }
+  const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
+  throw new TaskError('command_failed', `${name} ${how}${log.latest === '' ? '' : `: ${log.latest}`}`, {
+    details: { exitCode, ...(signal !== null && { signal }), stdout: decode(alignStart(stdoutTail.bytes())), stderr },
+  });
+}
+
+/** Runs the program at the host's priority, and suspends it while the host may not work. */
+async function supervise(
+  host: CommandHost,
+  job: TaskContext,
+  progress: TaskContext['progress'],
+  program: Omit<ChildRequest, 'env' | 'marker'>,
+): Promise<ChildOutcome> {
+  let release: (() => void) | undefined;
+  const request: ChildRequest = {
+    ...program,
+    env: { ...host.env, PWD: program.cwd, REELHOST_JOB_ID: job.jobId },
+    marker: host.nextMarker(),
+    signal: job.signal,
+    get killAfterMs(): number {
+      return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
+    },
+    onStarted(pid, _stop, tree) {
+      if (host.priority !== undefined) {
+        yieldToOthers(pid, host.priority);
+        yieldSessions([pid], host.priority);
+      }
+      release = host.hold.attend(tree, { timeLimitMs: Number.POSITIVE_INFINITY, sessionDir: program.cwd, progress });
+    },
+  };
+  const outcome = await runChild(request, host.guardian);
+  release?.();
+  return outcome;
+}
+
+function progressOf(stage: string, line: string): ProgressReport {
+  const percent = Number(/(?<![\d.])(\d{1,3}(?:\.\d{1,6})?) ?%/.exec(line)?.[1]);
+  return { stage, detail: redactLine(line).slice(0, 200), ...(percent <= 100 && { percent }) };
+}
+
+function decode(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}

@@ -1,0 +1,75 @@
+/** `reelhost executor command`: one process serves one program as a task. */
+import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
+import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { ownVersion } from '@reelhost/daemon/own-version';
+import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { watchGate } from '@reelhost/daemon/work-gate';
+import { createExecutor, type EventListener } from '@reelhost/sdk';
+import { UsageError } from '@reelhost/session-ops/options';
+import { createGuardian } from '@reelhost/session-ops/process/guardian';
+import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
+import { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import { commandTask } from './command-task.js';
+import { type Invocation, readInvocation, USAGE } from './options.js';
+
+/** Meant for this process alone: the program may itself be `reelhost`, or use an SDK. */
+const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
+
+/** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
+export async function run(argv: readonly string[]): Promise<number> {
+  try {
+    const invocation = readInvocation(argv);
+    if (invocation === 'help') process.stdout.write(USAGE);
+    else if (!invocation.isCheck) await serve(invocation);
+    return ExitCode.done;
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    process.stderr.write(`${error.message}\n\n${USAGE}`);
+    return ExitCode.usage;
+  }
+}
+
+async function serve({ name, task, options }: Invocation): Promise<void> {
+  const log = createLog('command', options['log-level']);
+  const swept = sweepOrphans();
+  if (swept > 0) log.warn({ event: 'orphans.ended', count: swept });
+  const owner = ownerMarker();
+  const guardian = createGuardian(owner);
+  const hold = new WorkHold();
+  const env = Object.fromEntries(
+    Object.entries(process.env).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
+  );
+  const host = { env, guardian, hold, priority: options.priority, nextMarker: markerSequence(owner) };
+  const executor = createExecutor({
+    socketPath: options.socket,
+    maxConcurrency: options.concurrency,
+    software: `reelhost-executor-command/${ownVersion(import.meta.url)}`,
+    onEvent: eventsTo(log),
+    tasks: { [name]: commandTask(task, host) },
+  });
+  const gate = watchGate(
+    () => options['state-dir'],
+    (now) => hold.apply(now),
+  );
+  const endCrashWatch = exitOnCrash('command');
+  const endSignals = onStopSignal(() => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}));
+  try {
+    await executor.start();
+    if (executor.state === 'ready') log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
+    await executor.finished;
+  } finally {
+    gate.close();
+    await guardian.stop();
+    endSignals();
+    endCrashWatch();
+  }
+}
+
+function eventsTo(log: Logger): EventListener {
+  // A job's lines are its output, so the log level does not filter them.
+  const jobLog = log.child({}, { level: 'info' });
+  return (event, { level, ...fields }) => {
+    if (event === 'job.log') jobLog[level as 'info' | 'warn' | 'error']({ event, ...fields });
+    else log.debug({ event, ...fields });
+  };
+}

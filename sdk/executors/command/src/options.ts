@@ -1,0 +1,98 @@
+/** The command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
+import { homedir } from 'node:os';
+import { resolve } from 'node:path';
+import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
+import {
+  anyText,
+  describeOptions,
+  type OptionTable,
+  type OptionValues,
+  oneOf,
+  readOptions,
+  SESSION_OPTIONS,
+  UsageError,
+  wholeNumber,
+} from '@reelhost/session-ops/options';
+import { parseValues, type Values } from './arguments.js';
+import type { CommandTask } from './command-task.js';
+
+/** Fits into a result even if JSON escapes every byte. */
+const MAX_STDOUT_BYTES = 524_288;
+
+const OPTIONS = {
+  task: { value: 'NAME', help: 'the name of the task', read: anyText },
+  concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
+  'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1, 86_400) },
+  'working-dir': { value: 'DIR', help: "where the program runs (default: the submitter's directory)", read: anyText },
+  'max-stdout-bytes': {
+    value: 'N',
+    help: 'standard output kept in the result',
+    initial: '65536',
+    read: wholeNumber(0, MAX_STDOUT_BYTES),
+  },
+  idempotent: {
+    value: 'BOOLEAN',
+    help: 'whether a job may run again after a crash',
+    initial: 'false',
+    read: oneOf('true', 'false'),
+  },
+  defaults: { value: 'JSON', help: 'values for placeholders that a job omits', initial: '{}', read: readDefaults },
+  priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
+  socket: SESSION_OPTIONS.socket,
+  'state-dir': SESSION_OPTIONS['state-dir'],
+  'log-level': SESSION_OPTIONS['log-level'],
+} as const satisfies OptionTable;
+
+export const USAGE = `usage: reelhost executor command --task NAME [options] -- PROGRAM [ARGUMENT…]
+
+Serves a program as a task. {name} in an argument is replaced by that field of the job.
+
+${describeOptions(OPTIONS)}`;
+
+export interface Invocation {
+  readonly name: string;
+  readonly task: CommandTask;
+  readonly options: OptionValues<typeof OPTIONS>;
+  readonly isCheck: boolean;
+}
+
+/** @throws UsageError */
+export function readInvocation(argv: readonly string[]): Invocation | 'help' {
+  const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
+  const flags = argv.slice(0, end);
+  const command = argv.slice(end + 1);
+  const options = readOptions(
+    OPTIONS,
+    flags.filter((flag) => flag !== '--check'),
+  );
+  if (typeof options === 'string') return 'help';
+  const { task: name = '', defaults, 'timeout-sec': timeoutSec, 'working-dir': folder } = options;
+  const problem = commandTaskProblem(name, command);
+  if (problem !== undefined) throw new UsageError(`the task's ${problem.key} ${problem.message}`);
+  const stray = Object.keys(defaults).find((key) => !placeholdersOf(command).includes(key));
+  if (stray !== undefined) throw new UsageError(`defaults has "${stray}", but the command has no {${stray}}`);
+  const [program = '', ...templates] = command;
+  const workingDir = folder === undefined ? undefined : resolve(folder);
+  const task: CommandTask = {
+    program: locate(program, workingDir),
+    templates,
+    defaults,
+    workingDir,
+    maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
+    maxStdoutBytes: options['max-stdout-bytes'],
+    idempotent: options.idempotent === 'true',
+  };
+  return { name, task, options, isCheck: flags.includes('--check') };
+}
+
+/** A relative path is resolved once, so the submitter's directory never decides which program runs. */
+function locate(program: string, workingDir = '.'): string {
+  if (program.startsWith('~/')) return resolve(homedir(), program.slice(2));
+  return program.includes('/') ? resolve(workingDir, program) : program;
+}
+
+function readDefaults(json: string): Values {
+  const values = json.trimStart().startsWith('{') ? parseValues(json) : undefined;
+  if (values !== undefined && Object.values(values).every((value) => typeof value !== 'object')) return values;
+  throw new UsageError('must be an object of strings, numbers and booleans');
+}

@@ -1,0 +1,61 @@
+/** Turns a program's standard error into log lines and a status line, in bounded memory and log space. */
+import { StringDecoder } from 'node:string_decoder';
+import { stripVTControlCharacters } from 'node:util';
+
+/** Lines that are logged as they come. A noisy program must not rotate other jobs out of the host's log. */
+export const HEAD_LINES = 500;
+/** Of the further lines, the last ones are logged when the program ends. */
+export const TAIL_LINES = 100;
+export const MAX_LINE_CHARACTERS = 1_000;
+
+export class StderrLog {
+  readonly #decoder = new StringDecoder('utf8');
+  readonly #log: (line: string) => void;
+  readonly #tail: string[] = [];
+  #lines = 0;
+  #line = '';
+  #latest = '';
+  /** After a carriage return the next text replaces the line, as a progress bar does on a terminal. */
+  #isRewound = false;
+
+  constructor(log: (line: string) => void) {
+    this.#log = log;
+  }
+
+  /** The last line that is not blank, complete or not. */
+  get latest(): string {
+    return printable(this.#latest).trim();
+  }
+
+  feed(chunk: Buffer): void {
+    for (const piece of this.#decoder.write(chunk).split(/([\r\n])/)) {
+      if (piece === '\n') this.#endLine();
+      else if (piece === '\r') this.#isRewound = true;
+      else if (piece !== '') {
+        this.#line = ((this.#isRewound ? '' : this.#line) + piece).slice(0, MAX_LINE_CHARACTERS);
+        this.#isRewound = false;
+        if (this.#line.trim() !== '') this.#latest = this.#line;
+      }
+    }
+  }
+
+  end(): void {
+    this.#endLine();
+    const omitted = this.#lines - HEAD_LINES - this.#tail.length;
+    if (omitted > 0) this.#log(`[${omitted} lines omitted]`);
+    for (const line of this.#tail) this.#log(printable(line));
+  }
+
+  #endLine(): void {
+    const line = this.#line;
+    this.#line = '';
+    if (line.trim() === '') return;
+    this.#lines += 1;
+    if (this.#lines <= HEAD_LINES) this.#log(printable(line));
+    else if (this.#tail.push(line) > TAIL_LINES) this.#tail.shift();
+  }
+}
+
+function printable(line: string): string {
+  return stripVTControlCharacters(line).replace(/(?!\t)[\p{Cc}\p{Surrogate}]/gu, '');
+}
