@@ -10,8 +10,11 @@ export type Value = string | number | null | Uint8Array;
 /** What PostgreSQL cannot keep in a text: NUL, and half a pair of surrogates. */
 export const UNSTORABLE = /[\0\p{Cs}]/u;
 
-/** The text of a statement and the values of its `:names`. */
-export type Statement = readonly [text: string, values?: Readonly<Record<string, Value>>];
+/**
+ * The text of a statement and the values of its `:names`. A power cut may undo a transaction whose statements are all
+ * `unflushed`; that is for writes that are repeated anyway, such as lease renewals.
+ */
+export type Statement = readonly [text: string, values?: Readonly<Record<string, Value>>, durability?: 'unflushed'];
 
 /** A row, by column. */
 export type Row = Readonly<Record<string, unknown>>;

@@ -1,6 +1,6 @@
 /**
- * The SQLite driver. Several gateways on one computer may share the file: writers take turns. Every commit is safe from
- * a crash of the process. It works at once, so its promises resolve before any timer or socket has a turn.
+ * The SQLite driver. Several gateways on one computer may share the file: writers take turns. A commit is flushed before
+ * it is confirmed. It works at once, so its promises resolve before any timer or socket has a turn.
  */
 import { chmodSync } from 'node:fs';
 import { setSqliteFlush } from '@reelhost/daemon/platform';
@@ -17,6 +17,9 @@ const DIALECT: Dialect = {
   busyTable: '',
 };
 
+/** The database's name in the state directory. */
+export const SQLITE_FILE = 'gateway.sqlite';
+
 /** Errors after which another try may succeed: locked for too long, disk full, input or output failed. */
 const PASSING = /^SQLITE_(?:BUSY|LOCKED|FULL|IOERR|CANTOPEN)/;
 
@@ -28,7 +31,7 @@ export function openSqlite(file: string | undefined): Database {
   const sqlite = new Sqlite(file ?? ':memory:', { timeout: 5_000 });
   if (file !== undefined) chmodSync(file, 0o600);
   sqlite.pragma('journal_mode = WAL');
-  setSqliteFlush(sqlite, 'NORMAL');
+  setSqliteFlush(sqlite, 'FULL');
   const prepared = new Map<string, Sqlite.Statement<unknown[], Row>>();
   const prepare = (text: string): Sqlite.Statement<unknown[], Row> => {
     const known = prepared.get(text) ?? sqlite.prepare<unknown[], Row>(text);
@@ -46,16 +49,20 @@ export function openSqlite(file: string | undefined): Database {
     dialect: DIALECT,
     run: async (...statements) => {
       if (!sqlite.open) throw new DatabaseAway('the database is closed');
+      const isUnflushed = statements.every(([, , durability]) => durability === 'unflushed');
       try {
+        if (isUnflushed) sqlite.pragma('synchronous = NORMAL');
         const [first] = statements;
         if (first !== undefined && statements.length === 1) return [runOne(first)];
         const isReadOnly = statements.every(([text]) => prepare(text).readonly);
         return isReadOnly ? runAll.deferred(statements) : runAll.immediate(statements);
       } catch (cause) {
         if (cause instanceof Sqlite.SqliteError && PASSING.test(cause.code)) {
-          throw new DatabaseAway(`SQLite: ${cause.code}`, { cause });
+          throw new DatabaseAway(`SQLite: ${cause.message} (${cause.code})`, { cause });
         }
         throw cause;
+      } finally {
+        if (isUnflushed) sqlite.pragma('synchronous = FULL');
       }
     },
     now: async () => undefined,
