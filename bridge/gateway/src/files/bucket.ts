@@ -2,64 +2,99 @@
  * Files in any S3-compatible bucket. aws4fetch signs; this file knows the four requests. The signed URLs go to runners,
  * so the endpoint must be an address that they reach.
  */
-import { AwsClient } from 'aws4fetch';
+import { setTimeout as pause } from 'node:timers/promises';
+import { AwsV4Signer } from 'aws4fetch';
+import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
 import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE_SEC } from './file-store.js';
 
-/** A bucket and the key pair for it. */
-export interface BucketOptions {
-  /** For example `https://s3.eu-central-1.amazonaws.com`. The bucket becomes the first segment of the path. */
-  readonly endpoint: string;
-  readonly bucket: string;
-  /** Default `auto`, which most stores other than Amazon's take. */
-  readonly region?: string;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
+export { type BucketOptions, bucketOptions } from './bucket-options.js';
+
+const DEFAULT_TIMEOUT_MS = 30_000;
+/** A copy of 5 GiB takes minutes, and Amazon may cancel one whose caller leaves. */
+const COPY_TIMEOUT_FACTOR = 20;
+const RETRY_PAUSES_MS = [500, 2_000, 5_000];
+const MAX_MESSAGE_CHARS = 300;
+const TRANSIENT_CODES = ['InternalError', 'RequestTimeout', 'ServiceUnavailable', 'SlowDown'];
+/** Faults of the configuration, by the store's code. */
+const FIX_BY_CODE = new Map([
+  ['AuthorizationHeaderMalformed', "set AWS_REGION to the bucket's region"],
+  ['PermanentRedirect', "use the endpoint of the bucket's region"],
+  ['NoSuchBucket', 'create the bucket, or correct its name'],
+  ['InvalidAccessKeyId', 'check AWS_ACCESS_KEY_ID; temporary credentials also need AWS_SESSION_TOKEN'],
+  ['SignatureDoesNotMatch', 'check AWS_SECRET_ACCESS_KEY and AWS_REGION'],
+  ['InvalidToken', 'check AWS_SESSION_TOKEN'],
+  ['ExpiredToken', 'renew the credentials; with --bucket-credentials-file that needs no restart'],
+]);
+
+/** The store refuses the bucket's name, region or credentials. */
+export class BucketMisconfigured extends FileError {}
+
+interface Reply {
+  readonly status: number;
+  readonly text: string;
+  /** The store's error code, or empty. */
+  readonly code: string;
 }
 
-/**
- * Reads `https://s3.example.com/bucket` and the usual variables for its keys. @throws Error with what is missing
- */
-export function bucketOptions(url: string, env: NodeJS.ProcessEnv): BucketOptions {
-  const { origin, pathname, protocol } = new URL(url);
-  const bucket = /^\/([^/]+)\/?$/.exec(pathname)?.[1];
-  if (!/^https?:$/.test(protocol) || bucket === undefined) {
-    throw new Error('a bucket has the form https://s3.example.com/bucket');
-  }
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_REGION: region = 'auto' } = env;
-  if (!accessKeyId || !secretAccessKey) {
-    throw new Error('the bucket needs its keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
-  }
-  return { endpoint: origin, bucket: decodeURIComponent(bucket), region, accessKeyId, secretAccessKey };
+function refusal(method: string, { status, text, code }: Reply): FileError {
+  const message = plain(/<Message>([^<]*)</.exec(text)?.[1] ?? '').slice(0, MAX_MESSAGE_CHARS);
+  const said = `the object store answered ${status} ${code} to ${method}${message === '' ? '' : `: ${message}`}`;
+  const fix = FIX_BY_CODE.get(code);
+  if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
+  if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
+  return new FileError('store_failed', said);
 }
-
-/** An answer of the store that takes longer counts as none. */
-const ANSWER_WITHIN_MS = 30_000;
 
 /** Makes no request before the first call. */
 export function openBucket(options: BucketOptions): FileStore {
-  const { accessKeyId, secretAccessKey, region = 'auto' } = options;
-  const client = new AwsClient({ accessKeyId, secretAccessKey, region, service: 's3', retries: 3 });
+  const { region = defaultRegion(options.endpoint), timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const root = `${options.endpoint.replace(/\/$/, '')}/${encodeURIComponent(options.bucket)}`;
   const urlOf = (key: string): string => `${root}/${keyPath(checkKey(key))}`;
+  let credentials: BucketCredentials = options;
+
+  const sign = (request: {
+    method: string;
+    url: string;
+    headers?: Record<string, string>;
+    signQuery?: true;
+  }): ReturnType<AwsV4Signer['sign']> => {
+    try {
+      credentials = options.renew?.() ?? credentials;
+    } catch {
+      // Their file is being rewritten. If the last ones have expired, the store says so.
+    }
+    return new AwsV4Signer({ ...credentials, ...request, region, service: 's3' }).sign();
+  };
+
+  const attempt = async (method: string, url: string, headers: Record<string, string>): Promise<Reply> => {
+    const signed = await sign({ method, url, headers });
+    // The signal must go to `fetch` itself: one inside a Request is lost at a garbage collection.
+    const signal = AbortSignal.timeout(timeoutMs * (method === 'PUT' ? COPY_TIMEOUT_FACTOR : 1));
+    try {
+      const response = await fetch(signed.url, { method, headers: signed.headers, signal, redirect: 'manual' });
+      const text = await response.text();
+      // A copy that fails late answers 200 with an error inside.
+      const code = text.includes('<Error>') ? /<Code>(\w+)</.exec(text)?.[1] : undefined;
+      return { status: response.status, text, code: code ?? '' };
+    } catch (cause) {
+      const { message } = ((cause as Error).cause ?? cause) as Error;
+      throw new FileError('store_failed', `the object store at ${options.endpoint} does not answer: ${message}`, {
+        cause,
+      });
+    }
+  };
 
   const call = async (method: string, url: string, headers: Record<string, string> = {}): Promise<string> => {
-    let status: number;
-    let text: string;
-    try {
-      const response = await client.fetch(url, { method, headers, signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
-      ({ status } = response);
-      text = await response.text();
-    } catch (cause) {
-      throw new FileError('store_failed', `the object store at ${options.endpoint} does not answer`, { cause });
+    let reply = await attempt(method, url, headers);
+    for (const pauseMs of RETRY_PAUSES_MS) {
+      if (reply.status < 500 && reply.status !== 429 && !TRANSIENT_CODES.includes(reply.code)) break;
+      await pause(pauseMs * (1 + Math.random() / 2));
+      reply = await attempt(method, url, headers);
     }
-    // A copy that fails late answers 200 with an error inside.
-    const code = text.includes('<Error>') ? /<Code>(\w+)</.exec(text)?.[1] : undefined;
-    if (status === 404 && method !== 'DELETE')
-      throw new FileError('no_such_file', 'the object store has no such object');
-    if ((status >= 300 && status !== 404) || code !== undefined) {
-      throw new FileError('store_failed', `the object store answered ${status} ${code ?? ''} to ${method}`);
-    }
-    return text;
+    if (reply.status < 300 && reply.code === '') return reply.text;
+    const error = refusal(method, reply);
+    if (method === 'DELETE' && error.code === 'no_such_file') return '';
+    throw error;
   };
 
   const remove = async (keys: readonly string[]): Promise<void> => {
@@ -69,7 +104,7 @@ export function openBucket(options: BucketOptions): FileStore {
     remove,
     presign: async ({ method, key }) => {
       const url = `${urlOf(key)}?X-Amz-Expires=${URL_LIFE_SEC[method]}`;
-      return (await client.sign(url, { method, aws: { signQuery: true } })).url;
+      return (await sign({ method, url, signQuery: true })).url.href;
     },
     list: async (prefix, after = '') => {
       const query = new URLSearchParams({ 'list-type': '2', prefix });

@@ -1,0 +1,90 @@
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { Scope } from '@reelhost/fixtures/harness';
+import { afterEach, expect, test, vi } from 'vitest';
+import { bucketOptions, openBucket } from './bucket.js';
+
+const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' };
+const scope = new Scope();
+afterEach(() => scope.close());
+
+/** A store that gives these replies in order, and then stays silent. */
+async function store(...replies: [status: number, code?: string][]) {
+  const tokens: unknown[] = [];
+  const server = createServer((request, response) => {
+    tokens.push(request.headers['x-amz-security-token']);
+    const [status, code] = replies.shift() ?? [];
+    if (status)
+      response.writeHead(status).end(code && `<Error><Code>${code}</Code><Message>it&apos;s so</Message></Error>`);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  scope.defer('store', () => server.close().closeAllConnections());
+  return { url: `http://127.0.0.1:${server.address().port}/videos`, tokens, server };
+}
+
+test.each([
+  ['s3.eu-central-1.amazonaws.com', { AWS_REGION: 'us-east-2' }, 'eu-central-1'],
+  ['s3-us-west-2.amazonaws.com', {}, 'us-west-2'],
+  ['s3-fips.dualstack.us-gov-west-1.amazonaws.com', {}, 'us-gov-west-1'],
+  ['s3.cn-north-1.amazonaws.com.cn', {}, 'cn-north-1'],
+  ['s3.amazonaws.com', {}, 'us-east-1'],
+  ['s3.example.com', { AWS_DEFAULT_REGION: 'garage' }, 'garage'],
+  ['s3.example.com', { AWS_REGION: '' }, 'auto'],
+])('%s with %j is in %s', (host, env, region) => {
+  expect(bucketOptions(`https://${host}/videos`, { ...KEYS, ...env }).region).toBe(region);
+});
+
+test('signs a URL with temporary credentials as botocore 1.45 does', async () => {
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.parse('2026-01-02T03:04:05Z') });
+  scope.defer('clock', () => void vi.useRealTimers());
+  const options = bucketOptions('https://s3.eu-central-1.amazonaws.com/videos', {
+    ...KEYS,
+    AWS_SESSION_TOKEN: 'to/ken+=',
+  });
+  const url = new URL(await openBucket(options).presign({ method: 'GET', key: 'a b.mp4' }));
+  expect(Object.fromEntries(url.searchParams)).toMatchObject({
+    'X-Amz-Security-Token': 'to/ken+=',
+    'X-Amz-Signature': '8e85bd875574c5846f4f3847f5ddfd2e41fa9baa652176a6c8428553fec82db6',
+  });
+});
+
+test('takes renewed credentials from their file, and keeps the last ones while it is half written', async () => {
+  const { url, tokens } = await store([200], [200], [200]);
+  const file = join(await scope.tempDir(), 'credentials.json');
+  const json = (SessionToken: string) => JSON.stringify({ AccessKeyId: 'id', SecretAccessKey: 'key', SessionToken });
+  writeFileSync(file, json('first'));
+  const bucket = openBucket(bucketOptions(url, {}, file));
+  for (const text of [json('first'), json('second'), '{"Access']) {
+    writeFileSync(file, text);
+    await bucket.list('');
+  }
+  expect(tokens).toEqual(['first', 'second', 'second']);
+  expect(() => bucketOptions(url, {}, file)).toThrow('must be JSON');
+});
+
+test.each([
+  [400, 'RequestTimeout'],
+  [200, 'InternalError'],
+])('retries after %i %s', async (status, code) => {
+  const { url, tokens } = await store([status, code], [200], [204]);
+  await openBucket(bucketOptions(url, KEYS)).move('a', 'b');
+  expect(tokens).toHaveLength(3);
+});
+
+test("a final error has the store's words, and a missing bucket is not a missing object", async () => {
+  const { url } = await store([403, 'AccessDenied'], [404, 'NoSuchBucket']);
+  const bucket = openBucket(bucketOptions(url, KEYS));
+  await expect(bucket.list('')).rejects.toThrow("403 AccessDenied to GET: it's so");
+  await expect(bucket.remove(['a'])).rejects.toThrow('create the bucket');
+});
+
+test('a silent store times out, also after a garbage collection', async () => {
+  const { url, server } = await store();
+  setFlagsFromString('--expose-gc');
+  server.on('request', () => runInNewContext('gc()'));
+  await expect(openBucket({ ...bucketOptions(url, KEYS), timeoutMs: 500 }).list('')).rejects.toThrow('does not answer');
+});
