@@ -69,7 +69,8 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
 
 /** Brings the tables to this version. @throws {Error} when a newer gateway made them */
 export async function migrate(database: Database, now: number): Promise<void> {
-  await createIfMissing(database);
+  // Even `IF NOT EXISTS` needs the right to create, so look first.
+  await versionOf(database).catch(() => createIfMissing(database));
   for (const [at, migration] of MIGRATIONS.entries()) {
     if ((await versionOf(database)) > at) continue;
     const steps = migration(database.dialect).map((text): Statement => [text]);

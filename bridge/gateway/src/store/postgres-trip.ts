@@ -2,6 +2,7 @@
  * One round trip to PostgreSQL: statements that are committed together. The client is in pipeline mode, so BEGIN, the
  * statements and COMMIT all leave before the first reply. After an error the server turns that COMMIT into a rollback.
  */
+import { randomBytes } from 'node:crypto';
 import type pg from 'pg';
 import type { Row, Statement } from './database.js';
 
@@ -16,6 +17,8 @@ interface Prepared {
 /** A connection with what it has prepared. */
 export class PreparedClient {
   readonly #prepared = new Map<string, Prepared>();
+  /** If a pooler ever mixes connections, a name is unknown there rather than another statement's. */
+  readonly #prefix = `s${randomBytes(6).toString('hex')}_`;
   #names = 0;
 
   constructor(readonly client: pg.Client) {}
@@ -46,7 +49,7 @@ export class PreparedClient {
       return `$${members.indexOf(member) + 1}`;
     });
     this.#names += 1;
-    const prepared = { name: `s${this.#names}`, text, members };
+    const prepared = { name: `${this.#prefix}${this.#names}`, text, members };
     this.#prepared.set(source, prepared);
     return { prepared, isNew: true };
   }

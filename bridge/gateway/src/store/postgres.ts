@@ -5,9 +5,10 @@
  * One connection writes. Transactions that come while it is at work share a COMMIT: a busy gateway needs fewer of them,
  * and its own transactions never wait for each other's locks. The other connections read.
  */
-import { Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import pg from 'pg';
 import { type Database, DatabaseAway, type Dialect, type Row, type Statement } from './database.js';
+import { connectForWork } from './postgres-connection.js';
 import { PreparedClient } from './postgres-trip.js';
 
 const rows = (parameter: string): string => `json_array_elements(CAST(${parameter} AS json)) AS element(value)`;
@@ -23,7 +24,6 @@ const DIALECT: Dialect = {
     autovacuum_vacuum_cost_delay = 0)`,
 };
 
-const INT8 = 20;
 const WRITER = 0;
 const CONNECTIONS = 4;
 /** Transactions that share a COMMIT. */
@@ -31,8 +31,6 @@ const MOST_TOGETHER = 64;
 /** While the server commits one group, the next one is on its way. */
 const GROUPS = 2;
 const MOST_TRIES = 5;
-/** A database that does not answer for this long counts as away. */
-const ANSWER_WITHIN_MS = 10_000;
 /** A server that stands still never answers our goodbye. */
 const GOODBYE_WITHIN_MS = 2_000;
 
@@ -48,9 +46,9 @@ const PASSING = new RegExp(`^(?:08|53|57|58|25P03|25006|0A000|${NEXT_TURN})`);
  * newer gateway has changed a table whose rows this connection has prepared to read.
  */
 const OUTDATED = /^(?:25006|0A000)$/;
-const GETS_NEXT_TURN = new RegExp(`: (?:${NEXT_TURN})$`);
+const GETS_NEXT_TURN = new RegExp(`^(?:${NEXT_TURN})$`);
 /** Errors of one statement. The connection still works, and nothing was written. */
-const OF_ONE = new RegExp(`: (?:57014|${NEXT_TURN})$`);
+const OF_ONE = new RegExp(`^(?:57014|${NEXT_TURN})$`);
 /** New tables and indexes. In a large database they take long, and a limit would stop each start at the same place. */
 const BUILDS = /^(?:CREATE|ALTER) /;
 const BUILT_WITHIN_MS = 24 * 3600 * 1_000;
@@ -71,8 +69,21 @@ function inOnePiece(socket: Socket | undefined): void {
   process.nextTick(() => socket?.uncork());
 }
 
+function codeOf(error: unknown): string | undefined {
+  return error instanceof pg.DatabaseError ? error.code : undefined;
+}
+
+/** Wraps a transient error in {@link DatabaseAway}. One without an SQLSTATE is the connection's: refused, broken or silent. */
+export function classify(cause: unknown): unknown {
+  const state = codeOf(cause);
+  if (state !== undefined && !PASSING.test(state)) return cause;
+  // A host name with several addresses fails with an empty message.
+  const { message, code } = cause as NodeJS.ErrnoException;
+  return new DatabaseAway(`PostgreSQL: ${message || code}${state === undefined ? '' : ` (${state})`}`, { cause });
+}
+
 /** Connects at the first statement. `url` is a PostgreSQL address and may hold a password. */
-export function openPostgres(url: string): Database {
+export function openPostgres(url: string, schema?: string): Database {
   const isRead = new Map<string, boolean>();
   const sockets = new WeakMap<PreparedClient, Socket>();
   const clients: (Promise<PreparedClient> | undefined)[] = Array.from({ length: CONNECTIONS });
@@ -81,39 +92,25 @@ export function openPostgres(url: string): Database {
   let reader = WRITER;
   let isClosed = false;
 
-  const connect = async (at: number): Promise<PreparedClient> => {
-    const socket = new Socket();
-    const client = new pg.Client({
-      stream: () => socket,
-      connectionString: url,
-      pipeline: true,
-      application_name: 'reelhost-gateway',
-      connectionTimeoutMillis: 5_000,
-      query_timeout: ANSWER_WITHIN_MS,
-      statement_timeout: ANSWER_WITHIN_MS,
-      idle_in_transaction_session_timeout: ANSWER_WITHIN_MS,
-      keepAlive: true,
-      // Each statement has its index. Of a small table PostgreSQL would rather read all, and do so while it grows.
-      options: '-c enable_seqscan=off -c jit=off',
-    });
-    client.setTypeParser(INT8, Number);
-    const prepared = new PreparedClient(client);
-    sockets.set(prepared, socket);
-    const connected = client.connect().then(() => prepared);
-    clients[at] = connected;
+  const connect = (at: number): Promise<PreparedClient> => {
     const forget = (): void => {
       if (clients[at] === connected) clients[at] = undefined;
     };
-    // Without a listener a broken connection would end the process.
-    client.on('error', forget);
-    client.on('end', forget);
+    const connected = connectForWork(url, schema).then(({ client, socket }) => {
+      const prepared = new PreparedClient(client);
+      sockets.set(prepared, socket);
+      client.on('error', forget).on('end', forget);
+      return prepared;
+    });
+    clients[at] = connected;
     connected.catch(forget);
-    return await connected;
+    return connected;
   };
 
   /** What is under way on the connections fails. New ones take their place. */
   const breakConnections = (): void => {
     for (const one of clients) one?.then((client) => sockets.get(client)?.destroy()).catch(() => undefined);
+    clients.fill(undefined);
   };
 
   const onlyReads = ([text]: Statement): boolean => {
@@ -130,11 +127,10 @@ export function openPostgres(url: string): Database {
       if (!statements.some(([text]) => BUILDS.test(text))) return await connection.run(statements);
       return (await connection.run([TAKE_TIME, ...statements], BUILT_WITHIN_MS)).slice(1);
     } catch (cause) {
-      const code = cause instanceof pg.DatabaseError ? cause.code : undefined;
-      if (OUTDATED.test(code ?? '')) breakConnections();
-      // An error without a code is one of the connection: refused, broken, or no answer in time.
-      if (code !== undefined && !PASSING.test(code)) throw cause;
-      throw new DatabaseAway(`PostgreSQL: ${code ?? (cause as Error).message}`, { cause });
+      // After a failover all connections are silent. Otherwise each would wait out its own time limit.
+      const isSilent = (cause as Error).message === 'Query read timeout';
+      if (isSilent || OUTDATED.test(codeOf(cause) ?? '')) breakConnections();
+      throw classify(cause);
     }
   };
 
@@ -144,7 +140,7 @@ export function openPostgres(url: string): Database {
       try {
         return await attempt(at, statements);
       } catch (cause) {
-        const isBlameless = cause instanceof DatabaseAway && GETS_NEXT_TURN.test(cause.message);
+        const isBlameless = cause instanceof DatabaseAway && GETS_NEXT_TURN.test(codeOf(cause.cause) ?? '');
         if (!isBlameless || tries === MOST_TRIES) throw cause;
       }
     }
@@ -163,7 +159,7 @@ export function openPostgres(url: string): Database {
       for (const { statements, resolve } of group) resolve(rows.splice(0, statements.length));
     } catch (cause) {
       // Without an answer nobody knows whether they were committed.
-      const isLost = cause instanceof DatabaseAway && !OF_ONE.test(cause.message);
+      const isLost = cause instanceof DatabaseAway && !OF_ONE.test(codeOf(cause.cause) ?? '');
       if (isLost) for (const { reject } of [...group, ...waiting.splice(0)]) reject(cause);
       else await Promise.all(group.map(writeAlone));
     }

@@ -1,0 +1,79 @@
+/** Opens one connection to PostgreSQL, directly or through a session pooler, and applies the gateway's settings. */
+import { Socket } from 'node:net';
+import pg from 'pg';
+
+/** A database that does not reply for this long counts as unavailable. */
+const REPLY_WITHIN_MS = 10_000;
+/** Shorter, so that the server cancels a slow statement before we give up its connection. */
+const STATEMENT_TIMEOUT_MS = 9_000;
+const CONNECT_WITHIN_MS = 5_000;
+const INT8 = 20;
+
+// Poolers refuse or drop start-up options, so these are set after connecting. Each statement has its index; the planner
+// would rather scan a small table, and keep that plan while the table grows.
+const SETTINGS = `SET statement_timeout = ${STATEMENT_TIMEOUT_MS}; SET enable_seqscan = off; SET jit = off;
+  SET idle_in_transaction_session_timeout = ${REPLY_WITHIN_MS}`;
+
+export interface PostgresConnection {
+  readonly client: pg.Client;
+  readonly socket: Socket;
+}
+
+/** One URL for each host of `postgres://user@a:5432,b:5432/name`. */
+function urlPerHost(url: string): string[] {
+  // pg verifies the certificate in all these modes, and prints a warning unless the URL says so.
+  const explicit = url.includes('uselibpqcompat=true')
+    ? url
+    : url.replace(/([?&]sslmode=)(?:prefer|require|verify-ca)\b/, '$1verify-full');
+  const [, head, hosts, tail] = /^(\w+:\/\/(?:[^/?]*@)?)([^/?]*)(.*)$/s.exec(explicit) ?? [];
+  return hosts === undefined ? [explicit] : hosts.split(',').map((host) => `${head}${host}${tail}`);
+}
+
+/** Connects without changing a setting. Of several hosts it takes the first that accepts writes. */
+export async function dial(url: string): Promise<PostgresConnection> {
+  const urls = urlPerHost(url);
+  let failure: unknown;
+  for (const connectionString of urls) {
+    const socket = new Socket();
+    const client = new pg.Client({
+      stream: () => socket,
+      connectionString,
+      pipeline: true,
+      application_name: 'reelhost-gateway',
+      connectionTimeoutMillis: CONNECT_WITHIN_MS,
+      query_timeout: REPLY_WITHIN_MS,
+      keepAlive: true,
+    });
+    client.setTypeParser(INT8, Number);
+    // Its queries fail too. Without a listener a broken connection would end the process.
+    client.on('error', () => undefined);
+    try {
+      await client.connect();
+      if (urls.length === 1 || (await acceptsWrites(client))) return { client, socket };
+      failure ??= new Error(`${client.host} is read-only`);
+    } catch (cause) {
+      // A server's refusal says more than another host's silence.
+      if (!(failure instanceof pg.DatabaseError)) failure = cause;
+    }
+    socket.destroy();
+  }
+  throw failure;
+}
+
+async function acceptsWrites(client: pg.Client): Promise<boolean> {
+  const { rows } = await client.query('SHOW transaction_read_only');
+  return rows[0].transaction_read_only === 'off';
+}
+
+/** Connects for the gateway's work. Without `schema`, the server's search path applies. */
+export async function connectForWork(url: string, schema: string | undefined): Promise<PostgresConnection> {
+  const connection = await dial(url);
+  const path = schema === undefined ? '' : `; SET search_path = ${pg.escapeIdentifier(schema)}`;
+  try {
+    await connection.client.query(SETTINGS + path);
+  } catch (cause) {
+    connection.socket.destroy();
+    throw cause;
+  }
+  return connection;
+}
