@@ -54,12 +54,13 @@ test('other computers are let in with TLS only [RB-NET-04]', async () => {
   const dir = join(await scope.tempDir('gateway'), 'state');
   // The database is missing, so neither gateway gets as far as listening.
   const database = ['--database', `postgres://test@/none?host=${encodeURIComponent(dir)}`];
-  const refusal = async (...more: string[]) => {
+  const refusal = async (code: number, ...more: string[]) => {
     const gateway = spawnReelhost(scope, ['gateway', '--state-dir', dir, '--host', '0.0.0.0', ...database, ...more]);
-    expect((await gateway.exited).code).toBe(78);
+    expect((await gateway.exited).code).toBe(code);
     return gateway.stderr.all.join('\n');
   };
-  expect(await refusal()).toContain('--tls-own');
+  expect(await refusal(78)).toContain('--tls-own');
   // Behind a TLS proxy it passes the check and goes on to its database.
-  expect(await refusal('--public-url', 'https://gateway.example.com')).toContain('PostgreSQL: connect ENOENT');
+  expect(await refusal(75, '--public-url', 'https://gateway.example.com')).toContain('PostgreSQL: connect ENOENT');
+  expect(await refusal(78, '--public-url', 'https://gateway.example.com/reel')).toContain('cannot have a path (/reel)');
 });

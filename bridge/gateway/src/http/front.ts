@@ -202,6 +202,14 @@ export class Front {
     const path = pathOf(request);
     const open = Object.hasOwn(this.parts.open, path) ? this.parts.open[path] : undefined;
     if (open !== undefined) return await open(request, response);
+    if (path === CONNECT_PATH) {
+      response.setHeader('Upgrade', 'websocket');
+      throw new HttpError(
+        426,
+        'upgrade_required',
+        'a proxy does not pass WebSockets; it must forward the Upgrade and Connection headers',
+      );
+    }
     if (!path.startsWith(`${INTERNAL}/`)) throw new HttpError(404, 'not_found', 'there is no such route');
     if (!isOwner) requireToken(request.headers, this.parts.internalToken);
     this.#newcomers.trust(request.socket);

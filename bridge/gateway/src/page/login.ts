@@ -72,7 +72,7 @@ export function requireOwnSite({ headers }: IncomingMessage): void {
     throw new HttpError(
       403,
       'other_site',
-      'the request comes from another site, or a proxy has changed its Host header',
+      'the request comes from another site, or a proxy has changed its Host header (nginx: proxy_set_header Host $http_host)',
     );
   }
 }

@@ -1,0 +1,104 @@
+/** Backup and restore of a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
+import { existsSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { takeStateFolder } from '@reelhost/daemon/private-folder';
+import Sqlite from 'better-sqlite3';
+import { SQLITE_FILE } from './sqlite.js';
+
+/** What a backup holds. */
+export interface BackupContents {
+  readonly bytes: number;
+  readonly devices: number;
+  readonly jobs: number;
+  readonly unfinishedJobs: number;
+}
+
+/** Writes a consistent copy to `file`, also while gateways run. It replaces only an earlier backup. */
+export async function backUp(stateDir: string, file: string): Promise<BackupContents> {
+  const source = join(stateDir, SQLITE_FILE);
+  if (!existsSync(source)) {
+    throw new Error(`${stateDir} has no ${SQLITE_FILE}; check --state-dir, or use pg_dump for a gateway on PostgreSQL`);
+  }
+  if (!existsSync(dirname(file))) throw new Error(`the folder ${dirname(file)} does not exist`);
+  if (existsSync(file) && !isBackup(file)) throw new Error(`${file} exists and is not a backup; name another file`);
+  return await copy(source, file);
+}
+
+/** Makes a backup the database of a stopped gateway. `replaced` is the folder that keeps the previous database. */
+export async function restore(stateDir: string, file: string): Promise<BackupContents & { replaced: string | null }> {
+  if (!existsSync(file)) throw new Error(`${file} does not exist`);
+  takeStateFolder(stateDir);
+  const target = join(stateDir, SQLITE_FILE);
+  let replaced: string | null = null;
+  const contents = await copy(file, target, () => {
+    if (isInUse(target)) throw new Error(`a gateway is using ${stateDir}; stop it first`);
+    // A write-ahead log that stayed would be applied to the restored file.
+    for (const name of ['', '-wal', '-shm'].map((suffix) => SQLITE_FILE + suffix)) {
+      if (!existsSync(join(stateDir, name))) continue;
+      replaced ??= mkdtempSync(join(stateDir, 'replaced-'));
+      renameSync(join(stateDir, name), join(replaced, name));
+    }
+  });
+  return { ...contents, replaced };
+}
+
+/** The copy gets its name only when it is complete and flushed. */
+async function copy(source: string, target: string, beforeRename?: () => void): Promise<BackupContents> {
+  const partial = `${target}.${process.pid}.part`;
+  writeFileSync(partial, '', { mode: 0o600, flag: 'wx' });
+  try {
+    reading(source, (database) => database.prepare('VACUUM INTO ?').run(partial));
+    const contents = contentsOf(partial);
+    await flushFile(partial);
+    beforeRename?.();
+    renameSync(partial, target);
+    await flushFolder(dirname(target));
+    return contents;
+  } catch (cause) {
+    if (!(cause instanceof Sqlite.SqliteError)) throw cause;
+    throw new Error(`cannot copy ${source} as a gateway database: ${cause.message}; nothing has changed`, { cause });
+  } finally {
+    rmSync(partial, { force: true });
+  }
+}
+
+function contentsOf(file: string): BackupContents {
+  const query = `SELECT (SELECT count(*) FROM runner_devices) AS devices, count(*) AS jobs,
+    count(*) - count(finished_at) AS unfinishedJobs FROM runner_jobs`;
+  const counts = reading(file, (database) => database.prepare(query).get()) as Omit<BackupContents, 'bytes'>;
+  return { bytes: statSync(file).size, ...counts };
+}
+
+/** A gateway's own database is in WAL mode, and a backup is not. */
+function isBackup(file: string): boolean {
+  try {
+    contentsOf(file);
+    return reading(file, (database) => database.pragma('journal_mode', { simple: true })) !== 'wal';
+  } catch {
+    return false;
+  }
+}
+
+/** Every open connection in WAL mode holds a shared lock. A damaged file counts as unused. */
+function isInUse(file: string): boolean {
+  if (!existsSync(file)) return false;
+  const database = new Sqlite(file, { timeout: 0 });
+  try {
+    database.exec('PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE');
+    return false;
+  } catch (cause) {
+    return cause instanceof Sqlite.SqliteError && cause.code.startsWith('SQLITE_BUSY');
+  } finally {
+    database.close();
+  }
+}
+
+function reading<T>(file: string, read: (database: Sqlite.Database) => T): T {
+  const database = new Sqlite(file, { readonly: true });
+  try {
+    return read(database);
+  } finally {
+    database.close();
+  }
+}

@@ -1,0 +1,78 @@
+/** Checks a PostgreSQL database when the gateway starts, and names the fix for the usual faults of a set-up. */
+import pg from 'pg';
+import { DatabaseAway } from './database.js';
+import { classify } from './postgres.js';
+import { dial } from './postgres-connection.js';
+
+const CERTIFICATE_FIX = 'name its CA in the URL: ?sslmode=verify-full&sslrootcert=FILE';
+const FIX_BY_CODE: Readonly<Record<string, string>> = {
+  '28P01': 'put the password in PGPASSFILE or PGPASSWORD',
+  '3D000': 'create it with createdb',
+  '3F000': 'an administrator must run: GRANT USAGE, CREATE ON SCHEMA name TO user',
+  '42501':
+    'to create or upgrade its tables, the user must own them, in a schema that exists: GRANT USAGE, CREATE ON SCHEMA name TO user',
+  '42P07': 'another application has a table of this name; keep ours apart with --database-schema reelhost',
+};
+/** Faults that waiting does not fix, although `pg` or a pooler reports them like a lost connection. */
+const SETUP_FAULT =
+  /certificate|password|authentication|no such (?:database|user)|startup parameter|support SSL|Invalid URL|, open '/i;
+
+/**
+ * Refuses a pooler that does not keep sessions, and creates the schema if it is missing.
+ * @throws {DatabaseAway} if a later start may succeed; another error if the set-up must change
+ */
+export async function checkPostgres(url: string, schema: string | undefined): Promise<void> {
+  const clients: pg.Client[] = [];
+  const connect = async (): Promise<pg.Client> => {
+    const { client } = await dial(url);
+    clients.push(client);
+    return client;
+  };
+  try {
+    const client = await connect();
+    if (await keepsSessions(client, await connect())) {
+      if (schema !== undefined) await createSchema(client, schema);
+      return;
+    }
+  } catch (cause) {
+    const { message } = cause as Error;
+    if (!SETUP_FAULT.test(message)) throw classify(cause);
+    const fix = /certificate/i.test(message) ? `; ${CERTIFICATE_FIX}` : fixFor(cause);
+    throw new Error(`PostgreSQL: ${message}${fix}`, { cause });
+  } finally {
+    await Promise.all(clients.map((client) => client.end()));
+  }
+  throw new Error(
+    '--database leads to a pooler in transaction mode, which mixes the prepared statements of its clients; ' +
+      'use pool_mode = session, or connect to PostgreSQL directly',
+  );
+}
+
+/** A transaction pooler gives two clients one server process, or one client several. */
+async function keepsSessions(first: pg.Client, second: pg.Client): Promise<boolean> {
+  const owners = new Map<number, pg.Client>();
+  for (const client of [first, first, second, second, first, second]) {
+    const { pid } = (await client.query('SELECT pg_backend_pid() AS pid')).rows[0];
+    if ((owners.get(pid) ?? client) !== client) return false;
+    owners.set(pid, client);
+  }
+  return owners.size === 2;
+}
+
+/** It looks first, because even `IF NOT EXISTS` needs the right to create. */
+async function createSchema(client: pg.Client, schema: string): Promise<void> {
+  const exists = async (): Promise<boolean> =>
+    (await client.query('SELECT 1 FROM pg_namespace WHERE nspname = $1', [schema])).rowCount === 1;
+  if (await exists()) return;
+  await client.query(`CREATE SCHEMA ${pg.escapeIdentifier(schema)}`).catch(async (cause: unknown) => {
+    // Another gateway may have been faster.
+    if (!(await exists())) throw cause;
+  });
+}
+
+/** What to append to the message of an error at the start. Empty if no fix is known. */
+export function fixFor(error: unknown): string {
+  if (error instanceof DatabaseAway) return '; start the gateway again when its database is up';
+  const fix = error instanceof pg.DatabaseError ? FIX_BY_CODE[error.code ?? ''] : undefined;
+  return fix === undefined ? '' : `; ${fix}`;
+}
