@@ -44,6 +44,16 @@ export function declareGatewayCommands(maker: CommandMaker): void {
   own('devices', 'The hosts that joined: connected, or last seen when?').action(async (options: Flags) => {
     maker.end(await (await import('../gateway/devices.js')).devices({ ...options, color: maker.color }));
   });
+  own('backup', 'Copy its SQLite database to a file, also while it runs.')
+    .argument('<file>', 'the backup; it holds the secrets of the gateway')
+    .action(async (file: string, options: Flags) => {
+      maker.end(await (await import('../gateway/backup.js')).backup(file, options));
+    });
+  own('restore', 'Replace the database of a stopped gateway with a backup.')
+    .argument('<file>', 'the backup')
+    .action(async (file: string, options: Flags) => {
+      maker.end(await (await import('../gateway/backup.js')).restore(file, options));
+    });
   own('revoke', 'Shut a host out.')
     .argument('<device>', 'its name, or the beginning of its id')
     .action(async (device: string, options: Flags) => {

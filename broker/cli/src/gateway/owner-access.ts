@@ -30,7 +30,7 @@ export async function askGateway<T extends Fields>(
   path: string,
   body?: Fields,
 ): Promise<T> {
-  const folder = stateDir === undefined ? join(defaultStateDir(), 'gateway') : expandHome(stateDir);
+  const folder = gatewayFolder(stateDir);
   for (const socket of socketsIn(folder)) {
     const answer = await ask(socket.path, method, path, body);
     if (answer === undefined) continue;
@@ -40,6 +40,11 @@ export async function askGateway<T extends Fields>(
   }
   const advice = 'start it with "reelhost gateway", or name its folder with --state-dir';
   throw new CommandError(ExitCode.notRunning, `no gateway of this user runs with the state in ${folder}: ${advice}`);
+}
+
+/** The gateway's state directory, from `--state-dir`. */
+export function gatewayFolder(stateDir: string | undefined): string {
+  return stateDir === undefined ? join(defaultStateDir(), 'gateway') : expandHome(stateDir);
 }
 
 /** A gateway that was killed leaves its socket behind, so each is tried. */
