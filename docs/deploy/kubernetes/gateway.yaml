@@ -40,6 +40,8 @@ spec:
           env:
             - name: PGPASSWORD
               valueFrom: { secretKeyRef: { name: reelhost, key: database-password } }
+            - name: AWS_REGION
+              value: auto # the bucket's region; an Amazon endpoint names its own
             - name: AWS_ACCESS_KEY_ID
               valueFrom: { secretKeyRef: { name: reelhost, key: bucket-key } }
             - name: AWS_SECRET_ACCESS_KEY
