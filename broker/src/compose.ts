@@ -3,6 +3,7 @@
  * directories, socket. The socket opens last, so no client meets a half-started broker. Order of an end: no more
  * connections, last turn, journal.
  */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -11,10 +12,11 @@ import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive, processMark } from '@reelhost/daemon/processes';
 import { Refusal } from '@reelhost/daemon/refusal';
+import { readGate } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
-import { Engine, type Input, type Settings } from './core/index.js';
+import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
 import { now, SystemEntropy } from './entropy.js';
 import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
@@ -24,12 +26,14 @@ import { lockGuard, socketGuard } from './guards/socket-guard.js';
 import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
 import type { BrokerOptions } from './options.js';
+import { ExecutorSockets, firstPolicy, readPolicyFile } from './policy-file.js';
 import { connectionLimit, SocketServer } from './socket/server.js';
 import { SessionDirectories } from './state/session-directories.js';
 import { SpaceReserve } from './state/space-reserve.js';
 
 /** What must be free beside the reserve before new work is taken again. */
 const RESERVE_MARGIN_BYTES = 1_048_576;
+const GATE_POLL_MS = 500;
 const SPACE_RETRY_MS = 3000;
 /** Connections beyond the limit that may be open while the broker ends others. The system refuses more than that. */
 const LEAVING_CONNECTIONS = 8;
@@ -43,6 +47,7 @@ export async function serveLocked(
   locks: LifeLock[],
   stopRequested: Promise<string>,
 ): Promise<number> {
+  const policy = firstPolicy(options.policy, place.path);
   const { spaceReserveBytes } = options.settings;
   const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES);
   const opened = await openWithSpace(stateDirectory, options, reserve, log, stopRequested);
@@ -52,7 +57,16 @@ export async function serveLocked(
   if (opened.lost !== null) log.error({ event: 'journal.lost', path: opened.path, ...opened.lost });
   const directories = new SessionDirectories(stateDirectory);
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
-  const engine = createEngine(settings, opened, directories);
+  const engine = createEngine(settings, opened, directories, {
+    policy,
+    isPaused: () => !readGate(stateDirectory).isOpen,
+    reloadPolicy: () => {
+      const next = readPolicyFile(options.policy, place.path);
+      if (typeof next === 'string') return next;
+      executorSockets.follow(next).catch((error: Error) => log.error({ event: 'socket.lost', reason: error.message }));
+      return next;
+    },
+  });
   let broken: (code: number) => void = () => undefined;
   const brokenDown = new Promise<number>((resolve) => {
     broken = resolve;
@@ -84,13 +98,23 @@ export async function serveLocked(
     },
     onBroken,
   });
-  const server = new SocketServer(
-    place.path,
-    options.socketMode,
-    settings.maxConnections + LEAVING_CONNECTIONS,
-    (socket) => driver.accept(socket),
-    () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
-  );
+  const serverAt = (path?: string): SocketServer =>
+    new SocketServer(
+      path ?? place.path,
+      options.socketMode,
+      settings.maxConnections + LEAVING_CONNECTIONS,
+      (socket) => driver.accept(socket, path),
+      () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
+    );
+  const server = serverAt();
+  const isLocked = (): boolean => locks[0]?.inPlace === true;
+  const executorSockets = new ExecutorSockets(serverAt, isLocked, log);
+  const gateWatch = {
+    everyMs: GATE_POLL_MS,
+    run: (): void => {
+      if (readGate(stateDirectory).isOpen === engine.view.isPaused) take({ kind: 'gateChanged' });
+    },
+  };
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
@@ -112,7 +136,9 @@ export async function serveLocked(
     diskGuard(reserve, degradation, shrinkWal),
     retention(maintenance, degradation, log),
     lockGuard(locks, log),
-    socketGuard(server, () => locks[0]?.inPlace === true, log),
+    socketGuard(server, isLocked, log),
+    executorSockets,
+    gateWatch,
   ];
   let endChores = (): void => undefined;
   try {
@@ -130,6 +156,7 @@ export async function serveLocked(
     const unclosed = new Set(opened.state.sessions.map(({ id }) => id));
     const swept = directories.sweep((id) => unclosed.has(id), `${opened.generation}`);
     if (swept.directories > 0) log.info({ event: 'sessions.swept', directories: swept.directories });
+    await executorSockets.follow(policy);
     await server.listen();
     if (!options.borrow) noteAddress(stateDirectory, place.path, log);
     journal.onGrown = () => void walWatch.run();
@@ -147,12 +174,14 @@ export async function serveLocked(
     if (typeof ended === 'number') return ended;
     log.info({ event: 'broker.stopping', signal: ended });
     server.close();
+    executorSockets.close();
     await driver.stop();
     log.info({ event: 'broker.stopped' });
     return 0;
   } finally {
     endChores();
     server.close();
+    executorSockets.close();
     driver.abandon();
     const rescued = closeJournal(opened, journalGuard.inPlace, stampOf(new Date()));
     if (rescued !== null) log.error({ event: 'journal.rescued', path: rescued });
@@ -209,6 +238,11 @@ export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,
   directories: SessionDirectories,
+  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused'> = {
+    policy: {},
+    reloadPolicy: () => ({}),
+    isPaused: () => false,
+  },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;
   const sizeOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
@@ -222,6 +256,8 @@ export function createEngine(
       lost: lost?.reason ?? null,
     }),
     isProcessAlive,
+    processMark,
+    ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),
   };
   const identity = { version: ownVersion(import.meta.url), instance, generation, sessionsDir: directories.root };

@@ -131,11 +131,12 @@ export class Driver {
     }, everyMs);
   }
 
-  accept(socket: Socket): void {
+  /** `path`: the executor's own socket, if the peer did not connect to the main one. */
+  accept(socket: Socket, path?: string): void {
     const id = this.#nextConnection++;
     const connection = new Connection(id, socket, this.parts.settings, () => this.#guard(() => this.#release()));
     this.#connections.set(id, connection);
-    this.take({ kind: 'connected', from: id });
+    this.take({ kind: 'connected', from: id, socket: path });
     socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(connection, chunk)));
     socket.on('error', () => undefined);
     socket.on('close', () => {

@@ -17,6 +17,8 @@ export interface BrokerOptions {
   readonly socket?: string;
   readonly socketMode: number;
   readonly stateDir: string;
+  /** The path of the policy file. */
+  readonly policy?: string;
   readonly durability: Durability;
   readonly logLevel: LogLevel;
   /** Only say whether a broker could start with these options. */
@@ -74,6 +76,7 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
     });
   }
   command
+    .option('--policy <file>', 'JSON file with resources and rules for tasks and executors')
     .option('--queue <name=n>', 'queue concurrency of one queue; may be repeated', queueLimit)
     .option('--limit <name=value>', 'sets one of the limits that --limits shows; may be repeated', (text: string) => {
       named = readLimit(text, named);

@@ -3,8 +3,10 @@
  * asked whether it still answers, if it speaks the extension: a plain Tay client need not know `ping`. All this is
  * written at once, not with a turn: a slow disk must not make an executor look silent.
  */
+
 import { ERROR_CODES, encode, encodeError } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
+import { allowedSilenceMs } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
 export class SilenceWatch {
@@ -33,7 +35,9 @@ export class SilenceWatch {
         if (peer.silentSince !== null) take({ kind: 'heard', from: connection.id });
         if (now - heardAt < settings.pingIntervalMs) continue;
       } else if (!wasStopped && (!held.has(connection) || connection.congested)) {
-        const isLate = now - pingedAt >= settings.pongTimeoutMs;
+        // Counted from the ping, which follows the start of the silence and is sent anew after the host has slept.
+        const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
+        const isLate = now - pingedAt >= Math.max(settings.pongTimeoutMs, declaredMs);
         if (isLate && peer.silentSince === null) {
           take({ kind: 'silent', from: connection.id, silentMs: Math.round(now - heardAt) });
         }

@@ -2,7 +2,7 @@
  * The core on a bench: no process, no socket, a journal in memory. The clock stands still until a test moves it. The
  * bench collects the messages of each connection. {@link CoreBench.crash} starts a new core from the journal.
  */
-import { parseRequest, readEnvelopeText } from '@reelhost/protocol';
+import { type HostPolicy, parseRequest, readEnvelopeText } from '@reelhost/protocol';
 import {
   DEFAULT_SETTINGS,
   type Effect,
@@ -22,6 +22,9 @@ export interface Sent {
 export class CoreBench {
   #engine: Engine;
   readonly #journal = new Journal(':memory:', 'normal');
+  paused = false;
+  /** Raise it, and every process id means another process. */
+  boots = 0;
   readonly alive = new Set<number>();
   /** Ids of the session directories that were made. */
   readonly directories = new Set<string>();
@@ -40,9 +43,23 @@ export class CoreBench {
   #nextConnection = 1;
   #nextRequest = 1;
 
-  constructor(settings: Partial<Settings> = {}) {
+  constructor(
+    settings: Partial<Settings> = {},
+    public policy: HostPolicy = {},
+  ) {
     this.#settings = { ...DEFAULT_SETTINGS, ...settings };
     this.#engine = this.#newEngine();
+  }
+
+  get journal(): Journal {
+    return this.#journal;
+  }
+
+  /** The broker stops on a signal and starts again. */
+  restart(): void {
+    this.#take({ kind: 'drain' });
+    this.turn();
+    this.crash();
   }
 
   get wall(): number {
@@ -223,6 +240,10 @@ export class CoreBench {
     const world = {
       facts: () => ({ durability: 'full', bytes: 0, wal_bytes: 0, finished: {}, set_aside: null, lost: null }) as const,
       isProcessAlive: (pid: number) => this.alive.has(pid),
+      processMark: (pid: number) => (this.alive.has(pid) ? `boot-${this.boots}` : null),
+      isPaused: () => this.paused,
+      policy: this.policy,
+      reloadPolicy: () => this.policy,
       makeDirectory: (sessionId: string) => {
         if (this.noDirectories) throw new Error('no directory can be made');
         this.directories.add(sessionId);

@@ -4,6 +4,7 @@
  * The driver commits the records in one transaction. Only then it carries out the effects, in order: nothing is visible
  * before it is durable.
  */
+import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
 import type { ConnectionId } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
@@ -42,6 +43,10 @@ export type Effect =
 /** What must be durable before the effects of the turn are carried out. */
 export interface Records {
   readonly jobs: Set<Job>;
+  /** Ids of finished jobs that `retry` has replaced. */
+  readonly replacedJobs: string[];
+  /** Leftovers by execution id. Null: it has ended. */
+  readonly holds: Map<string, Hold | null>;
   readonly sessions: Set<Session>;
   readonly schedules: Set<Schedule>;
   /** Finished jobs of sessions of which only the id is kept from now on. */
@@ -51,9 +56,17 @@ export interface Records {
 }
 
 export function noRecords(): Records {
-  return { jobs: new Set(), sessions: new Set(), schedules: new Set(), tombstones: [], forgottenSchedules: [] };
+  return {
+    jobs: new Set(),
+    replacedJobs: [],
+    holds: new Map(),
+    sessions: new Set(),
+    schedules: new Set(),
+    tombstones: [],
+    forgottenSchedules: [],
+  };
 }
 
 export function isNothing(records: Records): boolean {
-  return Object.values(records).every((list: Iterable<unknown>) => [...list].length === 0);
+  return Object.values(records).every((list: Iterable<unknown>) => list[Symbol.iterator]().next().done);
 }

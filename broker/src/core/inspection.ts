@@ -1,15 +1,26 @@
 /** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/reference/local-protocol.md */
+
 import { type Inspect, JOB_STATES, SESSION_STATES } from '@reelhost/protocol';
-import { errorText, FIELD_LEVELS, fitsPlainClient, jobSummary, jobText, nestedErrorText } from './jobs/job-view.js';
+import {
+  courseFields,
+  errorText,
+  FIELD_LEVELS,
+  fitsPlainClient,
+  jobSummary,
+  jobText,
+  needsFields,
+  nestedErrorText,
+} from './jobs/job-view.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
-import { scheduleText } from './model/schedule.js';
+import { scheduleDetails } from './model/schedule.js';
 import { sessionText } from './model/session.js';
 import { spaceView } from './new-work.js';
 import { runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
+import { resourcesView, waitingView } from './sharing/waiting.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -40,9 +51,9 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
     case 'stats':
       return answer(core, peer, request, statsText(core), null);
     case 'resources':
-      return refuse(core, peer, request, 'invalid_inspect', 'this broker has no resources');
+      return answer(core, peer, request, JSON.stringify(resourcesView(core)), null);
     case 'runtimes':
-      return answer(core, peer, request, runtimesText(core), null);
+      return answer(core, peer, request, runtimesText(core, '', true), null);
     case 'job':
       return inspectJob(core, peer, request);
     case 'jobs':
@@ -64,7 +75,7 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
       const left = all.filter(({ id }) => id > (request.cursor ?? ''));
       const page = left.slice(0, request.limit);
       const more = left.length > page.length ? (page.at(-1)?.id ?? null) : null;
-      return answer(core, peer, request, `[${page.map(scheduleText).join(',')}]`, more);
+      return answer(core, peer, request, `[${page.map(scheduleDetails).join(',')}]`, more);
     }
   }
 }
@@ -89,7 +100,8 @@ function jobsPage(core: Core, request: Inspect): [string, string | null] {
   let room = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT) - ENVELOPE_BYTES;
   let last = '';
   for (const job of page.jobs) {
-    const text = jobSummary(core, core.jobs.get(job.id) ?? job, sessionOf(core, job));
+    const current = core.jobs.get(job.id) ?? job;
+    const text = jobSummary(core, current, sessionOf(core, job) + sharingOf(core, current));
     if (texts.length > 0 && text.length > room) return [`[${texts.join(',')}]`, last];
     room -= text.length;
     texts.push(text);
@@ -105,6 +117,17 @@ function sessionOf(core: Core, { definition }: Job): string {
   return `,"session":{"state":"${session.state}","opened_at":${session.openedAt},"labels":${session.labels}}`;
 }
 
+/** The members that say when a job may run. Defaults are left out. */
+function sharingOf(core: Core, job: Job): string {
+  const { priority, after, needs, cwd } = job.definition;
+  const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
+  let text = needsFields(job.execution?.terms.needs ?? needs);
+  if (priority !== 0) text += `,"priority":${priority}`;
+  if (after.length > 0) text += `,"after":${JSON.stringify(after)}`;
+  if (cwd !== null) text += `,"cwd":${JSON.stringify(cwd)}`;
+  return waiting === undefined ? text : `${text},"waiting":${JSON.stringify(waiting)}`;
+}
+
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {
   const cursor = nextCursor === null ? 'null' : JSON.stringify(nextCursor);
   const fields = `,"what":"${request.what}","data":${data},"next_cursor":${cursor}`;
@@ -116,7 +139,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   if (job === null) return;
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(job.error);
-  const more = `,"created_at":${job.createdAt},"interruptions":${job.interruptions},"timeout_ms":${job.definition.timeoutMs},"error":${error}`;
+  const more = `${courseFields(job)}${sharingOf(core, job)},"interruptions":${job.interruptions},"timeout_ms":${job.definition.timeoutMs},"error":${error}`;
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 

@@ -8,6 +8,14 @@ export function findJob(core: Core, id: string): Job | 'expired' | null {
   return core.jobs.get(id) ?? core.recent.get(id) ?? core.archive.findJob(id);
 }
 
+/** The same without the jobs that retention has removed and only memory still has. */
+export function findDurableJob(core: Core, id: string): Job | 'expired' | null {
+  const recent = core.recent.get(id);
+  return (
+    core.jobs.get(id) ?? (recent !== undefined && core.records.jobs.has(recent) ? recent : core.archive.findJob(id))
+  );
+}
+
 /** The job that a request asks for. Null if there is none or its result is no longer kept: the request is refused. */
 export function keptJob(core: Core, peer: Peer, request: Asking, id: string): Job | null {
   const job = findJob(core, id);

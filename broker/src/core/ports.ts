@@ -1,5 +1,5 @@
-/** What the core may ask while it decides. It changes nothing, except that it makes directories. */
-import type { Inspect } from '@reelhost/protocol';
+/** What the core may ask while it decides. It changes nothing, except that it makes directories and sockets. */
+import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { Job, JsonText } from './model/job.js';
 import type { Session } from './model/session.js';
 
@@ -9,6 +9,8 @@ export interface Archive {
   findJob(id: string): Job | 'expired' | null;
   readArgs(job: StoredPayload): JsonText;
   readResult(job: Job): JsonText | null;
+  /** Ids of the jobs that name this one in `after` and have not succeeded, oldest first. */
+  dependentsOf(id: string): string[];
   findSession(id: string): Session | null;
   /** Newest first. All jobs, those that ended in a state, or those of the session `id` or whose id begins with it. */
   listJobs(asked: PageRequest): JobPage;
@@ -29,6 +31,14 @@ export type SessionPage = { readonly sessions: Session[]; readonly nextCursor: s
 export interface World {
   facts(): JournalFacts;
   isProcessAlive(pid: number): boolean;
+  /** When a process started, or null if it does not run. */
+  processMark(pid: number): string | null;
+  /** Whether the work gate is closed. */
+  isPaused(): boolean;
+  /** The policy at the start. */
+  readonly policy: HostPolicy;
+  /** Reads the policy again and opens its sockets. Returns a sentence if it is wrong. */
+  reloadPolicy(): HostPolicy | string;
   /** Makes the directory of a session. One that is there already is kept. @throws the error of the file system */
   makeDirectory(sessionId: string): void;
 }

@@ -3,22 +3,27 @@
  * extension can be resumed for a while. Jobs on a plain Tay connection were interrupted by the end of the broker, as
  * Tay documents.
  */
+
 import { limitTime } from './jobs/cancellation.js';
+import { link } from './jobs/dependencies.js';
 import { beginExecution } from './jobs/executions.js';
 import { interrupt, jobDue, makeReady } from './jobs/settlement.js';
 import { awaitSecrets } from './jobs/submission.js';
 import { Execution } from './model/execution.js';
-import type { Job } from './model/job.js';
+import type { Hold } from './model/hold.js';
+import { type Job, NO_TERMS } from './model/job.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import { waitForExecutor } from './peers/absent-executors.js';
 import { forgetEnded, restoreSchedule } from './schedules/schedules.js';
 import { keepLost, watchPinned } from './sessions/sessions.js';
+import { awaitEnd } from './sharing/holds.js';
 import { after, type Core, log, loggedIds } from './state.js';
 
 /** Everything unfinished in a journal, in the order of the journal. */
 export interface StoredState {
   readonly jobs: readonly Job[];
+  readonly holds: readonly Hold[];
   readonly sessions: readonly Session[];
   readonly schedules: readonly Schedule[];
 }
@@ -33,28 +38,36 @@ export function restore(core: Core, stored: StoredState): void {
   ended.sort((a, b) => (a.cancelledAt ?? 0) - (b.cancelledAt ?? 0));
   for (const schedule of ended) core.endedSchedules.add(schedule.id);
   forgetEnded(core);
+  for (const hold of stored.holds) {
+    core.holds.set(hold.run.executionId, hold);
+    awaitEnd(core, hold);
+  }
+  // The graph comes first, because restoring an execution can end its job.
+  for (const job of stored.jobs) core.jobs.set(job.id, job);
+  for (const job of stored.jobs) link(core, job);
   const waiting: Job[] = [];
+  const running: Job[] = [];
   for (const job of stored.jobs) {
-    core.jobs.set(job.id, job);
     if (job.args !== null) core.residentArgsBytes += job.argsBytes;
     const session = core.sessions.get(job.definition.sessionId ?? '');
     if (session !== undefined) session.running = job;
     if (job.secrets === 'missing') awaitSecrets(core, job);
-    if (job.state === 'executing') restoreExecution(core, job, session ?? null);
-    else waiting.push(job);
+    (job.state === 'executing' ? running : waiting).push(job);
   }
   waiting.sort((a, b) => (a.dueAt ?? a.createdAt) - (b.dueAt ?? b.createdAt) || a.seq - b.seq);
   for (const job of waiting) restoreWaiting(core, job);
+  for (const job of running) restoreExecution(core, job, core.sessions.get(job.definition.sessionId ?? '') ?? null);
   restoreSessions(core);
 }
 
 /** Replaces an execution that is missing in a damaged journal. */
-const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false };
+const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, terms: NO_TERMS };
 
 function restoreExecution(core: Core, job: Job, session: Session | null): void {
   const stored = job.execution ?? { ...LOST, executionId: `lost.${job.id}`, startedAt: core.now.wall };
   const { executionId: id, runtimeId, pid, extension, idempotent, startedAt } = stored;
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, job, session, null);
+  execution.terms = stored.terms;
   const elapsed = Math.min(job.definition.timeoutMs, Math.max(0, core.now.wall - startedAt));
   beginExecution(core, execution);
   limitTime(core, execution, job.definition.timeoutMs - elapsed);
@@ -65,6 +78,7 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
 
 function restoreWaiting(core: Core, job: Job): void {
   if (job.state === 'available' || job.dueAt === null) {
+    if (job.blockers > 0) return;
     job.state = 'available';
     return makeReady(core, job);
   }

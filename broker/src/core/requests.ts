@@ -1,11 +1,14 @@
 /** Requests of connections: which one goes where, and when a connection may send which. */
+
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { inspect, result, status } from './inspection.js';
 import { cancelJob } from './jobs/cancellation.js';
+import { retryJob } from './jobs/retry.js';
 import { brokerError } from './jobs/settlement.js';
 import { enqueue } from './jobs/submission.js';
 import { watch } from './jobs/subscribers.js';
 import type { Peer } from './model/peer.js';
+import { executorExited } from './peers/absent-executors.js';
 import { hello } from './peers/hello.js';
 import { registerTasks, unregisterTasks, watchRegistry } from './peers/registry.js';
 import {
@@ -19,6 +22,7 @@ import {
 } from './peers/reports.js';
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
 import { closeSession, openSession } from './sessions/sessions.js';
+import { reloadPolicy } from './sharing/policy.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
 
 /** A whole frame whose request breaks a rule of its type. */
@@ -92,11 +96,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   watch,
   watch_registry: watchRegistry,
   inspect,
-  retry: notYet,
-  reload_policy: notYet,
-  executor_exited: notYet,
+  retry: retryJob,
+  reload_policy: reloadPolicy,
+  executor_exited: executorExited,
 };
-
-function notYet(core: Core, peer: Peer, request: Request): void {
-  refuse(core, peer, request, 'unknown_message', `this broker does not serve ${request.type}`);
-}

@@ -2,10 +2,13 @@
  * The state of a broker, and the few operations that every part of the core uses: recording, replying, logging. This
  * file makes no decisions.
  */
+
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';
 import { type Effect, noRecords } from './effects.js';
 import type { Execution } from './model/execution.js';
+import type { Hold } from './model/hold.js';
 import type { Job } from './model/job.js';
+import { type Needs, Policy } from './model/needs.js';
 import type { ConnectionId, Peer, Servers } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
@@ -58,6 +61,15 @@ export class Core {
   readonly executing = new Map<string, number>();
   /** Every execution that holds a slot or waits for its executor to come back. */
   readonly executions = new Map<string, Execution>();
+  /** By execution id. */
+  readonly holds = new Map<string, Hold>();
+  /** What waiting jobs kept from later ones in the last round of dispatching. */
+  claims: { readonly job: Job; readonly needs: Needs }[] = [];
+  policy: Policy;
+  /** The work gate is closed. */
+  isPaused: boolean;
+  /** How many jobs a named executor had when its connection ended, until its supervisor asks. */
+  readonly jobsAtExit = new Map<string, number>();
   /** Sessions that are being closed and still have their directories. */
   readonly closing = new Set<Session>();
   /** Lost sessions that are not closed yet, oldest first. */
@@ -108,6 +120,8 @@ export class Core {
     // Executors outlive a broker. A new journal has never had any.
     this.ownersAwayUntil = identity.generation > 1 ? now.mono + settings.resumeWindowMs : Number.NEGATIVE_INFINITY;
     this.startedAt = now.mono;
+    this.policy = new Policy(world.policy);
+    this.isPaused = world.isPaused();
   }
 }
 

@@ -6,6 +6,7 @@
  * A turn whose records cannot be committed stays open: it takes further inputs, and the next `endTurn` returns all of
  * it.
  */
+
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
@@ -18,11 +19,12 @@ import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
+import { readGate, renewTerms } from './sharing/policy.js';
 import { Core, type Degraded, hangUp } from './state.js';
 
 /** What the shell reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
-  | { readonly kind: 'connected'; readonly from: ConnectionId }
+  | { readonly kind: 'connected'; readonly from: ConnectionId; readonly socket?: string | undefined }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
   /** An executor has not answered a `ping` in time; it was last heard `silentMs` ago. */
   | { readonly kind: 'silent'; readonly from: ConnectionId; readonly silentMs: number }
@@ -36,17 +38,19 @@ export type Input =
   /** New work is refused from now on, or no longer (null). */
   | { readonly kind: 'degraded'; readonly degraded: Degraded | null }
   | { readonly kind: 'spaceMeasured'; readonly freeBytes: number }
+  | { readonly kind: 'gateChanged' }
   /** The broker stops: it takes no new work and starts nothing. */
   | { readonly kind: 'drain' }
   /** Deadlines may have passed. */
   | { readonly kind: 'time' };
 
 /** What the shell may see of a connection. */
-export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince'>;
+export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince' | 'inFlight' | 'rules' | 'silenceMs'>;
 
 /** What the shell may see of the state. `records` and `effects` are those of the open turn. */
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
+  readonly isPaused: boolean;
   readonly executions: { readonly size: number };
   readonly records: { readonly jobs: { readonly size: number } };
   readonly effects: readonly Effect[];
@@ -74,7 +78,9 @@ export class Engine {
     core.now = now;
     switch (input.kind) {
       case 'connected':
-        return peerConnected(core, input.from);
+        return peerConnected(core, input.from, input.socket ?? null);
+      case 'gateChanged':
+        return readGate(core);
       case 'directoryRemoved':
         return directoryRemoved(core, input.sessionId);
       case 'spaceMeasured':
@@ -85,6 +91,7 @@ export class Engine {
         return;
       case 'drain':
         core.draining = true;
+        for (const execution of core.executions.values()) renewTerms(core, execution);
         return;
       case 'time':
         return core.timers.run(now);

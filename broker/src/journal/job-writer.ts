@@ -2,13 +2,23 @@
  * Writes jobs to the journal: a row for a new job, a row for its end, and updates in between. It works within the
  * caller's transaction. The rows can be read after {@link JobWriter.finish}.
  */
-import type { Job } from '../core/index.js';
+import { hasFailed, type Job } from '../core/index.js';
 import type { Frontier } from './frontier.js';
-import { executionText, JOB_COLUMNS, STATE_NUMBER } from './rows.js';
+import { executionText, JOB_COLUMNS, STATE_NUMBER, termsText } from './rows.js';
 import { INLINE_BYTES } from './schema.js';
 import { RowBatch, type Sql } from './statements.js';
 
-const RARE_COLUMNS = ['delay_ms', 'run_at', 'due_at', 'session_id', 'error'];
+const RARE_COLUMNS = ['delay_ms', 'run_at', 'due_at', 'session_id', 'error', 'terms'];
+
+const UNLINK = 'DELETE FROM dependencies WHERE child = ?';
+
+/** Removes all rows of a job. Returns the state of its outcome, if it had one. */
+export function deleteJob(sql: Sql, seq: number): number | undefined {
+  sql('DELETE FROM payloads WHERE key IN (?, ?)').run(seq * 2, seq * 2 + 1);
+  sql('DELETE FROM jobs WHERE seq = ?').run(seq);
+  sql(UNLINK).run(seq);
+  return sql('DELETE FROM outcomes WHERE seq = ? RETURNING state').pluck().get(seq) as number | undefined;
+}
 
 export class JobWriter {
   /** Most jobs start at once and need no rare columns. Their rows are a tenth cheaper. */
@@ -37,6 +47,7 @@ export class JobWriter {
     const result = this.#inline(seq * 2 + 1, job.result);
     this.#outcomes.add([seq, state, completedAt, resultBytes, errorOf(job), result, failure]);
     this.frontier.settled(seq);
+    if (job.definition.after.length > 0 && !hasFailed(job)) this.sql(UNLINK).run(seq);
   }
 
   /** Writes the remaining rows, so that they can be read. @throws SqliteError */
@@ -52,14 +63,22 @@ export class JobWriter {
     const { seq, id, attempt, createdAt, dueAt } = job;
     const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId } = job.definition;
     const state = STATE_NUMBER[job.state] as number;
-    const needsSecrets = job.secrets === null ? 0 : 1;
+    const needsSecrets = job.hasSecrets ? 1 : 0;
     const args = this.#inline(seq * 2, job.args);
-    const isPlain = delayMs === null && runAt === null && dueAt === null && sessionId === null && job.error === null;
+    const terms = termsText(job);
+    const isPlain =
+      terms === null &&
+      delayMs === null &&
+      runAt === null &&
+      dueAt === null &&
+      sessionId === null &&
+      job.error === null;
     const rows = isPlain ? this.#plainJobs : this.#jobs;
     this.frontier.added(seq);
     rows.add([seq, id, task, queue, state, attempt, maxAttempts, timeoutMs, createdAt, job.interruptions]);
-    rows.add([needsSecrets, executionText(job), job.argsBytes, args]);
-    if (!isPlain) rows.add([delayMs, runAt, dueAt, sessionId, errorOf(job)]);
+    rows.add([needsSecrets, executionText(job.execution), job.argsBytes, args]);
+    if (!isPlain) rows.add([delayMs, runAt, dueAt, sessionId, errorOf(job), terms]);
+    for (const parent of job.definition.after) this.sql('INSERT INTO dependencies VALUES (?, ?)').run(parent, seq);
   }
 
   /** Updates the job's row. A completed job needs no update, because its outcome has all that changed. */
@@ -70,7 +89,7 @@ export class JobWriter {
     const hasEnded = job.completedAt === null ? 0 : 1;
     this.sql(
       'UPDATE jobs SET state = ?, attempt = ?, due_at = ?, interruptions = ?, execution = iif(?, execution, ?), error = ? WHERE seq = ?',
-    ).run(state, attempt, dueAt, interruptions, hasEnded, executionText(job), errorOf(job), seq);
+    ).run(state, attempt, dueAt, interruptions, hasEnded, executionText(job.execution), errorOf(job), seq);
   }
 
   /** Returns a short text for the row itself. Writes a long one to `payloads` and returns null. */

@@ -13,6 +13,7 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import SQLite, { type Database } from 'better-sqlite3';
 import type {
   Archive,
+  Hold,
   Job,
   JobPage,
   JsonText,
@@ -26,10 +27,10 @@ import type {
 } from '../core/index.js';
 import { Census } from './census.js';
 import { Frontier } from './frontier.js';
-import { JobWriter } from './job-writer.js';
+import { deleteJob, JobWriter } from './job-writer.js';
 import { listJobs, listSessions } from './listing.js';
 import { LogSync } from './log-sync.js';
-import { type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
+import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
 import { type Sql, statementsOf } from './statements.js';
 
@@ -108,12 +109,15 @@ export class Journal implements Archive {
    */
   commit(records: Records): void {
     const buried: number[] = [];
+    const replaced: number[] = [];
     this.#sql('BEGIN IMMEDIATE').run();
     try {
       const gone = this.#laterClaim();
       if (gone !== null) throw gone;
       // Deletions come first, because this turn may have used the same id again.
       for (const id of records.forgottenSchedules) this.#sql('DELETE FROM schedules WHERE id = ?').run(id);
+      for (const id of records.replacedJobs) this.#deleteJob(id, replaced);
+      for (const [id, hold] of records.holds) this.#writeHold(id, hold);
       for (const job of records.jobs) this.#jobs.write(job);
       this.#jobs.finish();
       for (const session of records.sessions) this.#writeSession(session);
@@ -127,6 +131,7 @@ export class Journal implements Archive {
       throw error;
     }
     this.#frontier.committed();
+    this.census.removed(replaced);
     this.census.written(records.jobs);
     for (const job of records.jobs) this.#written += job.argsBytes + job.resultBytes;
     if (this.#written > GROWN_BYTES) {
@@ -134,6 +139,28 @@ export class Journal implements Archive {
       this.onGrown();
     }
     this.census.buried(buried);
+  }
+
+  #deleteJob(id: string, states: number[]): void {
+    const row = this.#jobRow(id);
+    if (row === undefined) return;
+    const state = deleteJob(this.#sql, row.seq);
+    if (state === undefined) this.#frontier.settled(row.seq);
+    else states.push(state);
+  }
+
+  #writeHold(id: string, hold: Hold | null): void {
+    if (hold === null) this.#sql('DELETE FROM holds WHERE id = ?').run(id);
+    else {
+      const { run, jobId, task, timeoutMs } = hold;
+      this.#sql('INSERT OR REPLACE INTO holds VALUES (?, ?, ?, ?, ?)').run(
+        id,
+        executionText(run),
+        jobId,
+        task,
+        timeoutMs,
+      );
+    }
   }
 
   #writeSession(session: Session): void {
@@ -197,6 +224,11 @@ export class Journal implements Archive {
     return kept?.result ?? null;
   }
 
+  dependentsOf(id: string): string[] {
+    const text = 'SELECT id FROM dependencies CROSS JOIN jobs ON seq = child WHERE parent = ? ORDER BY child';
+    return this.#sql(text).pluck().all(id) as string[];
+  }
+
   findSession(id: string): Session | null {
     const row = this.#sql('SELECT * FROM sessions WHERE id = ?').get(id);
     return row === undefined ? null : sessionOf(row);
@@ -225,7 +257,8 @@ export class Journal implements Archive {
       return session;
     });
     const scheduleRows = this.database.prepare('SELECT * FROM schedules ORDER BY id').all();
-    return { jobs, sessions, schedules: scheduleRows.map(scheduleOf) };
+    const holds = this.database.prepare('SELECT * FROM holds').all().map(holdOf);
+    return { jobs, sessions, holds, schedules: scheduleRows.map(scheduleOf) };
   }
 
   /** Detects a truncated file. @throws SyntaxError */

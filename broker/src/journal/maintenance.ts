@@ -4,10 +4,12 @@
  *
  * It never removes unfinished jobs. Jobs of an open session also stay, because the broker must still answer for their
  * ids. If the journal is too large, finished jobs of open sessions lose their large arguments. A repeated id still gets
- * the result.
+ * the result. A dependency stays until the jobs that name it have succeeded or are gone.
  */
+
 import type { Database } from 'better-sqlite3';
 import { Census } from './census.js';
+import { deleteJob } from './job-writer.js';
 import { type Sql, statementsOf } from './statements.js';
 
 export interface Retention {
@@ -72,12 +74,7 @@ export class Maintenance {
     const dropped = this.database
       .transaction((): number => {
         const jobs = this.#finished(before, limit);
-        for (const seq of jobs) {
-          this.#sql('DELETE FROM payloads WHERE key IN (?, ?)').run(seq * 2, seq * 2 + 1);
-          const state = this.#sql('DELETE FROM outcomes WHERE seq = ? RETURNING state').pluck().get(seq);
-          removed.push(state as number);
-          this.#sql('DELETE FROM jobs WHERE seq = ?').run(seq);
-        }
+        for (const seq of jobs) removed.push(deleteJob(this.#sql, seq) as number);
         if (jobs.length > 0 || before === Number.MAX_SAFE_INTEGER) return jobs.length;
         const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
         return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, limit).changes;
@@ -87,9 +84,10 @@ export class Maintenance {
     return dropped;
   }
 
-  /** Numbers of jobs that ended before a time, without those of open sessions. */
+  /** Numbers of jobs that ended before a time, without dependencies and those of open sessions. */
   #finished(before: number, limit: number): number[] {
     const text = `SELECT outcomes.seq FROM outcomes CROSS JOIN jobs USING (seq) WHERE completed_at < ?
+      AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND (session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL)) ORDER BY completed_at LIMIT ?`;
     return this.#sql(text).pluck().all(before, limit) as number[];
   }

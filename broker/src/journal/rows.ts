@@ -1,21 +1,31 @@
 /** Converts between rows of the journal and objects of the core. */
 import { JOB_STATES, quote } from '@reelhost/protocol';
 import {
+  type ExecutionTerms,
+  Hold,
   Job,
   type JobDefinition,
   type JobError,
+  NO_DEPENDENCIES,
+  NO_TERMS,
   Schedule,
   type ScheduleDefinition,
   Session,
   type StoredExecution,
 } from '../core/index.js';
 
+/** `jobs.terms`, which is null for most jobs. */
+type JobTerms = Pick<JobDefinition, 'priority' | 'after' | 'needs' | 'cwd'> & { readonly spent: number };
+
+const PLAIN_JOB: JobTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
+
 /** A row of `jobs` and its outcome, with the names of the core. An unfinished job has no outcome: it is null. */
 export interface JobRow
-  extends JobDefinition,
+  extends Omit<JobDefinition, keyof JobTerms>,
     Pick<Job, 'seq' | 'id' | 'attempt' | 'createdAt' | 'dueAt' | 'interruptions' | 'argsBytes' | 'args'>,
     Pick<Job, 'completedAt' | 'result' | 'failure'> {
   readonly state: number;
+  readonly terms: string | null;
   readonly needsSecrets: number;
   readonly execution: string | null;
   readonly error: string | null;
@@ -28,7 +38,7 @@ export interface JobRow
 export const JOB_COLUMNS = [
   ...['seq', 'id', 'task', 'queue', 'state', 'attempt', 'max_attempts', 'timeout_ms', 'delay_ms', 'run_at'],
   ...['created_at', 'due_at', 'interruptions', 'session_id', 'needs_secrets', 'execution', 'error'],
-  ...['args_bytes', 'args'],
+  ...['args_bytes', 'args', 'terms'],
 ];
 
 /** The name that the core has for a column: `openedAt` for `opened_at`. */
@@ -67,13 +77,22 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
   JOB_STATES.map((state, number) => [state, number]),
 );
 
+export function termsText({ definition, spentAttempts: spent }: Job): string | null {
+  const { priority, after, needs, cwd } = definition;
+  if (priority === 0 && after.length === 0 && needs === null && cwd === null && spent === 0) return null;
+  return JSON.stringify({ priority, after, needs, cwd, spent } satisfies JobTerms);
+}
+
 export function jobOf(row: JobRow): Job {
   const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, endState } = row;
-  const definition = { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId };
+  const { priority, after, needs, cwd, spent } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
+  const definition = { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, priority, after, needs, cwd };
   const job = new Job(row.seq, row.id, definition, row.createdAt, row.args, row.argsBytes);
   const error = endState === null ? row.error : row.endError;
   job.state = JOB_STATES[endState ?? row.state] ?? 'discarded';
   job.attempt = row.attempt;
+  job.spentAttempts = spent;
+  job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;
   job.completedAt = row.completedAt;
@@ -81,7 +100,7 @@ export function jobOf(row: JobRow): Job {
   job.error = error === null ? null : (JSON.parse(error) as JobError);
   job.result = row.result;
   job.failure = row.failure;
-  const execution = executionOf(row);
+  const execution = row.execution === null ? null : executionOf(row.execution);
   job.startedAt = execution?.startedAt ?? null;
   // That of an ended job stays in its row.
   if (endState === null) job.execution = execution;
@@ -90,26 +109,25 @@ export function jobOf(row: JobRow): Job {
   return job;
 }
 
-/** `[executionId, runtimeId, pid, extension, idempotent, startedAt]`. The first releases wrote an object instead. */
-type ExecutionText = readonly [string, string, number | null, boolean, boolean, number];
+/** `[executionId, runtimeId, pid, extension, idempotent, startedAt, terms?]`. The first releases wrote an object instead. */
+type ExecutionText = readonly [string, string, number | null, boolean, boolean, number, ExecutionTerms?];
 
-function executionOf(row: JobRow): StoredExecution | null {
-  if (row.execution === null) return null;
-  const stored = JSON.parse(row.execution) as ExecutionText | StoredExecution;
-  if ('executionId' in stored) return stored;
-  const [executionId, runtimeId, pid, extension, idempotent, startedAt] = stored;
-  return { executionId, runtimeId, pid, extension, idempotent, startedAt };
+function executionOf(text: string): StoredExecution {
+  const stored = JSON.parse(text) as ExecutionText | StoredExecution;
+  if ('executionId' in stored) return { ...stored, terms: NO_TERMS };
+  const [executionId, runtimeId, pid, extension, idempotent, startedAt, terms = NO_TERMS] = stored;
+  return { executionId, runtimeId, pid, extension, idempotent, startedAt, terms };
 }
 
-export function executionText(job: Job): string | null {
-  const { execution } = job;
+export function executionText(execution: StoredExecution | null): string | null {
   if (execution === null) return null;
-  const { executionId, runtimeId, pid, extension, idempotent, startedAt } = execution;
+  const { executionId, runtimeId, pid, extension, idempotent, startedAt, terms } = execution;
+  const more = terms === NO_TERMS ? '' : `,${JSON.stringify(terms)}`;
   // Built by hand for speed, because every job needs it once. The broker makes execution ids, so they need no escaping.
-  return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt}]`;
+  return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt}${more}]`;
 }
 
-/** A whole row of `sessions` or `schedules`, with the names of the core. */
+/** A whole row of `sessions`, `holds` or `schedules`, with the names of the core. */
 function renamed(row: unknown): unknown {
   return Object.fromEntries(Object.entries(row as object).map(([column, value]) => [fieldOf(column), value]));
 }
@@ -122,4 +140,9 @@ export function sessionOf(row: unknown): Session {
 export function scheduleOf(row: unknown): Schedule {
   const { id, definition, ...state } = renamed(row) as Schedule & { readonly definition: string };
   return Object.assign(new Schedule(id, JSON.parse(definition) as ScheduleDefinition), state);
+}
+
+export function holdOf(row: unknown): Hold {
+  const { execution, jobId, task, timeoutMs } = renamed(row) as Hold & { readonly execution: string };
+  return Object.assign(new Hold(executionOf(execution), jobId, task, timeoutMs), { isLeftover: true });
 }

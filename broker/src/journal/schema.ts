@@ -14,6 +14,9 @@ import type { Database } from 'better-sqlite3';
  * A job without an outcome is unfinished. `meta.frontier` divides the jobs, so that a start finds the unfinished ones
  * without a walk over the history. `open_jobs` lists the unfinished jobs before the frontier. A start reads all jobs
  * after it, a thousand at most. See {@link Frontier}.
+ *
+ * `dependencies` links the id of a job to the number of each job that names it in `after` and has not succeeded.
+ * `holds` has the executions that may still run although their jobs have gone on without them.
  */
 const MIGRATIONS: readonly string[] = [
   `CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
@@ -57,6 +60,11 @@ const MIGRATIONS: readonly string[] = [
      FROM (SELECT ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) AS text))
    WHERE state = 4 AND (failure = 'its program ended with an error' OR (failure IS NULL
      AND ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) GLOB '*"exitCode":-[1-9]*'));`,
+  `ALTER TABLE jobs ADD COLUMN terms TEXT;
+   CREATE TABLE dependencies (parent TEXT NOT NULL, child INTEGER NOT NULL, PRIMARY KEY (parent, child)) WITHOUT ROWID;
+   CREATE INDEX dependencies_by_child ON dependencies (child);
+   CREATE TABLE holds (
+     id TEXT PRIMARY KEY, execution TEXT NOT NULL, job_id TEXT NOT NULL, task TEXT NOT NULL, timeout_ms INTEGER NOT NULL) WITHOUT ROWID;`,
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */

@@ -180,6 +180,7 @@ export interface Execute extends Base<'execute'> {
   /** What the execution holds until its report. */
   readonly uses?: ResourceCounts;
   readonly exclusive?: boolean;
+  readonly cwd?: string;
   readonly session_id?: string;
 }
 

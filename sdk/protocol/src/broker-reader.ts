@@ -73,6 +73,7 @@ export function readPush(envelope: Envelope): Push | undefined {
     case 'execute': {
       const attempt = envelope.value('attempt');
       const queue = envelope.value('queue');
+      const cwd = envelope.value('cwd');
       const uses = envelope.value('uses');
       const sessionId = envelope.value('session_id');
       return {
@@ -87,6 +88,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof attempt === 'number' ? { attempt } : {}),
         ...(typeof queue === 'string' ? { queue } : {}),
         ...(typeof sessionId === 'string' ? { session_id: sessionId } : {}),
+        ...(typeof cwd === 'string' ? { cwd } : {}),
         ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
       };

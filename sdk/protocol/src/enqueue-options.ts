@@ -7,7 +7,14 @@ import { isBoundedText } from './envelope.js';
 import { readUses } from './host-policy.js';
 import { isJobId } from './job-ids.js';
 import type { JsonValue } from './json/raw.js';
-import { DEFAULT_QUEUE, MAX_DEPENDENCIES, MAX_PRIORITY, REQUEST_LIMITS, type RequestLimits } from './limits.js';
+import {
+  DEFAULT_QUEUE,
+  MAX_CWD_BYTES,
+  MAX_DEPENDENCIES,
+  MAX_PRIORITY,
+  REQUEST_LIMITS,
+  type RequestLimits,
+} from './limits.js';
 import type { EnqueueOptions } from './request-messages.js';
 
 /** The options of a request without any. */
@@ -121,6 +128,12 @@ const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
     const uses = readUses(value);
     if (typeof uses === 'string') return uses;
     if (Object.keys(uses).length > 0) draft.uses = uses;
+    return undefined;
+  },
+  cwd(draft, value) {
+    if (!isBoundedText(value, MAX_CWD_BYTES) || !value.startsWith('/'))
+      return `cwd must be an absolute path of at most ${MAX_CWD_BYTES} bytes`;
+    draft.cwd = value;
     return undefined;
   },
   exclusive(draft, value) {

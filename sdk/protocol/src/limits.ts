@@ -74,6 +74,8 @@ export const MAX_CRON_BYTES = 256;
 export const MAX_PRIORITY = 1_000_000;
 /** Job ids in `after`. */
 export const MAX_DEPENDENCIES = 1_024;
+/** The option `cwd`. */
+export const MAX_CWD_BYTES = 4_096;
 /** Entries of `uses`. */
 export const MAX_USED_RESOURCES = 32;
 /** Units of one resource. */

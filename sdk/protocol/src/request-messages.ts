@@ -76,6 +76,8 @@ export interface EnqueueOptions {
   readonly uses?: ResourceCounts;
   /** Extension: nothing else runs beside the job. */
   readonly exclusive?: boolean;
+  /** Extension: the directory against which the executor resolves relative paths. */
+  readonly cwd?: string;
 }
 
 /** Asks for a job. */

@@ -1,7 +1,9 @@
 /** The life of executions. Each one occupies a slot of its executor, its session, and a place in its queue. */
+
 import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
+import { awaitEnd, keepLeftover, releaseHold, takeHold } from '../sharing/holds.js';
 import { type Core, push } from '../state.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
@@ -12,6 +14,7 @@ export function beginExecution(core: Core, execution: Execution): void {
   job.startedAt = execution.startedAt;
   core.executions.set(execution.executionId, execution);
   if (connection !== null) connection.inFlight++;
+  if (execution.terms.needs !== null) takeHold(core, execution);
   if (session !== null) session.runningExecution = execution;
   if (sessionId === null) core.executing.set(queue, (core.executing.get(queue) ?? 0) + 1);
 }
@@ -24,6 +27,7 @@ export function detachExecution(core: Core, job: Job): void {
   execution.phase = 'detached';
   execution.timeLimit?.cancel();
   if (execution.connection === null) freeExecution(core, execution, hasEnded(core, execution));
+  else keepLeftover(core, execution);
 }
 
 export function executionOf(core: Core, job: Job): Execution | null {
@@ -41,6 +45,9 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   if (connection !== null) connection.inFlight--;
   execution.connection = null;
   core.executions.delete(execution.executionId);
+  // With a connection, the executor itself has reported the end.
+  if (connection !== null) releaseHold(core, execution.executionId);
+  else awaitEnd(core, keepLeftover(core, execution));
   execution.timeLimit?.cancel();
   execution.away?.cancel();
   core.dispatchWanted = true;
@@ -55,7 +62,11 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
 }
 
 /** Asks the executor to stop. It may be away or ignore the request. */
-export function stopExecution(core: Core, execution: Execution, reason: 'cancel' | 'timeout' | 'session_closed'): void {
+export function stopExecution(
+  core: Core,
+  execution: Pick<Execution, 'connection' | 'executionId'>,
+  reason: 'cancel' | 'timeout' | 'session_closed',
+): void {
   const peer = execution.connection;
   if (peer === null) return;
   const why = peer.extension ? `,"reason":"${reason}"` : '';

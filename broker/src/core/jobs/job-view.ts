@@ -1,9 +1,11 @@
 /**
  * The wire format of jobs and their errors. Tay's local executor protocol v1, section 3.2, and docs/reference/local-protocol.md.
  */
+
 import { isWithin, quote } from '@reelhost/protocol';
 import { resultOf } from '../lookup.js';
-import { isFinal, type Job, type JobError } from '../model/job.js';
+import { isFinal, type Job, type JobError, lastAttempt } from '../model/job.js';
+import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import type { Core } from '../state.js';
@@ -43,22 +45,34 @@ export function jobText(core: Core, peer: Peer, job: Job, full: boolean): string
 
 /**
  * A job for lists: without its arguments, but with the names in them. A person can then tell what ran, how far it is and
- * why it failed. `session` is a further member.
+ * why it failed. `members` are further ones.
  */
-export function jobSummary(core: Core, job: Job, session: string): string {
-  let more = `,"created_at":${job.createdAt},"started_at":${job.startedAt}${session}`;
+export function jobSummary(core: Core, job: Job, members: string): string {
+  let more = courseFields(job) + members;
   const { op, title } = namesOf(core, job);
   if (op !== '') more += `,"op":${JSON.stringify(op)}`;
   if (title !== '') more += `,"title":${JSON.stringify(title)}`;
-  if (job.failure !== null) more += `,"failure":${JSON.stringify(job.failure)}`;
-  if (job.state === 'executing' && job.progress !== null) more += `,"progress":${job.progress.latest}`;
   return viewText(job, '', more);
+}
+
+/** When a job began, how far it is, and why it failed. */
+export function courseFields(job: Job): string {
+  let text = `,"created_at":${job.createdAt},"started_at":${job.startedAt}`;
+  if (job.failure !== null) text += `,"failure":${JSON.stringify(job.failure)}`;
+  if (job.state === 'executing' && job.progress !== null) text += `,"progress":${job.progress.latest}`;
+  return text;
+}
+
+export function needsFields(needs: Needs | null): string {
+  if (needs === null) return '';
+  const uses = Object.keys(needs.uses).length === 0 ? '' : `,"uses":${JSON.stringify(needs.uses)}`;
+  return needs.exclusive ? `${uses},"exclusive":true` : uses;
 }
 
 function viewText(job: Job, args: string, more: string): string {
   const scheduledAt = job.state === 'executing' || isFinal(job.state) ? null : (job.dueAt ?? job.createdAt);
   let text = `{"id":"${job.id}","task":${quote(job.definition.task)}${args}`;
-  text += `,"state":"${job.state}","attempt":${job.attempt},"max_attempts":${job.definition.maxAttempts},"queue":${quote(job.definition.queue)}`;
+  text += `,"state":"${job.state}","attempt":${job.attempt},"max_attempts":${lastAttempt(job)},"queue":${quote(job.definition.queue)}`;
   text += `,"scheduled_at":${scheduledAt},"completed_at":${job.completedAt},"errors":${errorsText(job.error)}${more}`;
   if (job.definition.sessionId !== null) text += `,"session_id":${quote(job.definition.sessionId)}`;
   return `${text}}`;

@@ -4,14 +4,27 @@
  * Use {@link endExecution} when an execution has ended. Use {@link conclude} when the job continues without it; a
  * running execution then keeps its slot.
  */
+
 import { BROKER_FAILURES, type BrokerFailure } from '@reelhost/protocol';
-import type { Execution } from '../model/execution.js';
-import { type Job, type JobError, type JsonText, moveJob, TASK_FAILED, TAY_ERROR_CODES } from '../model/job.js';
+import { type Execution, isRepeatable } from '../model/execution.js';
+import {
+  hasFailed,
+  isFinal,
+  type Job,
+  type JobError,
+  type JsonText,
+  lastAttempt,
+  moveJob,
+  TASK_FAILED,
+  TAY_ERROR_CODES,
+} from '../model/job.js';
 import { pinKey } from '../model/peer.js';
+import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
+import { unlink } from './dependencies.js';
 import { detachExecution, freeExecution, hasEnded } from './executions.js';
-import { oneLine, programFailure } from './job-contents.js';
+import { oneLine, opOf, programFailure } from './job-contents.js';
 import { isLarge, settledFields } from './job-view.js';
 import { flushProgress } from './subscribers.js';
 
@@ -20,8 +33,8 @@ export type Fate =
   | { readonly to: 'discarded' | 'cancelled'; readonly error: JobError }
   /** Another try after a while. `uncounted`: this one was not the job's fault. */
   | { readonly to: 'retryable'; readonly error: JobError; readonly uncounted: boolean }
-  /** The job has not really run. It returns to the head of its lane, and the attempt does not count. */
-  | { readonly to: 'available' };
+  /** The attempt does not count. The job returns to its place, or goes `behind` the others of its priority. */
+  | { readonly to: 'available'; readonly behind?: boolean };
 
 export function brokerError(type: BrokerFailure, message?: string): JobError {
   const { meaning, retryable } = BROKER_FAILURES[type];
@@ -36,17 +49,48 @@ export function endExecution(core: Core, execution: Execution, fate: Fate, stopp
 
 /** A job ends, or leaves its attempt. Durable with this turn. */
 export function conclude(core: Core, job: Job, fate: Fate): void {
+  move(core, job, fate);
+  if (job.dependents !== null && isFinal(job.state)) settleDependents(core, job);
+}
+
+/** A loop and no recursion, because a chain may have any length. */
+function settleDependents(core: Core, first: Job): void {
+  const ended = [first];
+  for (const parent of ended) {
+    for (const job of parent.dependents ?? []) {
+      if (hasFailed(parent)) {
+        move(core, job, afterDependency(parent));
+        ended.push(job);
+      } else if (--job.blockers === 0 && job.timer === null) jobDue(core, job);
+    }
+    parent.dependents = null;
+  }
+}
+
+/** The fate of a job whose dependency has failed. */
+export function afterDependency({ id, state, failure, error }: Job): Fate {
+  let what = state === 'cancelled' ? 'was cancelled' : `failed: ${failure}`;
+  if (error?.type === 'dependency_failed') what = 'did not run because its own dependency failed';
+  const cause = brokerError('dependency_failed', `it depends on job ${id}, which ${what}`);
+  return { to: 'discarded', error: { ...cause, details: `{"job_id":"${id}"}` } };
+}
+
+function move(core: Core, job: Job, fate: Fate): void {
+  // A waiting job may have had a claim.
+  core.dispatchWanted = true;
   job.timer?.cancel();
   job.timer = null;
   if (job.state === 'executing') {
     if (job.execution !== null) detachExecution(core, job);
     if (job.definition.sessionId === null) leaveQueue(core, job.definition.queue);
-    core.dispatchWanted = true;
   }
   moveJob(job, fate.to);
   if (fate.to === 'available') {
     job.attempt--;
-    core.lanes.insert(job, pinOf(core, job), isLarge(core, job.argsBytes));
+    if (fate.behind === true) {
+      job.dueAt = core.now.wall;
+      makeReady(core, job);
+    } else core.lanes.insert(job, routeOf(core, job));
   } else if (fate.to === 'retryable') retryLater(core, job, fate.error, fate.uncounted);
   else finish(core, job, fate);
   core.records.jobs.add(job);
@@ -59,7 +103,7 @@ function leaveQueue({ executing }: Core, queue: string): void {
 }
 
 function retryLater(core: Core, job: Job, error: JobError, uncounted: boolean): void {
-  const delay = retryDelay(core, Math.max(1, job.attempt));
+  const delay = retryDelay(core, Math.max(1, job.attempt - job.spentAttempts));
   job.error = error;
   job.dueAt = core.now.wall + delay;
   job.timer = after(core, delay, () => jobDue(core, job));
@@ -78,6 +122,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   if (job.secrets !== null && job.secrets !== 'missing') core.secretsHeld -= job.secrets.held;
   job.secrets = null;
   core.jobs.delete(job.id);
+  if (job.blockers > 0) unlink(core, job);
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
   core.recent.add(job);
   tellSubscribers(core, job);
@@ -89,13 +134,14 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
 /** The wait of a job is over. */
 export function jobDue(core: Core, job: Job): void {
   job.timer = null;
+  if (job.blockers > 0) return;
   moveJob(job, 'available');
   job.dueAt = null;
   makeReady(core, job);
 }
 
 export function makeReady(core: Core, job: Job): void {
-  core.lanes.append(job, pinOf(core, job), isLarge(core, job.argsBytes));
+  core.lanes.append(job, routeOf(core, job));
   core.dispatchWanted = true;
 }
 
@@ -110,8 +156,13 @@ function retryDelay(core: Core, attempt: number): number {
   return delay + core.entropy.upTo(Math.min(Math.floor(delay / 4), 60_000 - delay));
 }
 
+export function routeOf(core: Core, job: Job): Route {
+  const op = job.definition.sessionId === null ? null : opOf(core, job);
+  return { pin: pinOf(core, job), large: isLarge(core, job.argsBytes), op };
+}
+
 /** The runtime a job must run on, as {@link pinKey}, or null. */
-export function pinOf(core: Core, job: Job): string | null {
+function pinOf(core: Core, job: Job): string | null {
   const session = job.definition.sessionId === null ? undefined : core.sessions.get(job.definition.sessionId);
   return session === undefined || session.runtimeId === null ? null : pinKey(session.runtimeId, session.runtimePid);
 }
@@ -144,7 +195,7 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
 export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Fate {
   const { job, phase } = execution;
   if (phase === 'stopping') return afterTimeout(core, job, failure.details);
-  if (final || job.attempt >= job.definition.maxAttempts) return { to: 'discarded', error: failure };
+  if (final || job.attempt >= lastAttempt(job)) return { to: 'discarded', error: failure };
   return { to: 'retryable', error: failure, uncounted: false };
 }
 
@@ -153,14 +204,12 @@ export function afterTimeout(core: Core, job: Job, details?: string): Fate {
   core.counters.timeouts++;
   const text = `it took longer than its time limit of ${Number(job.definition.timeoutMs) / 1_000} s; allow more when you order it`;
   const error = { ...brokerError('timeout', text), details };
-  return job.attempt < job.definition.maxAttempts
-    ? { to: 'retryable', error, uncounted: false }
-    : { to: 'discarded', error };
+  return job.attempt < lastAttempt(job) ? { to: 'retryable', error, uncounted: false } : { to: 'discarded', error };
 }
 
 /**
  * The fate of a job whose executor is gone and did not return. If the job may run again, it does, and the interruption
- * counts. Any other job ends as `executor_lost`, because its progress is unknown.
+ * counts unless the stop was orderly. Any other job ends as `executor_lost`, because its progress is unknown.
  */
 export function interrupt(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') return freeExecution(core, execution, true);
@@ -177,14 +226,22 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
 }
 
 function afterInterruption(core: Core, execution: Execution): Fate {
-  const { job, session, idempotent, extension } = execution;
+  const { job, session, idempotent, extension, terms, cause } = execution;
+  const executor = `executor ${terms.name ?? execution.runtimeId}`;
+  if (terms.excused) {
+    if (isRepeatable(execution)) return { to: 'available' };
+    const text = `${executor} was stopped while the job ran; it is not idempotent and has no retries, so it does not run again`;
+    return { to: 'discarded', error: brokerError('executor_lost', text) };
+  }
   const isFree = session?.state !== 'lost' && (idempotent || (!extension && job.definition.sessionId === null));
-  const error = brokerError('executor_lost');
-  if (!isFree && job.attempt >= job.definition.maxAttempts) return { to: 'discarded', error };
+  const why = cause === null ? undefined : `${executor} ${cause}`;
+  const error = brokerError('executor_lost', why);
+  if (!isFree && job.attempt >= lastAttempt(job)) return { to: 'discarded', error };
   job.interruptions++;
   if (!isFree) return { to: 'retryable', error, uncounted: false };
   if (job.interruptions >= core.settings.maxInterruptions) {
-    return { to: 'discarded', error: brokerError('interrupted_too_often') };
+    const text = why && `${why}; the job was interrupted ${job.interruptions} times`;
+    return { to: 'discarded', error: brokerError('interrupted_too_often', text) };
   }
-  return extension ? { to: 'available' } : { to: 'retryable', error, uncounted: true };
+  return extension ? { to: 'available', behind: true } : { to: 'retryable', error, uncounted: true };
 }

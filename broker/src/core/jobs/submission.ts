@@ -5,7 +5,8 @@
  * definition. Inside a session it returns the job with `conflict: true`, because a repeated remote operation must get
  * the first answer. An id with only a tombstone never runs again.
  */
-import { type Enqueue, type EnqueueOptions, sameJson, submissionJobId } from '@reelhost/protocol';
+
+import { type Enqueue, type EnqueueOptions, sameJson, submissionJobId, usesFault } from '@reelhost/protocol';
 import { findJob, findSession } from '../lookup.js';
 import {
   definitionOf,
@@ -20,9 +21,10 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
+import { dependencyFault, failedDependency, link } from './dependencies.js';
 import { jobText, settledFields } from './job-view.js';
 import { weighSecrets } from './secret-places.js';
-import { brokerError, conclude, jobDue, makeReady } from './settlement.js';
+import { afterDependency, brokerError, conclude, jobDue, makeReady } from './settlement.js';
 import { watchJob } from './subscribers.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
@@ -45,14 +47,21 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
     const same = sameDefinition(known.definition, definition) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
+  const fault = definitionFault(core, definition);
+  if (fault !== undefined) return refuse(core, peer, request, 'invalid_enqueue', fault);
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
   const job = createJob(core, id, definition, args, secrets);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   admit(core, job);
-  if (request.watch === true) watchJob(core, peer, job.id);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${id}","job":${jobText(core, peer, job, false)}`);
+  if (request.watch === true) watchOrTell(core, peer, job);
+}
+
+function definitionFault(core: Core, { needs, after, sessionId }: JobDefinition): string | undefined {
+  if (after.length > 0 && sessionId !== null) return 'a job of a session cannot have after';
+  return dependencyFault(core, after) ?? (needs === null ? undefined : usesFault(needs.uses, core.policy.resources));
 }
 
 function idOf(core: Core, options: EnqueueOptions): string {
@@ -79,7 +88,10 @@ function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: b
   const conflict = same ? '' : ',"conflict":true';
   const view = jobText(core, peer, job, false);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${job.id}","job":${view}${conflict}`);
-  if (request.watch !== true) return;
+  if (request.watch === true) watchOrTell(core, peer, job);
+}
+
+function watchOrTell(core: Core, peer: Peer, job: Job): void {
   if (isFinal(job.state)) push(core, peer, 'job_settled', settledFields(core, job));
   else watchJob(core, peer, job.id);
 }
@@ -123,6 +135,7 @@ export function createJob(
   const resident = core.residentArgsBytes + args.length <= core.settings.residentArgsBytes;
   const job = new Job(core.nextSeq++, id, definition, core.now.wall, args, args.length, resident);
   job.secrets = secrets;
+  job.hasSecrets = secrets !== null;
   core.secretsHeld += secrets?.held ?? 0;
   core.residentArgsBytes += args.length;
   core.jobs.set(id, job);
@@ -130,10 +143,15 @@ export function createJob(
   return job;
 }
 
-/** Puts a new job into its lane, or sets a timer until it is due. */
+/** Puts a new job into its lane, or lets it wait for its time and its dependencies. */
 export function admit(core: Core, job: Job): void {
-  const { delayMs, runAt } = job.definition;
-  if (delayMs !== null && delayMs > 0) {
+  const failed = failedDependency(core, job);
+  if (failed !== null) return conclude(core, job, afterDependency(failed));
+  link(core, job);
+  const { runAt } = job.definition;
+  // A retried job has already waited.
+  const delayMs = (job.definition.delayMs ?? 0) - Math.max(0, core.now.wall - job.createdAt);
+  if (delayMs > 0) {
     job.state = 'scheduled';
     job.dueAt = core.now.wall + delayMs;
     job.timer = after(core, delayMs, () => jobDue(core, job));
@@ -141,7 +159,8 @@ export function admit(core: Core, job: Job): void {
     job.state = 'scheduled';
     job.dueAt = runAt;
     job.timer = core.timers.atUtc(runAt, () => jobDue(core, job));
-  } else makeReady(core, job);
+  } else if (job.blockers > 0) job.state = 'scheduled';
+  else makeReady(core, job);
 }
 
 /** A restart lost the secrets of this job. It ends if nobody sends them again in time. */

@@ -2,12 +2,15 @@
  * One run of a job. It holds its executor's slot until the executor reports or is gone, even if the job has ended or
  * runs elsewhere.
  */
-import type { Job, StoredExecution } from './job.js';
+import { type ExecutionTerms, type Job, NO_TERMS, type StoredExecution } from './job.js';
 import type { Peer } from './peer.js';
 import type { Session } from './session.js';
 import type { Timer } from './timers.js';
 
 export class Execution implements StoredExecution {
+  terms: ExecutionTerms = NO_TERMS;
+  /** What happened to its executor, if that is known. It continues "executor NAME". */
+  cause: string | null = null;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
   /**
@@ -37,4 +40,10 @@ export class Execution implements StoredExecution {
     readonly session: Session | null,
     public connection: Peer | null,
   ) {}
+}
+
+/** Whether the job runs again after an orderly stop. Its executor or its submitter must have allowed a second run. */
+export function isRepeatable({ job, session, idempotent, extension }: Execution): boolean {
+  const { sessionId, maxAttempts } = job.definition;
+  return session?.state !== 'lost' && (idempotent || maxAttempts > 1 || (!extension && sessionId === null));
 }

@@ -2,7 +2,9 @@
  * A job, its states and its possible errors. Tay's local executor protocol v1, sections 3.2 and 3.4. The core owns the
  * mutable job object. The journal only reads it, at the commit of a turn.
  */
+
 import type { EnqueueOptions, JobState } from '@reelhost/protocol';
+import { type Needs, needsOf } from './needs.js';
 import type { Timer } from './timers.js';
 
 /** A JSON text exactly as a peer wrote it. Never parsed, never re-encoded. */
@@ -33,6 +35,30 @@ export interface JobError {
   readonly code: number;
 }
 
+/** What the policy and the executor's declarations say about an execution. It must hold while the executor is away. */
+export interface ExecutionTerms {
+  /** The executor's name in the policy. */
+  readonly name: string | null;
+  /** How long the executor may be silent; 0 for the broker's default. */
+  readonly silenceMs: number;
+  /** An orderly stop is under way, so an interruption does not count. */
+  readonly excused: boolean;
+  readonly needs: Needs | null;
+  /** Tells the executor's process from a later one with the same id. */
+  readonly mark: string | null;
+  /** The work can survive its executor, as a container does. */
+  readonly outlives: boolean;
+}
+
+export const NO_TERMS: ExecutionTerms = {
+  name: null,
+  silenceMs: 0,
+  excused: false,
+  needs: null,
+  mark: null,
+  outlives: false,
+};
+
 /** The part of an execution that the journal stores. */
 export interface StoredExecution {
   readonly executionId: string;
@@ -42,6 +68,7 @@ export interface StoredExecution {
   readonly extension: boolean;
   readonly idempotent: boolean;
   readonly startedAt: number;
+  readonly terms: ExecutionTerms;
 }
 
 /** Tay asks for two ids per execution. This derives the second from the first. */
@@ -60,7 +87,14 @@ export interface JobDefinition {
   /** Requested UTC ms, or null. */
   readonly runAt: number | null;
   readonly sessionId: string | null;
+  readonly priority: number;
+  /** Ids of the jobs that must succeed first. */
+  readonly after: readonly string[];
+  readonly needs: Needs | null;
+  readonly cwd: string | null;
 }
+
+export const NO_DEPENDENCIES: readonly string[] = [];
 
 /** The definition of a job with these options. A job of a session is never retried. */
 export function definitionOf(task: string, options: EnqueueOptions, sessionId: string | null): JobDefinition {
@@ -72,6 +106,10 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
     delayMs: options.delay_ms ?? null,
     runAt: options.run_at ?? null,
     sessionId,
+    priority: options.priority ?? 0,
+    after: options.after ?? NO_DEPENDENCIES,
+    needs: needsOf(options),
+    cwd: options.cwd ?? null,
   };
 }
 
@@ -89,8 +127,10 @@ export class Job {
   state: JobState = 'available';
   /** Number of the current or last attempt, 0 before the first. */
   attempt = 0;
+  /** Attempts before the last `retry`. They do not count against its retries. */
+  spentAttempts = 0;
   interruptions = 0;
-  /** UTC ms at which a scheduled or retryable job becomes available, else null. */
+  /** UTC ms at which a scheduled or retryable job becomes available, or at which a job was requeued. */
   dueAt: number | null = null;
   completedAt: number | null = null;
   error: JobError | null = null;
@@ -105,10 +145,19 @@ export class Job {
   execution: StoredExecution | null = null;
   /** Kept in memory only. `missing`: a restart lost them, and the job waits for them. Null: it has none. */
   secrets: Secrets | 'missing' | null = null;
+  /** Stays true after its end. */
+  hasSecrets = false;
   /** Whether the journal already has a row for this job (update instead of insert). */
   stored = false;
-  /** Rank by the moment at which the job became available. The oldest runs first, across all tasks. */
+  /** Rank by the moment at which the job became available. See {@link runsBefore}. */
   order = 0;
+  isInLane = false;
+  /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
+  isClaiming = false;
+  /** How many jobs of its `after` are unfinished. */
+  blockers = 0;
+  /** The jobs that wait for this one. */
+  dependents: Set<Job> | null = null;
   /** Set while the job waits for a deadline. */
   timer: Timer | null = null;
   /** The string `args.op`, empty if there is none. Null until somebody asks. */
@@ -126,7 +175,7 @@ export class Job {
     readonly seq: number,
     readonly id: string,
     readonly definition: JobDefinition,
-    readonly createdAt: number,
+    public createdAt: number,
     public args: JsonText | null,
     readonly argsBytes: number,
     readonly resident = false,
@@ -135,6 +184,31 @@ export class Job {
 
 export function isFinal(state: JobState): boolean {
   return state === 'completed' || state === 'discarded' || state === 'cancelled';
+}
+
+/** Whether a job has ended without success. That includes a completed job whose program failed. */
+export function hasFailed({ state, failure }: Job): boolean {
+  return state === 'discarded' || state === 'cancelled' || failure !== null;
+}
+
+export function lastAttempt(job: Job): number {
+  return job.spentAttempts + job.definition.maxAttempts;
+}
+
+/** The order of all due jobs, whatever their task: the highest priority first, then the oldest. */
+export function runsBefore(a: Job, b: Job): boolean {
+  const lead = a.definition.priority - b.definition.priority;
+  return lead === 0 ? a.order < b.order : lead > 0;
+}
+
+/** Its executor died twice. An executor runs one such job at a time, so the culprit does not end its neighbours too. */
+export function isSuspect(job: Job): boolean {
+  return job.interruptions >= 2 && job.definition.sessionId === null;
+}
+
+/** `close` frees what a session uses, so it waits for no resource. */
+export function endsSession(job: Job): boolean {
+  return job.op === 'close' && job.definition.sessionId !== null;
 }
 
 /** Changes the state of a job. @throws Error if the table does not allow it: a bug of the core, never of a peer. */
@@ -146,5 +220,7 @@ export function moveJob(job: Job, to: JobState): void {
 
 /** Whether two definitions are equal. Arguments are not compared. */
 export function sameDefinition(a: JobDefinition, b: JobDefinition): boolean {
-  return (Object.keys(a) as (keyof JobDefinition)[]).every((key) => a[key] === b[key]);
+  return (Object.keys(a) as (keyof JobDefinition)[]).every(
+    (key) => a[key] === b[key] || JSON.stringify(a[key]) === JSON.stringify(b[key]),
+  );
 }

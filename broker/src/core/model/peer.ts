@@ -1,5 +1,7 @@
 /** A connected process. Its registrations and capacity end with the connection. */
+
 import { RawJson, type TaskDeclaration } from '@reelhost/protocol';
+import { NO_RULES, type Rules } from './needs.js';
 import type { Timer } from './timers.js';
 
 /** Number of a connection. A broker process never reuses one. */
@@ -26,6 +28,13 @@ export class Peer {
   /** Identifies the process for pinned sessions, see {@link pinKey}. Empty if `hello` had no process id. */
   pin = '';
   pid: number | null = null;
+  /** When that process started. Null until it holds a resource. */
+  mark: string | null = null;
+  /** Its name in the policy. */
+  name: string | null = null;
+  rules: Rules = NO_RULES;
+  /** `max_silence_ms` of its `hello`, or 0. */
+  silenceMs = 0;
   software: string | null = null;
   extension = false;
   maxConcurrency = 0;
@@ -50,11 +59,14 @@ export class Peer {
   /** The broker is closing this connection. */
   leaving = false;
   closed = false;
+  /** Its supervisor has reported its exit before the connection ended. */
+  hasExited = false;
 
-  /** `connectedAt`: monotonic ms. */
+  /** `connectedAt`: monotonic ms. `socket`: the executor's own one, or null for the main socket. */
   constructor(
     readonly id: ConnectionId,
     readonly connectedAt: number,
+    readonly socket: string | null,
   ) {}
 }
 
@@ -65,4 +77,14 @@ export function pinKey(runtimeId: string, pid: number | null): string {
 
 export function freeSlots(peer: Peer): number {
   return peer.maxConcurrency - peer.inFlight;
+}
+
+/** How long an executor may be silent in a job; 0 for the broker's default. */
+export function allowedSilenceMs(peer: Pick<Peer, 'rules' | 'silenceMs'>): number {
+  return peer.rules.max_silence_ms ?? peer.silenceMs;
+}
+
+/** What the log calls a peer. */
+export function loggedName(peer: Peer): string {
+  return peer.name ?? peer.software ?? peer.runtimeId;
 }

@@ -1,29 +1,28 @@
 /**
- * The jobs that can run now. There is one lane per (queue, task, op, pinned runtime, in a session or not, large or
- * not).
- * Within a lane the first job runs first. Across lanes the dispatcher takes the lane whose head has waited longest, so
- * no task can starve another. A cancelled job stays in its lane until it reaches the head, and is skipped there.
+ * The jobs that are due. Jobs share a lane if the same things can keep them from starting. So the dispatcher looks only
+ * at the head of each lane, however many jobs are blocked behind it. A cancelled job stays in its lane until it reaches
+ * the head, and is skipped there.
  */
-import type { Job } from './job.js';
+import { Heap } from './heap.js';
+import { isSuspect, type Job, runsBefore } from './job.js';
 
-/** Jobs for the same set of executors, in the order in which they will run. */
+/** What decides, beside a job's definition, which executors may take it. */
+export interface Route {
+  /** The only runtime that may take it, or null for any. */
+  readonly pin: string | null;
+  /** It is too large for a plain Tay connection. */
+  readonly large: boolean;
+  /** Null if nobody has looked. That is only necessary in sessions, and when executors list their ops. */
+  readonly op: string | null;
+}
+
 export class Lane {
-  jobs: Job[] = [];
-  head = 0;
+  readonly jobs = new Heap<Job>(runsBefore);
 
-  /**
-   * - `pin`: the only runtime that may take these jobs, or null for any
-   * - `large`: the jobs are too large for a plain Tay connection
-   * - `op`: null if nobody has looked. That is only necessary when executors list their ops
-   */
   constructor(
     readonly key: string,
-    readonly queue: string,
     readonly task: string,
-    readonly pin: string | null,
-    readonly inSession: boolean,
-    readonly large: boolean,
-    readonly op: string | null,
+    readonly route: Route,
   ) {}
 }
 
@@ -40,23 +39,17 @@ export class ReadyLanes {
     return this.#byTask;
   }
 
-  /** Adds a job that has just become available to the end of its lane. */
-  append(job: Job, pin: string | null, large: boolean): void {
+  /** Adds a job behind all others of its priority. */
+  append(job: Job, route: Route): void {
+    if (job.isInLane) return;
     job.order = ++this.#order;
-    this.#lane(job, pin, large).jobs.push(job);
+    this.insert(job, route);
   }
 
-  /** Puts a job that has waited before into a lane, to the place that matches its waiting time. */
-  insert(job: Job, pin: string | null, large: boolean, op: string | null = null): void {
-    const lane = this.#lane(job, pin, large, op);
-    let low = lane.head;
-    for (let high = lane.jobs.length; low < high; ) {
-      const middle = (low + high) >> 1;
-      if ((lane.jobs[middle] as Job).order < job.order) low = middle + 1;
-      else high = middle;
-    }
-    if (low === lane.head && low > 0) lane.jobs[--lane.head] = job;
-    else lane.jobs.splice(low, 0, job);
+  /** Adds a job that has waited before, at its old place. */
+  insert(job: Job, route: Route): void {
+    job.isInLane = true;
+    this.#lane(job, route).jobs.push(job);
   }
 
   of(task: string): Iterable<Lane> {
@@ -65,24 +58,17 @@ export class ReadyLanes {
 
   /** The first available job of a lane. Undefined if there is none; the lane may be removed then. */
   peek(lane: Lane): Job | undefined {
-    while (lane.head < lane.jobs.length) {
-      const job = lane.jobs[lane.head] as Job;
+    for (let job = lane.jobs.items[0]; job !== undefined; job = lane.jobs.items[0]) {
       if (job.state === 'available') return job;
-      lane.head++;
+      this.drop(lane);
     }
-    lane.jobs.length = 0;
-    lane.head = 0;
     if (this.#lanes.size > KEPT_EMPTY_LANES) this.#forget(lane);
     return undefined;
   }
 
   /** Removes the job that {@link peek} has just returned. */
   drop(lane: Lane): void {
-    lane.head++;
-    if (lane.head > 1024 && lane.head * 2 > lane.jobs.length) {
-      lane.jobs = lane.jobs.slice(lane.head);
-      lane.head = 0;
-    }
+    (lane.jobs.pop() as Job).isInLane = false;
   }
 
   #forget(lane: Lane): void {
@@ -92,13 +78,14 @@ export class ReadyLanes {
     if (siblings?.size === 0) this.#byTask.delete(lane.task);
   }
 
-  #lane(job: Job, pin: string | null, large: boolean, op: string | null = null): Lane {
-    const { queue, task, sessionId } = job.definition;
-    const inSession = sessionId !== null;
-    const key = `${queue}\0${task}\0${pin ?? ''}\0${inSession ? 1 : 0}${large ? 1 : 0}${op === null ? '' : `\0${op}`}`;
+  #lane(job: Job, route: Route): Lane {
+    const { queue, task, sessionId, needs } = job.definition;
+    const { pin, large, op } = route;
+    const flags = (sessionId === null ? 0 : 1) + (large ? 2 : 0) + (isSuspect(job) ? 4 : 0);
+    const key = `${queue}\0${task}\0${pin ?? ''}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;
-    const lane = new Lane(key, queue, task, pin, inSession, large, op);
+    const lane = new Lane(key, task, route);
     this.#lanes.set(key, lane);
     const siblings = this.#byTask.get(task);
     if (siblings === undefined) this.#byTask.set(task, new Set([lane]));

@@ -1,5 +1,5 @@
 /** A durable schedule and its wire format. Tay's local executor protocol v1, section 3.3. */
-import type { EnqueueOptions } from '@reelhost/protocol';
+import { type EnqueueOptions, isWithin } from '@reelhost/protocol';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
@@ -14,6 +14,8 @@ export interface ScheduleDefinition {
   readonly everyMs: number;
   readonly timezone: string;
   readonly offsetMinutes: number;
+  /** An IANA name, which replaces the offset. */
+  readonly zone?: string | undefined;
   readonly overlap: 'allow' | 'skip' | 'queue';
   readonly catchUp: 'latest' | 'all';
   readonly options: EnqueueOptions;
@@ -39,8 +41,8 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
 }
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
-  const { task, args, kind, cron, everyMs, offsetMinutes, overlap, catchUp, options } = definition;
-  return [task, args, kind, cron, everyMs, offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
+  const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp, options } = definition;
+  return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
 }
 
 export function scheduleText(schedule: Schedule): string {
@@ -56,4 +58,15 @@ export function scheduleText(schedule: Schedule): string {
     last_at: schedule.lastAt,
     cancelled_at: schedule.cancelledAt,
   });
+}
+
+/** A page has up to 500 schedules, and their arguments lie three levels deep. */
+const LISTED_ARGS = { length: 4096, levels: 30 };
+
+/** A schedule with its definition, for `inspect`. */
+export function scheduleDetails(schedule: Schedule): string {
+  const { kind, cron, everyMs, args, options } = schedule.definition;
+  const more = { ...(kind === 'cron' ? { cron } : { every_ms: everyMs }), options, last_job_id: schedule.lastJobId };
+  const fits = args.length <= LISTED_ARGS.length && isWithin(args, LISTED_ARGS.levels);
+  return `${scheduleText(schedule).slice(0, -1)},"args":${fits ? args : null},${JSON.stringify(more).slice(1)}`;
 }

@@ -1,4 +1,5 @@
 /** All deadlines of the core. */
+import { Heap } from './heap.js';
 
 /** The time at which the core handles an input. */
 export interface Moment {
@@ -59,6 +60,8 @@ export class Timers {
   }
 }
 
+const isLess = (a: number, b: number): boolean => a < b;
+
 const BUCKET_MS = 10;
 /** With fewer empty buckets than this, a clean-up is not worth its cost. */
 const FEW_BUCKETS = 4096;
@@ -71,7 +74,7 @@ const FEW_BUCKETS = 4096;
 export class Deadlines<Item> {
   /** An empty one stays until it is the first, or until more than half are empty. */
   readonly #buckets = new Map<number, Set<Item>>();
-  #heap: number[] = [];
+  #heap = new Heap(isLess);
   #items = 0;
 
   /** Plans an item for `at` (ms); returns the bucket that {@link cancel} needs. */
@@ -81,7 +84,7 @@ export class Deadlines<Item> {
     if (items !== undefined) items.add(item);
     else {
       this.#buckets.set(bucket, new Set([item]));
-      push(this.#heap, bucket);
+      this.#heap.push(bucket);
     }
     this.#items++;
     return bucket;
@@ -93,7 +96,10 @@ export class Deadlines<Item> {
     if (this.#buckets.size <= 2 * this.#items + FEW_BUCKETS) return;
     for (const [number, items] of this.#buckets) if (items.size === 0) this.#buckets.delete(number);
     // A sorted array is a heap.
-    this.#heap = [...this.#buckets.keys()].sort((a, b) => a - b);
+    this.#heap = new Heap(
+      isLess,
+      [...this.#buckets.keys()].sort((a, b) => a - b),
+    );
   }
 
   get buckets(): number {
@@ -102,10 +108,10 @@ export class Deadlines<Item> {
 
   /** Earliest moment (ms) at which something is due, or null. */
   next(): number | null {
-    for (let [bucket] = this.#heap; bucket !== undefined; [bucket] = this.#heap) {
+    for (let [bucket] = this.#heap.items; bucket !== undefined; [bucket] = this.#heap.items) {
       if (this.#buckets.get(bucket)?.size !== 0) return bucket * BUCKET_MS;
       this.#buckets.delete(bucket);
-      pop(this.#heap);
+      this.#heap.pop();
     }
     return null;
   }
@@ -114,34 +120,11 @@ export class Deadlines<Item> {
   take(now: number): Item[] {
     const due: Item[] = [];
     for (let at = this.next(); at !== null && at <= now; at = this.next()) {
-      const items = this.#buckets.get(this.#heap[0] as number) as Set<Item>;
+      const items = this.#buckets.get(this.#heap.items[0] as number) as Set<Item>;
       for (const item of items) due.push(item);
       this.#items -= items.size;
       items.clear();
     }
     return due;
   }
-}
-
-function push(heap: number[], value: number): void {
-  let at = heap.length;
-  for (let above = (at - 1) >> 1; at > 0 && (heap[above] as number) > value; above = (at - 1) >> 1) {
-    heap[at] = heap[above] as number;
-    at = above;
-  }
-  heap[at] = value;
-}
-
-/** Removes the smallest number. */
-function pop(heap: number[]): void {
-  const last = heap.pop() as number;
-  if (heap.length === 0) return;
-  let at = 0;
-  for (let below = 1; below < heap.length; below = 2 * at + 1) {
-    if ((heap[below + 1] ?? Number.POSITIVE_INFINITY) < (heap[below] as number)) below++;
-    if ((heap[below] as number) >= last) break;
-    heap[at] = heap[below] as number;
-    at = below;
-  }
-  heap[at] = last;
 }

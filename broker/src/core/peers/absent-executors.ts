@@ -3,21 +3,26 @@
  * resumed, or are interrupted. An executor that is frozen or busy for ever gets no work, and its jobs end as after a
  * crash. An execution keeps its slot and its session until the executor answers or is gone: it may still be running.
  */
+
 import type { ResumeEntry } from '@reelhost/protocol';
-import { stopExecution } from '../jobs/executions.js';
+import { hasEnded, stopExecution } from '../jobs/executions.js';
 import { conclude, endExecution, interrupt, interruptedFate } from '../jobs/settlement.js';
 import { forgetWatches } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { reservationOf } from '../model/job.js';
-import type { Peer } from '../model/peer.js';
+import { loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
-import { after, type Core, log, loggedIds } from '../state.js';
+import { awaitEnd, releaseHold } from '../sharing/holds.js';
+import { renewTerms } from '../sharing/policy.js';
+import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
 import { registryChanged, withdraw } from './registry.js';
 
 /** How often to check an absent executor's process while its window is open. */
 const AWAY_CHECK_MS = 200;
 /** Delay of the first check. A killed process closes its sockets a moment before it is gone. */
 const FIRST_AWAY_CHECK_MS = 30;
+/** How long the jobs of a named executor wait for its supervisor to say how it ended. */
+const EXIT_REPORT_MS = 2000;
 
 /** Handles the end of a connection. Its capacity is gone at once, but its executions may be resumed. */
 export function peerClosed(core: Core, peer: Peer): void {
@@ -27,11 +32,16 @@ export function peerClosed(core: Core, peer: Peer): void {
   forgetWatches(core, peer);
   core.registrySubscribers.delete(peer);
   for (const task of [...peer.tasks.keys()]) withdraw(core, peer, task);
+  if (peer.name !== null && peer.inFlight > 0 && !peer.hasExited) core.jobsAtExit.set(peer.name, peer.inFlight);
+  for (const hold of core.holds.values()) if (hold.connection === peer) awaitEnd(core, hold);
   for (const execution of [...core.executions.values()]) {
     if (execution.connection !== peer) continue;
     execution.connection = null;
-    if (!execution.extension || execution.phase === 'detached') interrupt(core, execution);
-    else waitForExecutor(core, execution);
+    const { extension, phase, terms, cause } = execution;
+    const reportMs = terms.name === null || terms.excused || cause !== null ? 0 : EXIT_REPORT_MS;
+    if (phase === 'detached' || (!extension && reportMs === 0)) interrupt(core, execution);
+    else waitForExecutor(core, execution, reportMs);
+    if (peer.hasExited && !extension) releaseHold(core, execution.executionId);
   }
   core.dispatchWanted = true;
   if (peer.mode === 'worker' || peer.mode === 'embedded') {
@@ -41,31 +51,52 @@ export function peerClosed(core: Core, peer: Peer): void {
 }
 
 /** Opens the window for an absent executor. It is shorter if the process is gone. */
-export function waitForExecutor(core: Core, execution: Execution): void {
-  const until = core.now.mono + core.settings.resumeWindowMs;
+export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): void {
+  const earliest = core.now.mono + leastMs;
+  const until = core.now.mono + Math.max(core.settings.resumeWindowMs, execution.terms.silenceMs);
   const look = (): void => {
-    const gone = execution.pid !== null && !core.world.isProcessAlive(execution.pid);
+    const gone = core.now.mono >= earliest && hasEnded(core, execution);
     if (gone || core.now.mono >= until) return interrupt(core, execution);
     execution.away = after(core, Math.min(until - core.now.mono, AWAY_CHECK_MS), look);
   };
   execution.away = after(core, FIRST_AWAY_CHECK_MS, look);
 }
 
-/** Its executor has returned on this connection. False: it must stop and forget the execution. */
-export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): boolean {
+/** Handles `executor_exited`. It may come before or after the end of the executor's connection. */
+export function executorExited(core: Core, supervisor: Peer, request: RequestOf<'executor_exited'>): void {
+  const { name, reason } = request;
+  let jobs = core.jobsAtExit.get(name) ?? 0;
+  core.jobsAtExit.delete(name);
+  for (const execution of [...core.executions.values()]) {
+    if (execution.terms.name !== name) continue;
+    execution.cause = reason;
+    if (execution.connection !== null) {
+      execution.connection.hasExited = true;
+      jobs++;
+    } else if (execution.pid === null || hasEnded(core, execution)) interrupt(core, execution);
+  }
+  for (const [id, { run }] of core.holds) {
+    if (run.terms.name === name && run.pid === null && !core.executions.has(id)) releaseHold(core, id);
+  }
+  reply(core, supervisor, 'exit_noted', request.request_id, `,"jobs":${jobs}`);
+}
+
+/** Moves an execution to the connection on which its executor has returned, if the broker still wants its report. */
+export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): void {
   const execution = core.executions.get(entry.execution_id);
-  if (execution === undefined || reservationOf(entry.execution_id) !== entry.reservation_id) return false;
-  if (execution.runtimeId !== peer.runtimeId || execution.phase === 'detached') return false;
+  if (execution === undefined || reservationOf(entry.execution_id) !== entry.reservation_id) return;
+  if (execution.runtimeId !== peer.runtimeId) return;
+  if (execution.phase === 'detached' && execution.terms.needs === null) return;
   // Only its own process may take it from a connection that is still open.
-  if (execution.connection !== null && execution.pid !== peer.pid) return false;
+  if (execution.connection !== null && execution.pid !== peer.pid) return;
   if (execution.connection !== null) execution.connection.inFlight--;
   execution.away?.cancel();
   execution.connection = peer;
   execution.started = true;
   peer.inFlight++;
+  renewTerms(core, execution);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
-  return true;
 }
 
 /**
@@ -85,9 +116,16 @@ export function endForgotten(core: Core, peer: Peer): void {
 export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
   if (peer.silentSince !== null) return;
   peer.silentSince = core.now.mono - silentMs;
-  log(core, 'warn', 'executor.silent', { runtimeId: peer.runtimeId, peerPid: peer.pid, silentMs });
+  core.dispatchWanted = true;
+  log(core, 'warn', 'executor.silent', {
+    name: loggedName(peer),
+    runtimeId: peer.runtimeId,
+    peerPid: peer.pid,
+    silentMs,
+  });
   for (const execution of [...core.executions.values()]) {
     if (execution.connection !== peer || execution.phase === 'detached') continue;
+    execution.cause = `was silent for ${Math.round(silentMs / 1000)} s; if its jobs block it that long, raise its max_silence_ms`;
     conclude(core, execution.job, interruptedFate(core, execution));
     stopExecution(core, execution, 'cancel');
   }
@@ -98,7 +136,12 @@ export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
 export function executorHeard(core: Core, peer: Peer): void {
   if (peer.silentSince === null) return;
   const silentMs = Math.round(core.now.mono - peer.silentSince);
-  log(core, 'info', 'executor.heard', { runtimeId: peer.runtimeId, peerPid: peer.pid, silentMs });
+  log(core, 'info', 'executor.heard', {
+    name: loggedName(peer),
+    runtimeId: peer.runtimeId,
+    peerPid: peer.pid,
+    silentMs,
+  });
   peer.silentSince = null;
   core.dispatchWanted = true;
   registryChanged(core);

@@ -5,15 +5,18 @@
  * leaks connections makes room itself, and nobody else is locked out. Executors may not take the last places: those are
  * for clients.
  */
+
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
 import { stopExecution } from '../jobs/executions.js';
-import { Peer, pinKey } from '../model/peer.js';
+import { loggedName, Peer, pinKey } from '../model/peer.js';
 import { resumableExecutions } from '../settings.js';
+import { reviewLeftovers } from '../sharing/holds.js';
+import { identify } from '../sharing/policy.js';
 import { after, type Core, hangUp, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
-export function peerConnected(core: Core, id: number): void {
-  const peer = new Peer(id, core.now.mono);
+export function peerConnected(core: Core, id: number, socket: string | null): void {
+  const peer = new Peer(id, core.now.mono, socket);
   core.peers.set(id, peer);
   peer.helloTimer = after(core, core.settings.helloTimeoutMs, () => {
     log(core, 'info', 'peer.hello_timeout', { connection: id });
@@ -34,6 +37,8 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.pid = request.pid ?? null;
   peer.pin = peer.pid === null ? '' : pinKey(peer.runtimeId, peer.pid);
   peer.software = request.software ?? null;
+  peer.silenceMs = request.max_silence_ms ?? 0;
+  identify(core, peer);
   if (peer.mode !== 'client') {
     const { maxConnections } = core.settings;
     const executors = [...core.peers.values()].filter(({ mode }) => mode === 'worker' || mode === 'embedded');
@@ -41,25 +46,35 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   }
   let fields = `,"mode":"${request.mode}","max_concurrency":${peer.maxConcurrency}`;
   if (peer.extension) fields += extensionFields(core, peer, request.resume ?? []);
+  else if (peer.mode !== 'client') reviewLeftovers(core, peer, []);
   reply(core, peer, 'hello_ok', request.request_id, fields);
   // The executor was away when it was asked to stop. Ask again.
   for (const { execution_id: id } of request.resume ?? []) {
     const execution = core.executions.get(id);
     if (execution?.connection === peer && execution.phase === 'stopping') stopExecution(core, execution, 'timeout');
+    else if (core.holds.get(id)?.isLeftover === true && isOwed(core, peer, id))
+      stopExecution(core, { connection: peer, executionId: id }, 'cancel');
   }
   const { id: connection, mode, runtimeId, extension, software, pid: peerPid } = peer;
   const level = mode === 'client' ? 'debug' : 'info';
-  log(core, level, 'peer.hello', { connection, mode, runtimeId, extension, software, peerPid });
+  log(core, level, 'peer.hello', { name: loggedName(peer), connection, mode, runtimeId, extension, software, peerPid });
+}
+
+/** Whether the broker waits for this connection to report on an execution. */
+function isOwed(core: Core, peer: Peer, id: string): boolean {
+  return (core.executions.get(id) ?? core.holds.get(id))?.connection === peer;
 }
 
 function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]): string {
   const { version, generation, instance, sessionsDir } = core.identity;
   const { settings } = core;
-  const resume = entries.map((entry) => {
-    return { execution_id: entry.execution_id, wanted: resumeExecution(core, peer, entry) };
-  });
+  for (const entry of entries) resumeExecution(core, peer, entry);
   peer.owed = entries.filter(({ state }) => state === 'finished').map(({ execution_id: id }) => id);
-  if (peer.mode !== 'client') endForgotten(core, peer);
+  if (peer.mode !== 'client') {
+    endForgotten(core, peer);
+    reviewLeftovers(core, peer, entries);
+  }
+  const resume = entries.map(({ execution_id }) => ({ execution_id, wanted: isOwed(core, peer, execution_id) }));
   const limits = {
     max_frame_bytes: settings.extensionMaxFrameBytes,
     max_result_bytes: settings.extensionMaxResultBytes,

@@ -2,7 +2,9 @@
  * Which tasks executors offer, and the list of executors for subscribers. Each update has the whole list, and several
  * changes share one update. docs/reference/local-protocol.md, Registration, Registry.
  */
+
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
+import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
@@ -55,14 +57,15 @@ function registryFields(core: Core, prefix: string): string {
  * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
  * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others.
  */
-export function runtimesText(core: Core, prefix = ''): string {
+export function runtimesText(core: Core, prefix = '', withJobs = false): string {
   const units = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT);
   let room = units - Math.min(ENVELOPE_UNITS, Math.floor(units / 2));
   const shown = [...core.peers.values()]
     .filter((peer) => peer.mode === 'worker' || peer.mode === 'embedded')
     .map((peer) => {
       const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix));
-      const text = runtimeText(core, peer, tasks);
+      let text = runtimeText(core, peer, tasks);
+      if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;
       room -= text.length;
       return { peer, tasks, text };
     });
@@ -75,6 +78,13 @@ export function runtimesText(core: Core, prefix = ''): string {
   return `[${shown.map(({ text }) => text).join(',')}]`;
 }
 
+function jobsText(core: Core, peer: Peer): string {
+  const running = [...core.executions.values()].filter((each) => each.connection === peer && each.phase !== 'detached');
+  return JSON.stringify(
+    running.map((each) => ({ job_id: each.job.id, task: each.job.definition.task, repeatable: isRepeatable(each) })),
+  );
+}
+
 function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [string, TaskDeclaration])[]): string {
   const tasks = declarations.map(
     ([task, declared]) =>
@@ -82,6 +92,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
   );
   const head = JSON.stringify({
     runtime_id: peer.runtimeId,
+    name: peer.name ?? undefined,
     mode: peer.mode,
     software: peer.software,
     pid: peer.pid,
@@ -136,5 +147,7 @@ export function withdraw(core: Core, peer: Peer, task: string): void {
   if (servers === undefined || !peer.tasks.delete(task)) return;
   if (servers.owners.delete(peer)) core.ownersAwayUntil = core.now.mono + core.settings.resumeWindowMs;
   servers.others.delete(peer);
+  // Its jobs may have had claims.
+  core.dispatchWanted = true;
   if (servers.owners.size + servers.others.size === 0) core.servers.delete(task);
 }

@@ -2,6 +2,7 @@
  * Handles the reports of executors. A result is durable before the broker sends `accepted`. A late or repeated report
  * is `accepted` too and changes nothing. After an `error` Tay's client would drop its connection and all its work.
  */
+
 import type { Failed, FailureReport } from '@reelhost/protocol';
 import { holdTimeLimit } from '../jobs/cancellation.js';
 import { freeExecution } from '../jobs/executions.js';
@@ -11,6 +12,7 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import { releaseHold } from '../sharing/holds.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { withdraw } from './registry.js';
 
@@ -46,6 +48,7 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
 function findEnding(core: Core, peer: Peer, ids: ReportIds): Execution | null {
   const execution = findExecution(core, peer, ids);
   if (execution !== null) learnPace(core, peer, execution);
+  else if (core.holds.get(ids.execution_id)?.connection === peer) releaseHold(core, ids.execution_id);
   if (execution?.phase !== 'detached') return execution;
   core.counters.late++;
   freeExecution(core, execution, true);
@@ -68,11 +71,12 @@ export function reportStarted(core: Core, peer: Peer, request: RequestOf<'starte
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** The executor stops before the work is done, as after a crash. It gets no more work on this connection. */
+/** The executor stops in an orderly way before the work is done. It gets no more work on this connection. */
 export function reportInterrupted(core: Core, peer: Peer, request: RequestOf<'interrupted'>): void {
   peer.refusingUntil = Number.POSITIVE_INFINITY;
-  const execution = findExecution(core, peer, request);
+  const execution = findEnding(core, peer, request);
   if (execution === null) return;
+  execution.terms = { ...execution.terms, excused: true };
   interrupt(core, execution);
   reply(core, peer, 'accepted', request.request_id, '');
 }
@@ -103,10 +107,10 @@ export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes
   if (!execution.started && isRefusal(request.error)) takeRefusal(core, execution, peer, request.error);
   else if (mayHaveOwner(core, execution, peer, request.error)) {
     endExecution(core, execution, { to: 'retryable', error, uncounted: true });
-  } else if (errorBytes <= limit) endFailed(core, execution, error, false);
+  } else if (errorBytes <= limit) endFailed(core, execution, error, request.error.final === true);
   else {
     const text = `the error has ${errorBytes} bytes, ${limit} are allowed`;
-    endFailed(core, execution, brokerError('error_too_large', text), false);
+    endFailed(core, execution, brokerError('error_too_large', text), request.error.final === true);
   }
   reply(core, peer, 'accepted', request.request_id, '');
 }

@@ -5,7 +5,8 @@
  * Cron follows the wall clock. `every` follows the monotonic clock while the broker lives, so a change of the wall
  * clock does not stall it.
  */
-import { type Schedule as Declared, occurrenceJobId } from '@reelhost/protocol';
+
+import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
 import { admit, createJob } from '../jobs/submission.js';
 import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';
@@ -14,6 +15,7 @@ import { Schedule, type ScheduleDefinition, sameSchedule, scheduleText } from '.
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
+import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 
 /** A firing that cannot be enqueued now is tried again after this. */
 const RETRY_MS = 1000;
@@ -29,6 +31,8 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
     return answer(core, peer, 'scheduled', request.request_id, known);
   }
+  const fault = usesFault(request.options.uses ?? {}, core.policy.resources);
+  if (fault !== undefined) return refuse(core, peer, request, 'invalid_schedule', fault);
   if (refuseNewWork(core, peer, request, false)) return;
   const { maxSchedules } = core.settings;
   const isNew = known === undefined || known.cancelledAt !== null;
@@ -48,9 +52,9 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
 
 function scheduleOf(request: Declared): ScheduleDefinition {
   const { task, cron = '', every_ms: everyMs = 0, timezone, offset_minutes: offsetMinutes } = request;
-  const { overlap, catch_up: catchUp, options, args } = request;
+  const { overlap, catch_up: catchUp, options, args, zone } = request;
   const kind = request.cron === undefined ? 'every' : 'cron';
-  return { task, args: args.text, kind, cron, everyMs, timezone, offsetMinutes, overlap, catchUp, options };
+  return { task, args: args.text, kind, cron, everyMs, timezone, offsetMinutes, zone, overlap, catchUp, options };
 }
 
 /** `every` fires at once or after its delay; cron counts the minute that has begun. */
@@ -63,6 +67,7 @@ function firstFiring(core: Core, request: Declared, definition: ScheduleDefiniti
 
 function nextCron(definition: ScheduleDefinition, from: number): number | null {
   const cron = parseCron(definition.cron);
+  if (cron !== null && definition.zone !== undefined) return zonedAtOrAfter(cron, definition.zone, from);
   return cron === null ? null : cronAtOrAfter(cron, definition.offsetMinutes, from);
 }
 
@@ -152,6 +157,7 @@ function latestSlot(definition: ScheduleDefinition, due: number, wall: number): 
   if (definition.kind === 'every')
     return due + Math.max(0, Math.floor((wall - due) / definition.everyMs)) * definition.everyMs;
   const cron = parseCron(definition.cron);
+  if (cron !== null && definition.zone !== undefined) return zonedAtOrBefore(cron, definition.zone, wall, due);
   return cron === null ? due : cronAtOrBefore(cron, definition.offsetMinutes, wall, due);
 }
 

@@ -1,0 +1,71 @@
+/**
+ * Handles `retry`: runs a failed job again under its id, and revives the jobs that ended because of it. A finished job
+ * never changes, so a new one replaces it, in memory and in the journal.
+ */
+import { findDurableJob } from '../lookup.js';
+import { hasFailed, type Job } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { refuseNewWork } from '../new-work.js';
+import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
+import { failedDependency } from './dependencies.js';
+import { jobText } from './job-view.js';
+import { admit, createJob } from './submission.js';
+
+/** More ids might not fit into the smallest frame. */
+const LISTED_JOBS = 1024;
+
+export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): void {
+  const { job_id: id } = request;
+  const old = findDurableJob(core, id);
+  if (old === null || old === 'expired') return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
+  const fault = retryFault(core, old);
+  if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
+  if (refuseNewWork(core, peer, request, true)) return;
+  const { maxLiveJobs } = core.settings;
+  if (core.jobs.size >= maxLiveJobs)
+    return refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
+  const job = replace(core, old);
+  const revived = reviveDependents(core, id);
+  log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
+  const fields = `,"job_id":"${id}","job":${jobText(core, peer, job, false)},"revived":${JSON.stringify(revived.slice(0, LISTED_JOBS))}`;
+  reply(core, peer, 'retried', request.request_id, fields);
+}
+
+function retryFault(core: Core, job: Job): { readonly reason: string; readonly text: string } | null {
+  if (job.definition.sessionId !== null) return { reason: 'session', text: 'a job of a session never runs again' };
+  if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
+  if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
+  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id)) {
+    return { reason: 'still_running', text: 'the last run of the job has not stopped yet; try again when it has' };
+  }
+  const parent = failedDependency(core, job);
+  return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
+}
+
+function reviveDependents(core: Core, rootId: string): string[] {
+  // The journal does not know the jobs of the open turn yet.
+  const unwritten = [...core.records.jobs].filter((job) => !job.stored && hasFailed(job));
+  const ids = [rootId];
+  for (const parentId of ids) {
+    const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
+    for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
+      const job = findDurableJob(core, id);
+      if (job === null || job === 'expired' || job.error?.type !== 'dependency_failed') continue;
+      if (retryFault(core, job) === null) ids.push(replace(core, job).id);
+    }
+  }
+  return ids.slice(1);
+}
+
+function replace(core: Core, old: Job): Job {
+  core.recent.delete(old.id);
+  core.records.jobs.delete(old);
+  core.records.replacedJobs.push(old.id);
+  const job = createJob(core, old.id, old.definition, old.args ?? core.archive.readArgs(old));
+  job.createdAt = old.createdAt;
+  job.dueAt = core.now.wall;
+  job.attempt = old.attempt;
+  job.spentAttempts = old.attempt;
+  admit(core, job);
+  return job;
+}

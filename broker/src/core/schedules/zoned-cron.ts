@@ -1,0 +1,73 @@
+/**
+ * Cron in an IANA time zone. A schedule with fixed hours fires once on the days when the clocks change: a skipped time
+ * at the change, a repeated time at its first occurrence. One that fires in every hour follows the clock.
+ */
+import { type Cron, cronAtOrAfter } from './cron.js';
+
+const MINUTE_MS = 60_000;
+/** No zone changes its offset twice within this time. */
+const STEP_MS = 6 * 86_400_000;
+
+/** A formatter is expensive to make. There are only a few hundred zones. */
+const FORMATS = new Map<string, Intl.DateTimeFormat>();
+
+/** Minutes east of UTC. */
+function offsetAt(zone: string, at: number): number {
+  const timeZone = zone.toLowerCase();
+  const format = FORMATS.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
+  FORMATS.set(timeZone, format);
+  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(at)) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
+}
+
+/** The first ms in `from..to` for which a condition holds that stays true from then on. */
+function firstWhere(from: number, to: number, holds: (at: number) => boolean): number {
+  let [low, high] = [from, to];
+  while (low < high) {
+    const middle = low + Math.floor((high - low) / 2);
+    if (holds(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** The first moment in `from..to` at which the zone has another offset, or null. */
+function nextChange(zone: string, offset: number, from: number, to: number): number | null {
+  const hasChanged = (at: number): boolean => offsetAt(zone, at) !== offset;
+  for (let at = from; at <= to; at += STEP_MS) {
+    const end = Math.min(to, at + STEP_MS);
+    if (hasChanged(end)) return firstWhere(at, end, hasChanged);
+  }
+  return null;
+}
+
+function isRepeated(zone: string, offset: number, at: number): boolean {
+  const setBack = offsetAt(zone, at - STEP_MS) - offset;
+  return setBack > 0 && offsetAt(zone, at - setBack * MINUTE_MS) !== offset;
+}
+
+/** The first firing (UTC ms) at or after `start`, or null if there is none. */
+export function zonedAtOrAfter(cron: Cron, zone: string, start: number): number | null {
+  // Dates end in the year 275760, and the formatter throws beyond that.
+  if (start > 8e15) return null;
+  const hasFixedHours = cron.hours.size < 24;
+  let offset = offsetAt(zone, start - 1);
+  for (let from = start; ; ) {
+    const at = cronAtOrAfter(cron, offset, from);
+    if (at === null) return null;
+    const change = nextChange(zone, offset, from, at);
+    if (change !== null) {
+      const skipped = offsetAt(zone, change) - offset;
+      if (hasFixedHours && at < change + skipped * MINUTE_MS) return change;
+      offset += skipped;
+      from = change;
+    } else if (hasFixedHours && isRepeated(zone, offset, at)) from = at + 1;
+    else return at;
+  }
+}
+
+/** The last firing at or before `now`, or `earliest` when there is none after it. */
+export function zonedAtOrBefore(cron: Cron, zone: string, now: number, earliest: number): number {
+  const isLast = (at: number): boolean => (zonedAtOrAfter(cron, zone, at + 1) ?? Number.POSITIVE_INFINITY) > now;
+  return isLast(earliest) ? earliest : firstWhere(earliest, now, isLast);
+}

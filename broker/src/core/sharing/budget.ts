@@ -1,0 +1,39 @@
+/**
+ * What is left of the host in one round of dispatching. Running work and earlier waiters both take from it. So a later
+ * job gets only what no earlier one waits for, and a large request cannot starve.
+ */
+import { countOf, type Needs } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import type { Core } from '../state.js';
+
+export class Budget {
+  /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
+  readonly awaited = new Set<Peer>();
+  readonly #taken = new Map<string, number>();
+  #isHostTaken = false;
+
+  constructor(private readonly core: Core) {
+    for (const { run } of core.holds.values()) this.take(run.terms.needs);
+  }
+
+  take(needs: Needs | null): void {
+    if (needs === null) return;
+    this.#isHostTaken ||= needs.exclusive;
+    for (const [name, count] of Object.entries(needs.uses)) this.#taken.set(name, (this.#taken.get(name) ?? 0) + count);
+  }
+
+  lack(needs: Needs | null): 'host' | 'resource' | null {
+    if (this.#isHostTaken) return 'host';
+    if (needs === null) return null;
+    if (needs.exclusive && this.core.executions.size + this.core.holds.size > 0) return 'host';
+    return this.scarce(needs).length > 0 ? 'resource' : null;
+  }
+
+  /** The resources of which too little is left. */
+  scarce({ uses }: Needs): string[] {
+    const { resources } = this.core.policy;
+    return Object.keys(uses).filter(
+      (name) => (this.#taken.get(name) ?? 0) + countOf(uses, name) > countOf(resources, name),
+    );
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Finds the executor for a job that is due, or what is in its way. The dispatcher acts on the answer, and `inspect`
+ * shows it. Among the executors that could start the job, the one with the fewest executions gets it, then the lowest
+ * runtime id. If no slot is free, a quick job may wait at an executor that asked for it. So the executor is never idle
+ * while the disk has its last report.
+ */
+import { usesFault } from '@reelhost/protocol';
+import { endsSession, isSuspect, type Job } from '../model/job.js';
+import type { Needs } from '../model/needs.js';
+import { freeSlots, type Peer } from '../model/peer.js';
+import type { Route } from '../model/ready-lanes.js';
+import type { Core } from '../state.js';
+import type { Budget } from './budget.js';
+import { isDraining, needsOn } from './policy.js';
+
+/** From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. */
+const OBSTACLES = ['executor', 'stopping', 'paused', 'capacity', 'queue', 'slot', 'host', 'resource'] as const;
+type Obstacle = (typeof OBSTACLES)[number];
+
+export type Placement = { readonly needs: Needs | null } & (
+  | { readonly obstacle: null; readonly peer: Peer }
+  | { readonly obstacle: Obstacle; readonly peer: Peer | null }
+);
+
+const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
+
+export function place(core: Core, job: Job, route: Route, budget: Budget): Placement {
+  let best = UNSERVED;
+  for (const peer of candidates(core, job.definition.task, route)) {
+    if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
+    if (route.large && !peer.extension) continue;
+    const needs = needsOn(core, job, peer);
+    const mayPrefetch = needs === null && !route.large && !budget.awaited.has(peer);
+    let obstacle = ruleAgainst(core, job, peer, needs);
+    obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
+    obstacle ??= endsSession(job) ? null : budget.lack(needs);
+    if (obstacle === 'slot') budget.awaited.add(peer);
+    if (obstacle === null) {
+      if (best.obstacle !== null || comesBefore(peer, best.peer)) best = { obstacle, peer, needs };
+    } else if (best.obstacle !== null && OBSTACLES.indexOf(obstacle) > OBSTACLES.indexOf(best.obstacle)) {
+      best = { obstacle, peer, needs };
+    }
+  }
+  return best;
+}
+
+/** A job whose op is listed waits for those that list it, even if they are busy. Every other job goes to the rest. */
+function candidates(core: Core, task: string, { pin, op }: Route): Iterable<Peer> {
+  const servers = core.servers.get(task);
+  if (servers === undefined) return [];
+  const { owners, others } = servers;
+  if (op !== null && owners.size > 0) {
+    // An owner keeps nothing of a session outside its directory, so it may work beside the pinned process.
+    const listing = [...owners].filter((peer) => peer.tasks.get(task)?.ops?.includes(op) === true);
+    if (listing.length > 0) return listing;
+  }
+  return pin === null ? others : [...others].filter((peer) => pin === peer.pin || pin === peer.runtimeId);
+}
+
+/** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
+function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null): Obstacle | null {
+  const { queue, sessionId } = job.definition;
+  if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
+  if (sessionId !== null) return null;
+  if (isDraining(core, peer)) return 'stopping';
+  if (isPausedFor(core, job, peer)) return 'paused';
+  return (core.executing.get(queue) ?? 0) >= queueLimit(core, queue) ? 'queue' : null;
+}
+
+export function isPausedFor(core: Core, { definition }: Job, peer: Peer | null): boolean {
+  if (!core.isPaused || definition.sessionId !== null) return false;
+  return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;
+}
+
+export function queueLimit({ settings }: Core, queue: string): number {
+  return Object.hasOwn(settings.queues, queue) ? (settings.queues[queue] as number) : settings.queueConcurrency;
+}
+
+/** Whether a slot is free, or the job may wait at the executor. */
+function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
+  if (peer.refusingUntil > core.now.mono) return false;
+  const free = freeSlots(peer);
+  if (isSuspect(job)) {
+    return (
+      free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isSuspect(other.job))
+    );
+  }
+  const { task, sessionId } = job.definition;
+  return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
+}
+
+function comesBefore(a: Peer, b: Peer): boolean {
+  const isFree = freeSlots(a) > 0;
+  if (isFree !== freeSlots(b) > 0) return isFree;
+  if (a.inFlight !== b.inFlight) return a.inFlight < b.inFlight;
+  return a.runtimeId < b.runtimeId;
+}

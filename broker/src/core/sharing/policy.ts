@@ -1,0 +1,74 @@
+/** Applies the owner's policy to executors and their work. docs/reference/local-protocol.md, Sharing a host. */
+import type { Execution } from '../model/execution.js';
+import { type ExecutionTerms, endsSession, type Job, NO_TERMS } from '../model/job.js';
+import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
+import { allowedSilenceMs, type Peer } from '../model/peer.js';
+import { registryChanged } from '../peers/registry.js';
+import { type Asking, type Core, refuse, reply } from '../state.js';
+import { keepLeftover, takeHold } from './holds.js';
+
+/** Handles `reload_policy`. Nothing that runs is stopped, even if a resource has shrunk. */
+export function reloadPolicy(core: Core, peer: Peer, request: Asking): void {
+  readGate(core);
+  const policy = core.world.reloadPolicy();
+  if (typeof policy === 'string') return refuse(core, peer, request, 'invalid_policy', policy);
+  core.policy = new Policy(policy);
+  for (const each of core.peers.values()) identify(core, each);
+  for (const execution of core.executions.values()) renewTerms(core, execution);
+  registryChanged(core);
+  reply(core, peer, 'accepted', request.request_id, '');
+}
+
+export function readGate(core: Core): void {
+  core.isPaused = core.world.isPaused();
+  core.dispatchWanted = true;
+}
+
+/** Finds the rules of a connection. One that the policy no longer names keeps its last rules until it ends. */
+export function identify(core: Core, peer: Peer): void {
+  for (const [name, rules] of core.policy.executors) {
+    if (peer.socket === null ? name !== peer.runtimeId : rules.socket !== peer.socket) continue;
+    peer.name = name;
+    peer.rules = rules;
+  }
+}
+
+export function isDraining(core: Core, peer: Peer): boolean {
+  return core.draining || core.policy.draining || peer.rules.draining === true;
+}
+
+/** What a job would take on this executor. */
+export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
+  if (endsSession(job)) return null;
+  const { task, needs } = job.definition;
+  return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), peer?.rules.needs ?? null);
+}
+
+export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): ExecutionTerms {
+  const { name, pid } = peer;
+  const silenceMs = allowedSilenceMs(peer);
+  const excused = isDraining(core, peer);
+  if (needs === null) {
+    return name === null && silenceMs === 0 && !excused ? NO_TERMS : { ...NO_TERMS, name, silenceMs, excused };
+  }
+  if (pid !== null) peer.mark ??= core.world.processMark(pid);
+  const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
+    string,
+    unknown
+  >;
+  return { name, silenceMs, excused, needs, mark: peer.mark, outlives: attributes['outlivesExecutor'] === true };
+}
+
+/** Running work takes the resources that the policy now gives it, and keeps those that it had. */
+export function renewTerms(core: Core, execution: Execution): void {
+  const { job, connection: peer, terms: before } = execution;
+  if (peer === null) return;
+  const renewed = termsOf(core, job, peer, mergeNeeds(before.needs, needsOn(core, job, peer)));
+  const terms = { ...renewed, outlives: renewed.outlives || before.outlives };
+  if (JSON.stringify(terms) === JSON.stringify(before)) return;
+  execution.terms = terms;
+  if (terms.needs !== null) takeHold(core, execution);
+  if (execution.phase === 'detached') keepLeftover(core, execution);
+  else core.records.jobs.add(job);
+  core.dispatchWanted = true;
+}

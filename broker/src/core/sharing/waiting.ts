@@ -1,0 +1,136 @@
+/** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
+import { type DemandView, type ResourcesView, usesFault, type WaitingView } from '@reelhost/protocol';
+import { opOf } from '../jobs/job-contents.js';
+import { routeOf } from '../jobs/settlement.js';
+import { isFinal, type Job, runsBefore } from '../model/job.js';
+import { countOf, type Needs } from '../model/needs.js';
+import type { Core } from '../state.js';
+import { Budget } from './budget.js';
+import { isPausedFor, place, queueLimit } from './placement.js';
+import { needsOn } from './policy.js';
+
+const SHOWN_JOBS = 10;
+const NAMED_JOBS = 3;
+const PAUSED: WaitingView = { reason: 'paused', message: 'the host to take work again: it is paused' };
+
+export function waitingView(core: Core, job: Job): WaitingView | undefined {
+  if (job.state === 'executing' || isFinal(job.state)) return undefined;
+  if (job.blockers > 0) {
+    const jobs = job.definition.after.filter((id) => core.jobs.has(id));
+    return { reason: 'dependency', message: named(jobs), jobs: jobs.slice(0, SHOWN_JOBS) };
+  }
+  const until = job.dueAt ?? job.createdAt;
+  if (job.state === 'scheduled') return { reason: 'time', message: 'its start time', until };
+  if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };
+  if (job.secrets === 'missing') return { reason: 'secrets', message: 'its secrets, which a restart has lost' };
+  if (core.degraded !== null) return { reason: 'broker', message: `the broker to recover: ${core.degraded.message}` };
+  return obstacleView(core, job);
+}
+
+function obstacleView(core: Core, job: Job): WaitingView {
+  const { task, queue } = job.definition;
+  const budget = new Budget(core);
+  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs);
+  const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
+  const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
+  const executor = peer?.name ?? peer?.runtimeId;
+  // If slot and resource are both taken, the resource says more.
+  switch (obstacle === 'slot' ? (budget.lack(needs) ?? obstacle) : obstacle) {
+    case 'executor':
+      // Some executors withdraw their tasks during a pause.
+      return isPausedFor(core, job, null) ? PAUSED : { reason: 'executor', message: `an executor that serves ${task}` };
+    case 'paused':
+      return PAUSED;
+    case 'stopping':
+      return { reason: 'stopping', message: `the next start of executor ${executor}, which is stopping` };
+    case 'capacity':
+      return {
+        reason: 'resource',
+        message: `a change of the configuration: ${usesFault(needs?.uses ?? {}, core.policy.resources)}`,
+      };
+    case 'queue':
+      return { reason: 'queue', message: `a place in queue ${queue}, which runs ${queueLimit(core, queue)} at once` };
+    case 'host':
+      return {
+        reason: 'host',
+        ...rivals(core, job, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
+      };
+    case 'resource': {
+      const resources = budget.scarce(needs as Needs);
+      const isRival = (other: Needs | null): boolean => resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
+      return { reason: 'resource', ...rivals(core, job, `resource ${resources.join(' and ')}`, isRival), resources };
+    }
+    case 'slot':
+    case null:
+      return { reason: 'slot', message: `a free slot of executor ${executor}` };
+  }
+}
+
+function rivals(
+  core: Core,
+  job: Job,
+  what: string,
+  isRival: (needs: Needs | null) => boolean,
+): { message: string; jobs: string[] } {
+  const holders = new Set<string>();
+  for (const { terms, job: other } of core.executions.values()) if (isRival(terms.needs)) holders.add(other.id);
+  for (const { run, jobId } of core.holds.values()) if (isRival(run.terms.needs)) holders.add(jobId);
+  const ahead = core.claims
+    .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))
+    .map((claim) => claim.job.id);
+  let message = what;
+  if (holders.size > 0) message += `, held by ${named([...holders])}`;
+  if (ahead.length > 0) message += `, behind ${named(ahead)}`;
+  return { message, jobs: [...holders, ...ahead].slice(0, SHOWN_JOBS) };
+}
+
+function named(ids: readonly string[]): string {
+  const more = ids.length > NAMED_JOBS ? ` and ${ids.length - NAMED_JOBS} more` : '';
+  return `${ids.length === 1 ? 'job' : 'jobs'} ${ids.slice(0, NAMED_JOBS).join(', ')}${more}`;
+}
+
+/** The jobs of one lane, which all have the same needs. */
+type Waiters = { readonly jobs: readonly Job[]; readonly needs: Needs };
+
+export function resourcesView(core: Core): ResourcesView {
+  const budget = new Budget(core);
+  const lanes: Waiters[] = [];
+  for (const lane of [...core.lanes.tasks.values()].flatMap((each) => [...each])) {
+    const head = core.lanes.peek(lane);
+    const needs =
+      head === undefined ? null : (place(core, head, lane.route, budget).needs ?? needsOn(core, head, null));
+    if (needs !== null) lanes.push({ jobs: lane.jobs.items, needs });
+  }
+  const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {
+    const demand = demandView(core, lanes, ({ uses }) => countOf(uses, name));
+    return { name, capacity, used: demand.holders.reduce((sum, { count }) => sum + count, 0), ...demand };
+  });
+  return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)) };
+}
+
+function demandView(core: Core, lanes: readonly Waiters[], unitsOf: (needs: Needs) => number): DemandView {
+  const holders = [...core.holds.values()].flatMap(({ run, jobId: job_id, task, isLeftover: stopping }) => {
+    const { terms, pid, runtimeId, startedAt: since } = run;
+    const count = terms.needs === null ? 0 : unitsOf(terms.needs);
+    return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, since, stopping };
+  });
+  let waiting = 0;
+  const first: { job: Job; count: number }[] = [];
+  for (const { jobs, needs } of lanes) {
+    const count = unitsOf(needs);
+    for (const job of count === 0 ? [] : jobs) {
+      if (job.state !== 'available') continue;
+      waiting++;
+      const at = first.findLastIndex((other) => runsBefore(other.job, job)) + 1;
+      if (at < SHOWN_JOBS) first.splice(at, 0, { job, count });
+      if (first.length > SHOWN_JOBS) first.pop();
+    }
+  }
+  const waiters = first.map(({ job: { id, definition }, count }) => ({
+    job_id: id,
+    task: definition.task,
+    count,
+    priority: definition.priority,
+  }));
+  return { holders, waiting, waiters };
+}
