@@ -11,6 +11,22 @@ interface LogsFlags {
   json?: boolean;
 }
 
+interface StopFlags {
+  wait?: boolean;
+  drain?: boolean;
+  now?: boolean;
+  json?: boolean;
+}
+
+const NOW = 'interrupt all jobs; those that may not run twice fail';
+const RUNNING_JOBS = `
+A running job that may not run twice is finished first. Any other gets the
+stop_sec of its executor (10 s), and otherwise starts over at the next start.`;
+
+function drainOption(): Option {
+  return new Option('--drain', 'finish all running jobs first, however long they take').conflicts('now');
+}
+
 /** Declares them. */
 export function declareHostCommands(maker: CommandMaker): void {
   maker
@@ -46,12 +62,38 @@ export function declareHostCommands(maker: CommandMaker): void {
   });
 
   maker
-    .hostCommand('stop', 'End the host as Ctrl-C does: it finishes its jobs first.', '  $ reelhost stop --wait')
+    .hostCommand(
+      'stop',
+      'End the host as Ctrl-C does, without losing a job.',
+      '  $ reelhost stop --wait\n  $ reelhost stop --drain --wait    # after all running jobs',
+    )
     .option('--wait', 'return when it has ended')
-    .option('--now', 'do not finish the jobs in work')
+    .addOption(drainOption())
+    .option('--now', NOW)
     .option('--json', 'one JSON document')
-    .action(async (options: Places & { wait?: boolean; now?: boolean; json?: boolean }) => {
+    .addHelpText('after', RUNNING_JOBS)
+    .action(async (options: Places & StopFlags) => {
       maker.end(await (await import('../host/stop.js')).stop(options));
+    });
+
+  maker
+    .hostCommand('reload', 'Apply the changes in the configuration file. Running jobs finish.')
+    .option('--wait', 'return when every change is complete')
+    .option('--json', 'one JSON document')
+    .action(async (options: Places & { wait?: boolean; json?: boolean }) => {
+      maker.end(await (await import('../host/reload.js')).reload(options));
+    });
+
+  maker
+    .hostCommand('restart', 'Restart one executor, also one that was given up.', '  $ reelhost restart stt')
+    .argument('<name>', 'of an executor, a task or another component')
+    .option('--wait', 'return when it is connected again')
+    .addOption(drainOption())
+    .option('--now', NOW)
+    .option('--json', 'one JSON document')
+    .addHelpText('after', RUNNING_JOBS)
+    .action(async (name: string, options: Places & StopFlags) => {
+      maker.end(await (await import('../host/reload.js')).restart(name, options));
     });
 
   maker

@@ -12,6 +12,15 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
       ? `reelhost ${version} starts for "reelhost run"`
       : `reelhost ${version} starts with ${config}. Ctrl-C stops it.`,
   'up.ends_predecessor': ({ parts }) => `ending what an earlier "reelhost up" left behind: ${list(parts)}`,
+  'up.awaits_predecessor': ({ jobs }) =>
+    `the host that was started on demand finishes ${list(jobs)} first. "reelhost stop --now" does not wait.`,
+  'up.part_drains': ({ part, jobs }) => `${part} takes no new job, and finishes ${list(jobs)} first`,
+  'up.restart_requested': ({ parts }) => `restarting ${list(parts)} on request`,
+  'up.reloaded': (event) => {
+    const kinds = ['applied', 'stopped', 'restarted', 'started'].filter((kind) => hasAny(event[kind]));
+    return `reloaded: ${kinds.map((kind) => `${kind} ${list(event[kind])}`).join('; ') || 'nothing has changed'}`;
+  },
+  'job.log': ({ jobId, msg }) => `job ${short(jobId)}: ${msg}`,
   'up.part_died': ({ part, signal, code }) => `${part} ended unexpectedly (${signal ?? `exit code ${code}`})`,
   'up.part_restarts': ({ part, pauseMs }) => `${part} starts again in ${seconds(pauseMs)}`,
   'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}: it is started again`,
@@ -20,7 +29,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {
     const because = /^SIG/.test(String(why)) ? '' : `, because ${why}`;
     if (hasAny(cutOff))
-      return `stopping${because}: what is not done in 10 s begins again at the next start: ${list(cutOff)}`;
+      return `stopping${because}: what is not done within stop_sec begins again at the next start: ${list(cutOff)}`;
     if (!hasAny(jobs)) return `stopping${because}`;
     return `stopping${because}: waiting up to ${seconds(limitMs)} for ${list(jobs)}. Ctrl-C again does not wait.`;
   },
@@ -63,9 +72,9 @@ const DETAILS: Readonly<Record<string, string>> = {
   'broker.stalled': 'this computer was busy, and the broker {lateMs} late',
   'broker.replies_late': '{replies} replies came late, after {waitedMs}',
   'bridge.stopped': 'stopped',
-  'peer.hello': '{software} connected, process {peerPid}',
-  'executor.silent': 'process {peerPid} ({runtimeId}) does not answer',
-  'executor.heard': 'process {peerPid} ({runtimeId}) answers again',
+  'peer.hello': '{name} connected',
+  'executor.silent': '{name} does not answer',
+  'executor.heard': '{name} answers again',
   'execution.awaited': 'waits for the executor of job {jobId} to come back',
   'execution.resumed': 'the executor of job {jobId} is back',
   'job.interrupted': 'job {jobId} lost its executor',
@@ -97,7 +106,8 @@ const DETAILS: Readonly<Record<string, string>> = {
 function detailOf(event: LoggedEvent): string | undefined {
   const text = Object.hasOwn(DETAILS, event.event) ? DETAILS[event.event] : undefined;
   return text?.replace(/\{(\w+)\}/g, (_all, name: string) => {
-    const value = event[name];
+    // Lines of earlier releases have no name.
+    const value = name === 'name' ? (event[name] ?? event['software'] ?? event['runtimeId']) : event[name];
     if (/^ms$|Ms$/.test(name)) return seconds(value);
     if (name === 'jobId' || name === 'opId') return short(value);
     return value === undefined || value === '' ? 'none' : textOf(value);

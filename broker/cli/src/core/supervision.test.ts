@@ -45,6 +45,18 @@ describe('a part of up', () => {
     expect(again).toMatchObject({ state: { phase: 'starting', restarts: 1 }, effects: [{ type: 'spawn' }] });
   });
 
+  it('that dies in a job is neither given up nor slowed down, whatever its exit code', () => {
+    const inJob: PartInput = { type: 'exited', code: 2, signal: null, inJob: true };
+    const dead = play(
+      [
+        [10, started],
+        [1_000, inJob],
+      ],
+      { ...policy, maxDeaths: 0 },
+    );
+    expect(dead.state).toMatchObject({ phase: 'waiting', until: 1_500, deaths: [], pauseMs: 500 });
+  });
+
   it('is not started before its pause is over', () => {
     const early = play([
       [10, started],

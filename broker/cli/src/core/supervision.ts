@@ -70,7 +70,7 @@ export type PartState = History & { readonly since: number } & (
 /** What can happen to a part. */
 export type PartInput =
   | { readonly type: 'started'; readonly pid: number }
-  | { readonly type: 'exited'; readonly code: number | null; readonly signal: string | null }
+  | { readonly type: 'exited'; readonly code: number | null; readonly signal: string | null; readonly inJob?: boolean }
   | { readonly type: 'spawnFailed'; readonly message: string }
   | { readonly type: 'timeElapsed' }
   /** It runs, but does not answer any more. */
@@ -111,7 +111,7 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
       if (state.phase !== 'starting') return unchanged(state);
       return { state: { ...historyOf(state), phase: 'running', pid: input.pid, since: now }, effects: [] };
     case 'exited':
-      return exited(state, { code: input.code, signal: input.signal, at: now }, now, policy);
+      return exited(state, { code: input.code, signal: input.signal, at: now }, input.inJob === true, policy);
     case 'spawnFailed':
       if (state.phase === 'stopping') return stopped(state, now);
       if (state.phase !== 'starting') return unchanged(state);
@@ -130,7 +130,8 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
   }
 }
 
-function exited(state: PartState, exit: PartExit, now: number, policy: RestartPolicy): PartStep {
+function exited(state: PartState, exit: PartExit, inJob: boolean, policy: RestartPolicy): PartStep {
+  const now = exit.at;
   if (state.phase === 'stopping') {
     const reap: PartEffect[] = state.pid === null ? [] : [{ type: 'reapGroup', pid: state.pid }];
     const next = stopped({ ...state, lastExit: exit }, now);
@@ -139,6 +140,8 @@ function exited(state: PartState, exit: PartExit, now: number, policy: RestartPo
   if (state.phase !== 'running') return unchanged(state);
   const reap: PartEffect = { type: 'reapGroup', pid: state.pid };
   const before: History = { ...historyOf(state), lastExit: exit };
+  // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
+  if (inJob) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which another start would not change`, now, [reap]);
   }

@@ -1,12 +1,13 @@
 /**
  * Applies the `[guest]` rules of `reelhost up`: asks the computer every few seconds, and tells all others in
- * `guest.status.json`. Bridge and executors read it through @reelhost/daemon/work-gate.
+ * `guest.status.json`. Broker, bridges and executors read it through @reelhost/daemon/work-gate.
  */
 import { readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
+import { isDeepStrictEqual } from 'node:util';
+import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import { keepsAwake, NO_GUEST, whyClosed } from '../core/guest.js';
-import { readBridgeStatus } from '../status/bridge-status.js';
+import { readLiveBridges } from '../status/bridge-status.js';
 import { readBrokerStatus } from '../status/broker-status.js';
 import { numberOf } from '../status/json-fields.js';
 import type { UpConfig } from '../up/config.js';
@@ -16,12 +17,38 @@ import { Presence } from './presence.js';
 
 const LOOK_EVERY_MS = 5_000;
 
-/** Resolves after the first look with a function that ends the watch. */
-export async function watchGuest(config: UpConfig, log: UpLog): Promise<() => void> {
-  const { guest: rules, stateDir } = config;
-  const file = join(stateDir, HOST_FILES.guestStatus);
-  rmSync(file, { force: true });
-  if (JSON.stringify(rules) === JSON.stringify(NO_GUEST)) return () => undefined;
+/** A running watch. */
+export interface GuestWatch {
+  /** Resolves when the rules are in force. The gate does not open in between. */
+  readonly setRules: (rules: GuestRules) => Promise<void>;
+  readonly end: () => void;
+}
+
+/** Resolves after the first look. */
+export async function watchGuest(config: UpConfig, log: UpLog): Promise<GuestWatch> {
+  const file = join(config.stateDir, HOST_FILES.guestStatus);
+  let current: GuestRules | undefined;
+  let endLooks = (): void => {};
+  let hasEnded = false;
+  const end = (): void => {
+    hasEnded = true;
+    endLooks();
+    rmSync(file, { force: true });
+  };
+  const setRules = async (rules: GuestRules): Promise<void> => {
+    if (isDeepStrictEqual(rules, current)) return;
+    current = rules;
+    endLooks();
+    if (isDeepStrictEqual(rules, NO_GUEST)) rmSync(file, { force: true });
+    else endLooks = await keepLooking(rules, config, log);
+    if (hasEnded) end();
+  };
+  await setRules(config.guest);
+  return { setRules, end };
+}
+
+async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Promise<() => void> {
+  const { stateDir } = config;
   const presence = new Presence();
   const wake = new WakeHold();
   let written = '';
@@ -65,13 +92,12 @@ export async function watchGuest(config: UpConfig, log: UpLog): Promise<() => vo
     clearTimeout(timer);
     presence.close();
     wake.set(false);
-    rmSync(file, { force: true });
   };
 }
 
 async function hasWork({ socket, stateDir }: UpConfig): Promise<boolean> {
-  const [{ stats }, { alive, jobs }] = await Promise.all([readBrokerStatus(socket), readBridgeStatus(stateDir)]);
-  return (numberOf(stats?.['in_flight']) ?? 0) > 0 || (alive && jobs.length > 0);
+  const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
+  return (numberOf(stats?.['in_flight']) ?? 0) > 0 || bridges.some(({ jobs }) => jobs.length > 0);
 }
 
 /** The zone of the computer now. A process keeps the one of its start. */

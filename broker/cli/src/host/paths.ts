@@ -66,7 +66,8 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   return { ...places, socket, hint };
 }
 
-function notedSocket(stateDir: string): string | null {
+/** Where the broker of a state directory listens, or listened last. */
+export function notedSocket(stateDir: string): string | null {
   try {
     const { socket } = JSON.parse(readHostFile(stateDir, 'brokerAddress')) as BrokerAddressFile;
     return typeof socket === 'string' ? socket : null;

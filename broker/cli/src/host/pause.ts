@@ -1,16 +1,16 @@
 /**
- * `reelhost pause` and `resume`. They write a file in the state directory, which the bridge watches. So they work while
- * the bridge is down, and a pause survives restarts.
+ * `reelhost pause` and `resume`. They write a file in the state directory, which broker and bridges watch. So they work
+ * while the host is down, and a pause survives restarts.
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type BridgeControlFile, MAX_NOTE_CHARS, writeHostFile } from '@reelhost/daemon/host-files';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { type BridgeControlFile, MAX_NOTE_CHARS, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readGate } from '@reelhost/daemon/work-gate';
+import type { HostPolicy } from '@reelhost/protocol';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readBridgeStatus } from '../status/bridge-status.js';
-import { readBrokerStatus } from '../status/broker-status.js';
+import { readLiveBridges } from '../status/bridge-status.js';
+import { rereadGate } from '../status/broker-status.js';
 import { describeGate } from '../status/work-gate.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -44,22 +44,23 @@ export async function pause(options: PauseOptions): Promise<number> {
     ...(options.note !== undefined && { note: options.note }),
     ...(until !== undefined && { until }),
   });
-  await untilExecutorsHeard(options);
+  const exempt = exemptions(options);
   const how = until === undefined ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
   if (options.json === true) {
     if (options.wait === true) await untilNothingRuns(options);
     const { jobs } = await workLeft(options);
-    return answer(options, { paused: true, heard, until: until ?? null, running: jobs }, '');
+    return answer(options, { paused: true, heard, until: until ?? null, running: jobs, exempt }, '');
   }
   const code = answer(options, { paused: true, heard, until: until ?? null }, `no new work ${how}`);
   if (options.wait === true) await untilNothingRuns(options);
   const { jobs, first } = await workLeft(options);
-  if (jobs === 0) print('Nothing runs: the computer is yours.');
+  if (exempt.length > 0) print(`Jobs of ${exempt.join(', ')} still start (ignore_pause).`);
+  if (jobs === 0) print(exempt.length > 0 ? 'Nothing runs now.' : 'Nothing runs: the computer is yours.');
   else print(`${count(jobs, 'job')} still in work (${first?.what}). To wait for the end: reelhost pause --wait`);
   return code;
 }
 
-/** Lets the bridge take work again. */
+/** Lets the host take work again. */
 export async function resume(options: PathOptions & { json?: boolean }): Promise<number> {
   const heard = await ask(options, { paused: false });
   const gate = readGate(runningHost(options).stateDir);
@@ -72,7 +73,7 @@ type Heard = 'yes' | 'not-running' | 'silent';
 
 function answer(
   options: { json?: boolean },
-  answered: { paused: boolean; heard: Heard; until: string | null; running?: number },
+  answered: { paused: boolean; heard: Heard; until: string | null; running?: number; exempt?: string[] },
   text: string,
 ): number {
   const because = {
@@ -86,7 +87,7 @@ function answer(
 }
 
 async function ask(options: PathOptions, wish: Pick<BridgeControlFile, 'paused' | 'note' | 'until'>): Promise<Heard> {
-  const { stateDir, hint } = runningHost(options);
+  const { stateDir, socket, hint } = runningHost(options);
   if (options.stateDir === undefined && !existsSync(stateDir)) {
     const advice = hint ?? 'name the state directory of yours with --state-dir';
     throw new CommandError(ExitCode.notRunning, `no host has run here yet (${stateDir} does not exist): ${advice}`);
@@ -95,28 +96,29 @@ async function ask(options: PathOptions, wish: Pick<BridgeControlFile, 'paused' 
   const control: BridgeControlFile = { schema: 'reelhost.bridge-control/1', ...wish, requestedAt };
   takeStateFolder(stateDir);
   writeHostFile(stateDir, 'bridgeControl', control);
+  await rereadGate(socket);
   return bridgeHeard(stateDir, wish.paused);
 }
 
-/** Waits until the bridge's status file shows the change. */
+/** Waits until each bridge's status file shows the change. */
 async function bridgeHeard(stateDir: string, paused: boolean): Promise<Heard> {
   const until = Date.now() + HEARD_WITHIN_MS;
   for (;;) {
-    const status = await readBridgeStatus(stateDir);
-    if (!status.alive) return 'not-running';
+    const bridges = await readLiveBridges(stateDir);
+    if (bridges.length === 0) return 'not-running';
     // It may have another reason to take no work.
-    if ((status.pauseCode === 'owner') === paused) return 'yes';
+    if (bridges.every(({ pauseCode }) => (pauseCode === 'owner') === paused)) return 'yes';
     if (Date.now() >= until) return 'silent';
     await wait(LOOK_EVERY_MS);
   }
 }
 
-/** Until then an executor would begin the next job of `reelhost run`. */
-async function untilExecutorsHeard(options: PathOptions): Promise<void> {
-  const { socket } = runningHost(options);
-  for (const until = Date.now() + HEARD_WITHIN_MS; Date.now() < until; await wait(LOOK_EVERY_MS)) {
-    const { executors, answers, code } = await readBrokerStatus(socket);
-    const isKnown = answers || code === 'broker_not_running';
-    if (isKnown && !executors.some(({ tasks }) => Object.hasOwn(tasks, LOCAL_RUN_TASK))) return;
+/** The executors and tasks that go on, from the policy of the running host. */
+function exemptions(options: PathOptions): string[] {
+  try {
+    const { executors, tasks } = JSON.parse(readHostFile(runningHost(options).stateDir, 'brokerPolicy')) as HostPolicy;
+    return [executors, tasks].flatMap((table = {}) => Object.keys(table).filter((name) => table[name]?.ignore_pause));
+  } catch {
+    return [];
   }
 }

@@ -1,70 +1,71 @@
-/** `reelhost stop`: ends `reelhost up` as Ctrl-C does. The jobs in work are finished first. */
+/** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { processMark } from '@reelhost/daemon/processes';
-import { CommandError, ExitCode } from '../exit-codes.js';
-import { readBridgeStatus } from '../status/bridge-status.js';
+import { ExitCode } from '../exit-codes.js';
+import { readRemoteJobs } from '../status/bridge-status.js';
 import { readBrokerStatus } from '../status/broker-status.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { readUpStatus, type UpStatus } from '../up/status-file.js';
-import { type PathOptions, runningHost } from './paths.js';
+import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../up/patience.js';
+import { askUp } from '../up/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../up/status-file.js';
+import type { PathOptions } from './paths.js';
+import { runningUp } from './running-up.js';
 
 const LOOK_EVERY_MS = 100;
-/** Longest time until `up` shows that it stops. */
+/** Longest time until `up` shows that it stops, and until the broker answers. */
 const HEARD_WITHIN_MS = 5_000;
 
 /** The options of `stop`. */
-export interface StopOptions extends PathOptions {
+export interface StopOptions extends PathOptions, PatienceFlags {
   readonly wait?: boolean;
-  /** Do not finish the jobs in work. */
-  readonly now?: boolean;
   readonly json?: boolean;
 }
 
 /** Asks the host to stop; with `wait` returns when it is gone. */
 export async function stop(options: StopOptions): Promise<number> {
-  const { stateDir, socket, hint } = runningHost(options);
-  const up = readUpStatus(stateDir);
-  if (up === null || !isAlive(up)) throw await notRunning(socket, hint);
+  const { stateDir, socket, up } = await runningUp(options);
   const beganAt = Date.now();
-  const held = (await readBridgeStatus(stateDir)).jobs.filter(({ ending }) => !ending).length;
+  const patience = patienceOf(options);
+  const [remote, { awaited, limited }] = await Promise.all([readRemoteJobs(stateDir), localJobs(socket, up, patience)]);
+  const jobs = remote.length + awaited;
   // A second signal would not wait for the jobs.
-  if (!isStopping(up)) signal(up);
-  if (options.now === true) {
-    const until = Date.now() + HEARD_WITHIN_MS;
-    while (isAlive(up) && !isStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
-    if (isAlive(up)) signal(up);
+  const wasStopping = isUpStopping(readUpStatus(stateDir));
+  if (!wasStopping && patience === 'all') await askUp(stateDir, up, { type: 'drain' });
+  else if (!wasStopping) signalUp(up, 'SIGINT');
+  const until = Date.now() + HEARD_WITHIN_MS;
+  while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
+  if (patience === 'none') signalUp(up, 'SIGTERM');
+  if (options.json !== true) {
+    if (patience === 'none') print('reelhost stops');
+    else if (wasStopping) print('reelhost is stopping already; "reelhost stop --now" waits for no job');
+    else print(...announcement(jobs, limited));
   }
-  const rest = held === 0 || options.now === true ? '' : `; it finishes ${count(held, 'job')} first`;
-  if (options.json !== true) print(`reelhost stops${rest}`);
-  if (options.wait === true) while (isAlive(up)) await wait(LOOK_EVERY_MS);
-  const stopped = !isAlive(up);
-  if (options.json === true) printJson({ schema: 'reelhost.stop/1', pid: up.pid, stopped, jobs: held });
+  if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
+  if (options.json === true) printJson({ schema: 'reelhost.stop/1', pid: up.pid, stopped: !isUpAlive(up), jobs });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);
   return ExitCode.done;
 }
 
-function isAlive({ pid, mark }: UpStatus): boolean {
-  return mark !== null && processMark(pid) === mark;
+/** How many local jobs the stop waits for, and how many get `stop_sec`. */
+async function localJobs(
+  socket: string,
+  up: UpStatus,
+  patience: Patience,
+): Promise<{ awaited: number; limited: number }> {
+  if (patience === 'none') return { awaited: 0, limited: 0 };
+  const broker = await readBrokerStatus(socket, HEARD_WITHIN_MS);
+  const local = new Set(broker.activity?.running.filter(({ from }) => from === 'local').map(({ id }) => id));
+  const executors = up.parts.map(({ executor }) => executor);
+  const countOf = (kind: Patience): number =>
+    awaitedJobs(broker, executors, kind)?.filter(({ jobId }) => local.has(jobId)).length ?? 0;
+  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
 }
 
-function isStopping(up: UpStatus | null): boolean {
-  return up === null || up.parts.some(({ phase }) => phase === 'stopping' || phase === 'stopped');
-}
-
-function signal({ pid }: UpStatus): void {
-  try {
-    process.kill(pid, 'SIGTERM');
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ESRCH') return;
-    const message = `process ${pid} may not be stopped by this user; run "reelhost stop" as the one who started it`;
-    throw new CommandError(ExitCode.unexpected, message, { cause });
-  }
-}
-
-async function notRunning(socket: string, hint: string | null): Promise<CommandError> {
-  const { answers } = await readBrokerStatus(socket);
-  if (!answers) return new CommandError(ExitCode.notRunning, `nothing runs here${hint === null ? '' : `: ${hint}`}`);
-  const message = 'the daemons here run without "reelhost up"; end them where they were started';
-  return new CommandError(ExitCode.unhealthy, message);
+function announcement(awaited: number, limited: number): string[] {
+  return [
+    `reelhost stops${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
+    ...(limited === 0
+      ? []
+      : [`${count(limited, 'job')} may run for stop_sec more, and will otherwise start over at the next start`]),
+  ];
 }

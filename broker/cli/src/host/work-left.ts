@@ -2,7 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ProgressLine } from '../run/progress-line.js';
-import { readBridgeStatus } from '../status/bridge-status.js';
+import { readRemoteJobs } from '../status/bridge-status.js';
 import { readBrokerStatus } from '../status/broker-status.js';
 import { count } from '../terminal/amounts.js';
 import { type PathOptions, runningHost } from './paths.js';
@@ -24,18 +24,19 @@ export interface WorkLeft {
  */
 export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const { socket, stateDir } = runningHost(options);
-  const [broker, bridge] = await Promise.all([readBrokerStatus(socket, ANSWER_WITHIN_MS), readBridgeStatus(stateDir)]);
+  const [broker, held] = await Promise.all([readBrokerStatus(socket, ANSWER_WITHIN_MS), readRemoteJobs(stateDir)]);
   const { activity, code, reason } = broker;
   if (activity === null && code !== 'broker_not_running') {
     throw new CommandError(ExitCode.unhealthy, `the broker does not tell what runs: ${reason}; see: reelhost status`);
   }
   const running = activity?.running ?? [];
-  const held = bridge.alive ? bridge.jobs.filter(({ ending }) => !ending) : [];
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)]);
+  // A job that was cancelled or timed out works on until its executor has stopped it.
+  const stopping = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
   const [job] = running;
   const { percent = null, detail = null } = job?.ops.at(-1)?.progress ?? {};
-  const what = job?.what ?? held[0]?.jobType;
-  return { jobs: ids.size, first: what === undefined ? null : { what, percent, detail } };
+  const what = job?.what ?? held[0]?.jobType ?? stopping[0]?.task;
+  return { jobs: ids.size + stopping.length, first: what === undefined ? null : { what, percent, detail } };
 }
 
 /** Shows how far the rest is, and returns when nothing is left. */

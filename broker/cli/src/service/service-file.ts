@@ -8,6 +8,8 @@
 export interface Service {
   /** The program and its arguments; absolute paths. */
   readonly command: readonly [string, ...string[]];
+  /** Makes it reread its configuration. launchd has no such action. */
+  readonly reload: Service['command'];
   /** A service does not get the variables of a shell. */
   readonly env: Readonly<Record<string, string>>;
   /** Longest orderly end, in seconds. */
@@ -26,15 +28,15 @@ export const WRITTEN_BY = 'Written by "reelhost service install", which replaces
  * 252 ignores the second `CPUWeight`. A weight counts only among siblings, so the unit sits in the manager's root slice,
  * beside the slices of all other programs.
  */
-export function systemdUnit({ command, env, stopWithinSec }: Service): string {
-  const [program, ...args] = command;
+export function systemdUnit({ command, reload, env, stopWithinSec }: Service): string {
   return `# ${WRITTEN_BY}
 # Changes of your own: systemctl edit (with --user for a unit of yours).
 [Unit]
 Description=reelhost, a runner for video work
 
 [Service]
-ExecStart=${[systemdWord(program), ...args.map((word) => systemdWord(word).replaceAll('$', '$$$$'))].join(' ')}
+ExecStart=${systemdCommand(command)}
+ExecReload=${systemdCommand(reload)}
 ${Object.entries(env)
   .map(([name, value]) => `Environment=${systemdWord(`${name}=${value}`)}\n`)
   .join('')}Restart=on-failure
@@ -51,6 +53,10 @@ CPUWeight=idle
 [Install]
 WantedBy=default.target
 `;
+}
+
+function systemdCommand([program, ...args]: Service['command']): string {
+  return [systemdWord(program), ...args.map((word) => systemdWord(word).replaceAll('$', '$$$$'))].join(' ');
 }
 
 /** systemd reads the escapes of JSON, and takes "%" for the beginning of a name of its own. */

@@ -12,6 +12,7 @@ import { launchdJob, systemdUnit } from './service-file.js';
 const ODD = 'my "own" $HOME 100% café';
 const SERVICE = {
   command: ['/opt/no de/node', '/home/a&b/<reelhost>.js', 'up', '--config', `/${ODD}/config.toml`],
+  reload: ['/opt/no de/node', '/home/a&b/<reelhost>.js', 'reload'],
   env: { PATH: `/${ODD}/bin:/usr/bin` },
   stopWithinSec: 170,
 } as const;
@@ -57,6 +58,8 @@ describe('reelhost service install --print', () => {
         if (log.includes('"broker.ready"')) ready();
       });
     });
+    const [, ...reload] = wordsOf(/^ExecReload=(.*)$/m.exec(out)?.[1] ?? '');
+    expect(spawnSync(program, reload, { env: {}, encoding: 'utf8' }).stdout).toBe('nothing has changed\n');
     const ended = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGTERM');
     expect(await ended).toBe(0);

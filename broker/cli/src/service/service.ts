@@ -18,8 +18,10 @@ import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { readConfig, type UpConfig } from '../up/config.js';
+import { isForExecutors } from '../up/executor-plan.js';
+import type { PartPlan } from '../up/part.js';
 import { checkParts } from '../up/part-check.js';
-import { isForExecutors, type PartPlan, planParts } from '../up/plan.js';
+import { planParts } from '../up/plan.js';
 import { lingerFault } from './linger.js';
 import { faultOf, type Manager, managerOf, runProgram, startService, stopService, succeeds } from './manager.js';
 import { type Service, WRITTEN_BY } from './service-file.js';
@@ -102,6 +104,7 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
   }
   return {
     command: [lastingNode(process.execPath), COMMAND_FILE, 'up', '--config', config.file],
+    reload: [lastingNode(process.execPath), COMMAND_FILE, 'reload', '--state-dir', config.stateDir],
     env: serviceEnvironment(process.env),
     stopWithinSec: Math.ceil(stopMs / 1_000),
   };

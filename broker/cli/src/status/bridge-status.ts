@@ -9,9 +9,9 @@ import { isFields, listOf, numberOf, textOf } from './json-fields.js';
 /** An older file means a stuck bridge; three of its write intervals, in milliseconds. */
 export const STALE_AFTER_MS = 15_000;
 
-/** A job in the file; null for what an older bridge does not write. */
-export type BridgeJobStatus = Omit<BridgeJob, 'epoch' | 'leaseLeftMs'> &
-  Readonly<Record<'epoch' | 'leaseLeftMs', number | null>>;
+/** A host has at most one bridge for each remote protocol. */
+export const BRIDGES = ['bridge', 'bencher'] as const;
+export type BridgeName = (typeof BRIDGES)[number];
 
 /** The file, and the conclusions from its age and process id. Times are RFC 3339. */
 export interface BridgeStatus {
@@ -27,6 +27,8 @@ export interface BridgeStatus {
   readonly healthy: boolean;
   readonly since: string | null;
   readonly reason: string | null;
+  /** Its own advice while it is not healthy. */
+  readonly fix: string | null;
   /** When it tries to connect next. Null unless it waits for that. */
   readonly nextAttemptAt: string | null;
   readonly gateway: string | null;
@@ -40,7 +42,7 @@ export interface BridgeStatus {
   readonly pausedUntil: string | null;
   readonly jobTypes: readonly string[];
   readonly notOffered: BridgeStatusFile['notOffered'];
-  readonly jobs: readonly BridgeJobStatus[];
+  readonly jobs: readonly BridgeJob[];
   readonly lastError: string | null;
 }
 
@@ -48,15 +50,19 @@ export interface BridgeStatus {
 type Unread<File> = { readonly [Name in keyof File]?: unknown };
 
 /** Reads the file. A missing or broken file does not throw. */
-export async function readBridgeStatus(stateDir: string, now: number = Date.now()): Promise<BridgeStatus> {
+export async function readBridgeStatus(
+  stateDir: string,
+  now: number = Date.now(),
+  name: BridgeName = 'bridge',
+): Promise<BridgeStatus> {
   let file: Unread<BridgeStatusFile> = {};
   let unreadable: string | null = null;
   try {
-    const json: unknown = JSON.parse(readHostFile(stateDir, 'bridgeStatus'));
+    const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`));
     if (isFields(json)) file = json;
-    else unreadable = 'bridge.status.json has another form than expected';
+    else unreadable = `${name}.status.json has another form than expected`;
   } catch (error) {
-    if (error instanceof SyntaxError) unreadable = 'bridge.status.json is not JSON';
+    if (error instanceof SyntaxError) unreadable = `${name}.status.json is not JSON`;
     else if ((error as NodeJS.ErrnoException).code !== 'ENOENT') unreadable = (error as Error).message;
   }
   const pid = numberOf(file.pid);
@@ -75,6 +81,7 @@ export async function readBridgeStatus(stateDir: string, now: number = Date.now(
     healthy: alive && !stuck && (file.healthy === true || (file.healthy === undefined && state === 'connected')),
     since: textOf(file.since),
     reason: textOf(file.reason),
+    fix: textOf(file.fix),
     nextAttemptAt: textOf(file.nextAttemptAt),
     gateway: textOf(file.gateway),
     runnerId: textOf(file.runnerId),
@@ -93,7 +100,18 @@ export async function readBridgeStatus(stateDir: string, now: number = Date.now(
   };
 }
 
-function readJob(job: Unread<BridgeJob>): BridgeJobStatus {
+/** The bridges that run. */
+export async function readLiveBridges(stateDir: string): Promise<BridgeStatus[]> {
+  const bridges = await Promise.all(BRIDGES.map((name) => readBridgeStatus(stateDir, Date.now(), name)));
+  return bridges.filter(({ alive }) => alive);
+}
+
+/** The remote jobs that have not ended here. */
+export async function readRemoteJobs(stateDir: string): Promise<BridgeJob[]> {
+  return (await readLiveBridges(stateDir)).flatMap(({ jobs }) => jobs).filter(({ ending }) => !ending);
+}
+
+function readJob(job: Unread<BridgeJob>): BridgeJob {
   return {
     jobId: textOf(job.jobId) ?? '',
     jobType: textOf(job.jobType) ?? '',

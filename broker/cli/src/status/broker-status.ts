@@ -5,8 +5,19 @@ import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
 import { type Activity, readActivity } from '../jobs/history.js';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
 
+/** A job that occupies an executor, also while it is being cancelled. */
+export interface HeldJob {
+  readonly jobId: string;
+  readonly task: string;
+  /** It would run again after a graceful interruption. */
+  readonly repeatable: boolean;
+}
+
 /** A connected executor. */
 export interface ExecutorStatus {
+  /** Its name in the configuration. */
+  readonly name: string | null;
+  readonly jobs: readonly HeldJob[];
   readonly runtimeId: string;
   readonly software: string | null;
   readonly pid: number | null;
@@ -28,40 +39,41 @@ export interface BrokerStatus {
   readonly socketExists: boolean;
   readonly stats: Fields | null;
   readonly executors: readonly ExecutorStatus[];
+  /** All executors, also those that offer nothing now. */
+  readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
   /** Why executors that are connected offer nothing. They are not among `executors`. */
   readonly faults: readonly ExecutorFault[];
   /** Null when it does not answer. */
   readonly activity: Activity | null;
 }
 
-const ANSWER_WITHIN_MS = 1_000;
+/** The longest wait of `reelhost status`. */
+export const ANSWER_WITHIN_MS = 1_000;
+const GATE_WITHIN_MS = 5_000;
 
 /** Connects, asks, disconnects. Never throws. @param withinMs longest wait for the connection and for an answer */
 export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_MS): Promise<BrokerStatus> {
-  let client: BriefClient | undefined;
   try {
-    client = await BriefClient.connect({
-      socketPath: socket,
-      software: 'reelhost status',
-      connectTimeoutMs: withinMs,
-      requestTimeoutMs: withinMs,
-    });
-    const [stats, runtimes, activity] = await Promise.all([
-      client.inspect('stats'),
-      client.inspect('runtimes'),
-      readActivity(client, new Date().setHours(0, 0, 0, 0)),
-    ]);
+    const [stats, runtimes, activity] = await askBroker(socket, withinMs, (client) =>
+      Promise.all([
+        client.inspect('stats'),
+        client.inspect('runtimes'),
+        readActivity(client, new Date().setHours(0, 0, 0, 0)),
+      ]),
+    );
     const offers = (runtime: Fields): boolean =>
       Object.keys(fieldsOf(runtime['tasks'])).length > 0 || runtime['tasks_omitted'] !== undefined;
-    const connected = listOf(runtimes.data).filter(isFields).filter(offers).map(readExecutor);
+    const all = listOf(runtimes.data).filter(isFields);
+    const offering = all.filter(offers).map(readExecutor);
     return {
       answers: true,
       code: null,
       reason: null,
       socketExists: true,
       stats: fieldsOf(stats.data),
-      executors: connected.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks)),
-      faults: connected.flatMap(faultsOf),
+      executors: offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks)),
+      connected: all.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
+      faults: offering.flatMap(faultsOf),
       activity,
     };
   } catch (error) {
@@ -73,12 +85,35 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       socketExists: existsSync(socket),
       stats: null,
       executors: [],
+      connected: [],
       faults: [],
       activity: null,
     };
-  } finally {
-    client?.close();
   }
+}
+
+/** Connects for one question. @throws BrokerError */
+export async function askBroker<T>(
+  socket: string,
+  withinMs: number,
+  ask: (client: BriefClient) => Promise<T>,
+): Promise<T> {
+  const client = await BriefClient.connect({
+    socketPath: socket,
+    software: 'reelhost status',
+    connectTimeoutMs: withinMs,
+    requestTimeoutMs: withinMs,
+  });
+  try {
+    return await ask(client);
+  } finally {
+    client.close();
+  }
+}
+
+/** Makes the broker apply a changed work gate now. One that does not answer finds it at its next poll or start. */
+export async function rereadGate(socket: string): Promise<void> {
+  await askBroker(socket, GATE_WITHIN_MS, (client) => client.reloadPolicy()).catch(() => undefined);
 }
 
 function failureOf(error: unknown, socket: string): [BrokerStatus['code'], string] {
@@ -102,6 +137,14 @@ function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
 
 function readExecutor(runtime: Fields): ExecutorStatus {
   return {
+    name: textOf(runtime['name']),
+    jobs: listOf(runtime['jobs'])
+      .map(fieldsOf)
+      .map((job) => ({
+        jobId: String(job['job_id']),
+        task: String(job['task']),
+        repeatable: job['repeatable'] === true,
+      })),
     runtimeId: textOf(runtime['runtime_id']) ?? '',
     software: textOf(runtime['software']),
     pid: numberOf(runtime['pid']),

@@ -11,6 +11,9 @@ const LIVE = new Set([
   'bridge_not_running',
   'bridge_stuck',
   'bridge_status_unreadable',
+  'bencher_not_running',
+  'bencher_stuck',
+  'bencher_status_unreadable',
 ]);
 
 /** @param options.live only ask whether the daemons answer */

@@ -8,22 +8,17 @@ import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type PathOptions, runningHost } from '../host/paths.js';
-import { formatBytes, formatDuration } from '../terminal/amounts.js';
+import { formatBytes } from '../terminal/amounts.js';
 import { readUpStatus, type UpStatus } from '../up/status-file.js';
-import { type BridgeStatus, readBridgeStatus } from './bridge-status.js';
+import { type BridgeName, type BridgeStatus, readBridgeStatus } from './bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from './broker-status.js';
 import { fieldsOf, isFields, numberOf, textOf } from './json-fields.js';
-
-/** Something a person should know. */
-export interface Trouble {
-  /** Stable, e.g. `broker_not_running`. */
-  readonly code: string;
-  readonly message: string;
-  readonly fix: string | null;
-}
+import { unconnected, upTroubles, upWarnings } from './part-troubles.js';
+import { readSharing, type Sharing } from './sharing.js';
+import type { Trouble } from './trouble.js';
 
 /** The whole picture; printed as it is by `status --json`. */
-export interface HostStatus {
+export interface HostStatus extends Sharing {
   readonly schema: 'reelhost.status/1';
   readonly at: string;
   /**
@@ -41,6 +36,7 @@ export interface HostStatus {
   readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake'> | null;
   readonly broker: BrokerStatus;
   readonly bridge: BridgeStatus;
+  readonly bencher: BridgeStatus;
   readonly up: (UpStatus & { readonly alive: boolean }) | null;
 }
 
@@ -49,18 +45,33 @@ type Up = HostStatus['up'];
 /** The share of its limit from which the size of the WAL is a warning. */
 const WAL_WARNING_SHARE = 1 / 4;
 
-/** Asks all three sources. Missing parts do not throw. */
+/** Asks all sources. Missing parts do not throw. */
 export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
   const { socket, stateDir, hint } = runningHost(options);
-  const [broker, bridge] = await Promise.all([readBrokerStatus(socket), readBridgeStatus(stateDir)]);
+  const [broker, bridge, bencher, sharing] = await Promise.all([
+    readBrokerStatus(socket),
+    readBridgeStatus(stateDir),
+    readBridgeStatus(stateDir, Date.now(), 'bencher'),
+    readSharing(socket),
+  ]);
   const written = readUpStatus(stateDir);
   const up = written === null ? null : { ...written, alive: isProcessAlive(written.pid) };
-  const found = [...brokerTroubles(broker, up), ...bridgeTroubles(bridge, up), ...upTroubles(up)];
-  const runs = broker.code !== 'broker_not_running' || bridge.alive || up?.alive === true;
+  const found = [
+    ...brokerTroubles(broker, up),
+    ...bridgeTroubles('bridge', bridge, up),
+    ...bridgeTroubles('bencher', bencher, up),
+    ...(up?.alive === true ? upTroubles(up) : []),
+  ];
+  const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
   const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));
   const state = !runs ? 'not_running' : troubles.length === 0 ? 'healthy' : 'unhealthy';
   const at = new Date().toISOString();
-  const warnings = [...journalWarnings(broker), ...unservedWarnings(broker), ...sandboxWarnings(broker)];
+  const warnings = [
+    ...(up?.alive === true ? upWarnings(up, broker) : []),
+    ...journalWarnings(broker),
+    ...unservedWarnings(broker, up),
+    ...sandboxWarnings(broker),
+  ];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake };
   const work = readGate(stateDir);
@@ -76,7 +87,9 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     guest,
     broker,
     bridge,
+    bencher,
     up,
+    ...sharing,
   };
 }
 
@@ -84,7 +97,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
 function adviceFor(part: string, up: Up, otherwise: string): string | null {
   const phase = up?.alive === true ? up.parts.find(({ name }) => name === part)?.phase : undefined;
   if (phase === undefined) return otherwise;
-  return phase === 'failed' ? null : 'wait a moment: reelhost up starts it again';
+  return phase === 'failed' || up?.stopping === true ? null : 'wait a moment: reelhost up starts it again';
 }
 
 function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
@@ -114,7 +127,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
     troubles.push({ code: 'journal_degraded', message, fix });
   }
   if (broker.executors.length === 0 && broker.faults.length === 0) {
-    const isKept = up?.alive === true && up.parts.some(({ name }) => name.startsWith('executor'));
+    const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
     const fix = isKept ? 'see: reelhost logs, reelhost doctor' : 'start one: reelhost executor ffmpeg';
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
   }
@@ -141,14 +154,17 @@ function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
 }
 
 /** Jobs that wait for ever unless somebody starts a program. */
-function unservedWarnings({ activity, executors }: BrokerStatus): Trouble[] {
+function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
+  const { activity, executors } = broker;
   const unserved = (activity?.awaited ?? []).filter(
     (task) => !executors.some(({ tasks }) => Object.hasOwn(tasks, task)),
   );
   // Without any executor there is a trouble already.
   if (unserved.length === 0 || executors.length === 0) return [];
   const message = `jobs wait for ${unserved.join(', ')}, but no connected executor serves that`;
-  return [{ code: 'task_unserved', message, fix: 'start the executor for it, or cancel them: reelhost jobs' }];
+  const loading = up?.alive === true ? unconnected(up, broker).map(({ executor }) => executor) : [];
+  const advice = loading.length > 0 ? `wait for ${loading.join(', ')} to connect` : 'start the executor for it';
+  return [{ code: 'task_unserved', message, fix: `${advice}, or cancel them: reelhost jobs` }];
 }
 
 /** The cure for each state of the bridge that does not pass by itself. */
@@ -160,38 +176,24 @@ const BRIDGE_FIXES: Readonly<Record<string, string>> = {
   identity_conflict: 'give each computer a device of its own: reelhost device init',
 };
 
-function bridgeTroubles(bridge: BridgeStatus, up: Up): Trouble[] {
-  if (bridge.unreadable !== null) return [{ code: 'bridge_status_unreadable', message: bridge.unreadable, fix: null }];
+function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble[] {
+  if (bridge.unreadable !== null) return [{ code: `${part}_status_unreadable`, message: bridge.unreadable, fix: null }];
   if (!bridge.alive) {
     // Where no bridge ever ran, the host serves its own programs only.
-    const isWanted = up?.alive === true ? up.parts.some(({ name }) => name === 'bridge') : bridge.pid !== null;
+    const isWanted = up?.alive === true ? up.parts.some(({ name }) => name === part) : bridge.pid !== null;
     if (!isWanted) return [];
-    const message = 'bridge: it does not run';
-    const fix = adviceFor('bridge', up, 'start it: reelhost up, or reelhost bridge …');
-    return [{ code: 'bridge_not_running', message, fix }];
+    const fix = adviceFor(part, up, `start it: reelhost up, or reelhost ${part} …`);
+    return [{ code: `${part}_not_running`, message: `${part}: it does not run`, fix }];
   }
   if (bridge.stuck) {
     const seconds = Math.round((bridge.ageMs ?? 0) / 1_000);
-    const message = `bridge: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
-    return [{ code: 'bridge_stuck', message, fix: 'see: reelhost logs; restart it when it stays so' }];
+    const message = `${part}: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
+    return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it when it stays so' }];
   }
   // The broker measures the disk, and its own trouble says so.
   if (bridge.healthy || bridge.state === 'disk_low') return [];
-  const { state, reason } = bridge;
-  return [{ code: `bridge_${state}`, message: `bridge: ${reason ?? state}`, fix: BRIDGE_FIXES[state ?? ''] ?? null }];
-}
-
-function upTroubles(up: Up): Trouble[] {
-  if (up?.alive !== true) return [];
-  return up.parts.flatMap(({ name, phase, reason, lastExit, lastError, startsAt }): Trouble[] => {
-    if (phase === 'failed') {
-      const fix = 'repair the cause, then start reelhost up again; all its words: reelhost logs';
-      return [{ code: 'part_given_up', message: `${name} is given up: ${lastError ?? reason}`, fix }];
-    }
-    if (phase !== 'waiting') return [];
-    const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
-    const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
-    const fix = `it is tried again in ${again}; "reelhost doctor" names the cure`;
-    return [{ code: 'part_restarting', message: `${name} does not run: ${lastError ?? how}`, fix }];
-  });
+  const { state, reason, fix } = bridge;
+  return [
+    { code: `${part}_${state}`, message: `${part}: ${reason ?? state}`, fix: fix ?? BRIDGE_FIXES[state ?? ''] ?? null },
+  ];
 }

@@ -14,13 +14,16 @@ const BAR = 12;
 const WAITING = ['available', 'retryable', 'scheduled'];
 
 /** Nothing without a broker. */
-export function jobLines({ broker, bridge }: HostStatus, colors: Colors): string[] {
+export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors): string[] {
   if (broker.activity === null) return [];
   const { running, failedToday } = broker.activity;
   const lines = running.map((job) => runningLine(job, colors));
   const known = new Set(running.map(({ id }) => id));
   for (const { jobId, jobType, ending } of bridge.alive ? bridge.jobs : []) {
     if (!ending && !known.has(jobId)) lines.push(`${head(jobId, jobType)}between two ops`);
+  }
+  for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
+    if (!ending && !known.has(jobId)) lines.push(`${head(jobId, jobType)}${op ?? 'waiting'}`);
   }
   const jobs = fieldsOf(fieldsOf(broker.stats?.['journal'])['jobs']);
   const waiting = WAITING.reduce((sum, state) => sum + (numberOf(jobs[state]) ?? 0), 0);

@@ -38,13 +38,15 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
 }
 
 /** The text. A value that is not known now is left out. */
-export function metricsOf({ state, troubles, broker, bridge, up }: HostStatus): string {
+export function metricsOf({ state, troubles, broker, bridge, bencher, up, work, resources }: HostStatus): string {
   const { stats } = broker;
   const jobs = fieldsOf(fieldsOf(stats?.['journal'])['jobs']);
   const counters = Object.entries(fieldsOf(stats?.['counters']));
   const gauge = (name: string, help: string, ...samples: Sample[]): string => known(name, 'gauge', help, samples);
   const counter = (name: string, help: string, ...samples: Sample[]): string =>
     known(`${name}_total`, 'counter', help, samples);
+  const perResource = (field: 'capacity' | 'used' | 'waiting'): Sample[] =>
+    resources.map((resource) => [resource[field], ['resource', resource.name]]);
   return [
     gauge('info', 'The version of the command that wrote this.', [1, ['version', version]]),
     gauge('running', 'Whether anything of the host runs.', [state === 'not_running' ? 0 : 1]),
@@ -55,7 +57,12 @@ export function metricsOf({ state, troubles, broker, bridge, up }: HostStatus): 
       ...[...new Set(troubles.map(({ code }) => code))].map((code): Sample => [1, ['code', code]]),
     ),
     gauge('connected', 'Whether the gateway is connected.', [bridge.alive && bridge.state === 'connected' ? 1 : 0]),
-    gauge('paused', 'Whether the host takes no new work because somebody said so.', [bridge.paused ? 1 : 0]),
+    gauge('bencher_connected', 'Whether the Bencher server is connected.', [
+      bencher.alive && bencher.state === 'connected' ? 1 : 0,
+    ]),
+    gauge('paused', 'Whether the host takes no new work because somebody said so.', [
+      bridge.paused || !work.isOpen ? 1 : 0,
+    ]),
     gauge('slots', 'Jobs of the gateway that fit here at once.', [bridge.alive ? bridge.slots : 0]),
     gauge('slots_free', 'Further jobs that the gateway may assign now.', [bridge.alive ? bridge.freeSlots : 0]),
     gauge('executors', 'Connected executors.', [broker.executors.length]),
@@ -65,6 +72,9 @@ export function metricsOf({ state, troubles, broker, bridge, up }: HostStatus): 
       'Jobs in the journal. Finished ones are forgotten after a while.',
       ...JOB_STATES.map((name): Sample => [stats === null ? null : (numberOf(jobs[name]) ?? 0), ['state', name]]),
     ),
+    gauge('resource_capacity', 'Units of a resource.', ...perResource('capacity')),
+    gauge('resource_used', 'Units that jobs hold.', ...perResource('used')),
+    gauge('resource_waiting', 'Jobs that wait for a resource.', ...perResource('waiting')),
     gauge('disk_free_bytes', 'Free space on the disk of the state directory.', [
       numberOf(fieldsOf(stats?.['space'])['free_bytes']),
     ]),

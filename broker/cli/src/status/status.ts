@@ -7,11 +7,12 @@ import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
-import type { BridgeStatus } from './bridge-status.js';
+import { BRIDGES, type BridgeName, type BridgeStatus } from './bridge-status.js';
 import type { ExecutorStatus } from './broker-status.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { fieldsOf, listOf, numberOf } from './json-fields.js';
+import { sharingLines } from './sharing.js';
 import { describeGate } from './work-gate.js';
 
 const WATCH_EVERY_MS = 1_000;
@@ -66,31 +67,23 @@ function summary({ at, state, bridge, broker }: HostStatus): string {
 }
 
 function describe(found: HostStatus, colors: Colors): string[] {
-  const { broker, bridge, up } = found;
+  const { broker, up } = found;
   const word = {
     healthy: colors.green('healthy'),
     unhealthy: colors.yellow('unhealthy'),
     not_running: colors.red('not running'),
   };
   const rests = found.state === 'healthy' && !found.work.isOpen ? ', and takes no new work now' : '';
-  const lines = [`reelhost is ${word[found.state]}${rests}`];
+  const lines = [
+    `reelhost is ${word[found.state]}${up?.alive === true && up.stopping === true ? ', and is stopping' : rests}`,
+  ];
   for (const { message, fix } of [...found.troubles, ...found.warnings]) {
     lines.push(`  ${colors.yellow('!')} ${message}`);
     if (fix !== null) lines.push(`    ${colors.dim(fix)}`);
   }
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
-  if (bridge.alive) {
-    const since = bridge.since === null ? '' : ` for ${formatDuration(Date.now() - Date.parse(bridge.since))}`;
-    lines.push('', `${colors.bold('bridge')}    ${bridge.state}${since}${nextAttempt(bridge)}`);
-    if (bridge.gateway !== null)
-      lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
-    lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
-    for (const { task, reason } of bridge.notOffered) lines.push(`          does not offer ${task}: ${reason}`);
-    const ended = bridge.jobs.filter(({ ending }) => ending).length;
-    if (ended > 0) lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);
-    if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
-  }
+  lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found[name], colors)));
   if (broker.answers) {
     const { uptime_ms, sessions_open, in_flight } = broker.stats ?? {};
     const facts = [
@@ -103,7 +96,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   for (const executor of broker.executors) {
     const tasks = Object.keys(executor.tasks).join(', ');
     lines.push(
-      `${colors.bold('executor')}  ${executor.software ?? executor.runtimeId}, ${executor.inFlight} of ${executor.maxConcurrency} busy`,
+      `${colors.bold('executor')}  ${executor.name ?? executor.software ?? executor.runtimeId}, ${executor.inFlight} of ${executor.maxConcurrency} busy`,
     );
     lines.push(`          ${colors.dim(tasks)}`);
     // Most computers have no such encoder, and nobody has asked for one here.
@@ -118,6 +111,21 @@ function describe(found: HostStatus, colors: Colors): string[] {
     );
   }
   lines.push('', colors.dim(`state ${found.stateDir}, socket ${found.socket}`));
+  return lines;
+}
+
+function bridgeLines(name: BridgeName, bridge: BridgeStatus, colors: Colors): string[] {
+  if (!bridge.alive) return [];
+  const since = bridge.since === null ? '' : ` for ${formatDuration(Date.now() - Date.parse(bridge.since))}`;
+  const lines = ['', `${colors.bold(name.padEnd(10))}${bridge.state}${since}${nextAttempt(bridge)}`];
+  if (bridge.gateway !== null)
+    lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
+  if (name === 'bridge') lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
+  for (const { task, reason } of bridge.notOffered) lines.push(`          does not offer ${task}: ${reason}`);
+  const ended = bridge.jobs.filter(({ ending }) => ending).length;
+  const peer = name === 'bridge' ? 'gateway' : 'server';
+  if (ended > 0) lines.push(`          ${count(ended, 'finished job')} to be confirmed by the ${peer}`);
+  if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
   return lines;
 }
 

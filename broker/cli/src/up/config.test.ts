@@ -11,6 +11,8 @@ const places = {
 const bridge =
   '[bridge]\ngateway = "wss://runner.example.com/v1/connect"\ndevice_id = "d"\ndevice_key = "device.pem"\n';
 
+const task = '[[task]]\nname = "t"\ncommand = ["x"]\n';
+
 function refusal(text: string): string {
   try {
     checkConfig(text, places);
@@ -63,6 +65,21 @@ describe('the configuration of up', () => {
       'allow_stores = ["minio.lan", "10.0.0"]',
       /allow_stores\[1\]: .*10\.0\.0\.5:9000/,
     ],
+    ['an undeclared resource', `${task}uses = ["gpu"]`, /task\[0\]\.uses: .*add "gpu = 1" to \[resources\]/],
+    ['a mistyped resource', `[resources]\ncores = 4\n${task}uses = ["core"]`, /did you mean cores\?/],
+    ['more than the host has', `[resources]\ncpu = 2\n${task}uses = { cpu = 4 }`, /uses 4 of cpu, but this host has 2/],
+    ['uses without a list', `${task}uses = "gpu"`, /task\[0\]\.uses: .*write \["gpu"\]/],
+    ['a bad resource name', '[resources]\n"my gpu" = 1', /resources\.my gpu: must be up to 64 letters/],
+    [
+      'resources that nothing enforces',
+      '[broker]\nenabled = false\n[resources]\ngpu = 1',
+      /broker\.enabled: must be true/,
+    ],
+    ['one task twice', task + task, /task\[1\]\.name: task\[0\] has the same name/],
+    ['a shell line', task.replace('["x"]', '"x {file}"'), /task\[0\]\.command: must be a list/],
+    ['single brackets', task.replace('[[task]]', '[task]'), /task: must be written as \[\[task\]\]/],
+    ['a task that a gateway could reach', task.replace('"t"', '"reelbolt.x.v1"'), /task\[0\]\.name: /],
+    ['a preset without out', '[[watch]]\nfolder = "in"\npreset = "audio"', /watch\[0\]\.out: is missing/],
     ['a socket path that is too long', `socket = "/tmp/${'s'.repeat(120)}"`, /socket: .*100/],
   ])('refuses %s and names the key', (_what, text, expected) => {
     expect(refusal(text)).toMatch(expected);

@@ -38,7 +38,10 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
     const event = readLine(line, part);
     hostLog.write(JSON.stringify(event));
     const reason = event['reason'] ?? event['msg'];
-    if (part !== undefined && event.level >= LEVELS.error && typeof reason === 'string') lastErrors.set(part, reason);
+    if (event.event === 'up.part_stopped') lastErrors.delete(String(event['part']));
+    // A job's error is not its executor's.
+    const isOwnError = event.level >= LEVELS.error && event.event !== 'job.log';
+    if (part !== undefined && isOwnError && typeof reason === 'string') lastErrors.set(part, reason);
     show(event, line);
   };
   const logger = createLog('up', 'info', { write: (line) => take(line.trimEnd()) });

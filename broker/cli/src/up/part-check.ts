@@ -5,21 +5,30 @@
 import { execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { fieldsOf, textOf } from '../status/json-fields.js';
-import type { PartPlan } from './plan.js';
+import type { PartPlan } from './part.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 
 /** One sentence for each part that could not start. */
 export async function checkParts(plans: readonly PartPlan[]): Promise<string[]> {
   // The processes of one block are all the same.
-  const kinds = new Map(plans.map((plan) => [JSON.stringify([plan.file, plan.args]), plan]));
+  const kinds = new Map(
+    plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
+  );
   const faults = await Promise.all([...kinds.values()].map(faultOf));
   return faults.filter((fault) => fault !== null);
 }
 
+/** @throws CommandError badConfig, which lists every part that could not start */
+export async function requireStartable(file: string, plans: readonly PartPlan[]): Promise<void> {
+  const faults = await checkParts(plans);
+  if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is not right:\n  ${faults.join('\n  ')}`);
+}
+
 async function faultOf(plan: PartPlan): Promise<string | null> {
-  const fault = plan.isOurs ? (await askProgram(plan))?.reason : missingProgram(plan);
+  const fault = missingProgram(plan) ?? (plan.isOurs ? (await askProgram(plan))?.reason : null);
   return fault == null ? null : `${plan.name}: ${fault}`;
 }
 
@@ -32,16 +41,23 @@ export interface Refusal {
 
 /** Runs a program of ours with `--check`; null when it could start. */
 export function askProgram(
-  program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv },
+  program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
 ): Promise<Refusal | null> {
-  const { file, args, env } = program;
+  const { file, args, env, workingDir: cwd } = program;
+  // What follows `--` is a task's own command.
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
   return new Promise((answer) => {
-    execFile(file, [...args, '--check'], { env, timeout: ANSWER_WITHIN_MS }, (error, _stdout, stderr) => {
-      if (error === null) return answer(null);
-      const lines = stderr.trim().split('\n');
-      const usage = lines[0]?.replace(/^(?:error|reelhost): /, '') ?? '';
-      answer(refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage === '' ? error.message : usage });
-    });
+    execFile(
+      file,
+      [...args.slice(0, end), '--check', ...args.slice(end)],
+      { env, cwd, timeout: ANSWER_WITHIN_MS },
+      (error, _stdout, stderr) => {
+        if (error === null) return answer(null);
+        const lines = stderr.trim().split('\n');
+        const usage = lines[0]?.replace(/^(?:error|reelhost): /, '') ?? '';
+        answer(refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage === '' ? error.message : usage });
+      },
+    );
   });
 }
 
@@ -54,7 +70,8 @@ function refusalIn(line: string): Refusal | null {
   }
 }
 
-function missingProgram({ file, env, workingDir = '.' }: PartPlan): string | null {
+/** Why the part's program cannot be started; null if it can. */
+export function missingProgram({ file, env, workingDir = '.' }: PartPlan): string | null {
   if (!isFolder(workingDir)) return `its working_dir ${workingDir} is not a folder`;
   const places = file.includes('/') ? [workingDir] : (env['PATH'] ?? '').split(delimiter);
   if (places.some((folder) => isProgram(resolve(folder, file)))) return null;

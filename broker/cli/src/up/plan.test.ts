@@ -49,10 +49,10 @@ it('work for a remote gateway requires a sandbox, unless the environment decides
   expect(modeFor(text(false), { REELHOST_SANDBOX: 'auto' })).toBe('auto');
 });
 
-it('an executor has as long for its end as its section says', () => {
+it('an executor is killed 5 s after the grace of its jobs', () => {
   const own = '[[executor]]\nname = "mine"\ncommand = ["/opt/mine"]\n';
   const limitFor = (text: string) => planParts(checkConfig(text, places), 'info', {}).at(-1)?.stopWithinMs;
-  expect([limitFor(own), limitFor(`${own}stop_sec = 60`)]).toEqual([15_000, 60_000]);
+  expect([limitFor(own), limitFor(`${own}stop_sec = 60`)]).toEqual([15_000, 65_000]);
 });
 
 it('two parts that would have the same name get two names', () => {

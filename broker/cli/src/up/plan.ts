@@ -1,72 +1,30 @@
 /**
  * Turns a configuration into the processes that `up` keeps running: program, arguments, environment. Starts nothing.
- *
- * The daemons inherit the environment (proxies, certificates, locale). An executor may be a foreign program, so it gets
- * a short list of variables and those that its block names.
+ * The daemons inherit the environment (proxies, certificates, locale).
  */
 import { hostname } from 'node:os';
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { bencherBridgeFlags } from '../bencher/table.js';
 import { COMMAND_FILE } from '../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
-import type { ExecutorConfig, UpConfig } from './config.js';
+import type { UpConfig } from './config.js';
+import { planExecutors } from './executor-plan.js';
+import { defined, flag, type PartPlan, withOwnNames } from './part.js';
+import type { WatchConfig } from './work-tables.js';
 
-/** The kinds of parts. See STOP_ORDER in supervisor.ts. */
-export type PartKind = 'broker' | 'executor' | 'bridge' | 'watch';
-
-/** One process to keep running. */
-export interface PartPlan {
-  readonly name: string;
-  readonly kind: PartKind;
-  readonly file: string;
-  readonly args: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-  readonly workingDir: string | undefined;
-  /** Longest orderly stop, in milliseconds. Then the part is killed. */
-  readonly stopWithinMs: number;
-  /** `up` ends when this part is given up. */
-  readonly vital: boolean;
-  /** One of our programs, which knows `--check`. */
-  readonly isOurs: boolean;
-}
+export type { PartPlan } from './part.js';
 
 const STOP_WITHIN_MS = 15_000;
 /** Added to the bridge's drain limit, so that the bridge ends its drain itself. */
 const DRAIN_MARGIN_MS = 10_000;
 
-/** The variables that every executor gets. */
-const EXECUTOR_ENVIRONMENT = [
-  'PATH',
-  'HOME',
-  'USER',
-  'LANG',
-  'TZ',
-  'TMPDIR',
-  'XDG_RUNTIME_DIR',
-  'XDG_CACHE_HOME',
-  'DOCKER_HOST',
-  'HTTP_PROXY',
-  'HTTPS_PROXY',
-  'ALL_PROXY',
-  'NO_PROXY',
-  'http_proxy',
-  'https_proxy',
-  'all_proxy',
-  'no_proxy',
-  'NODE_EXTRA_CA_CERTS',
-  'SSL_CERT_FILE',
-  'SSL_CERT_DIR',
-];
-
-/** Whether every executor gets this variable. */
-export function isForExecutors(name: string): boolean {
-  return EXECUTOR_ENVIRONMENT.includes(name) || /^(?:REELHOST_|LC_)/.test(name);
-}
-
 /** All parts, in the order in which they are started. */
 export function planParts(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
   const places = ['--socket', config.socket];
   const common = ['--log-level', logLevel];
-  const inherited = { ...defined(env), [PARENT_PIPE_VARIABLE]: '1' };
+  const everything: Record<string, string> = { ...defined(env), [PARENT_PIPE_VARIABLE]: '1' };
+  const { BENCHER_RUNNER_KEY: _, ...inherited } = everything;
   const daemon = { file: process.execPath, env: inherited, workingDir: undefined, vital: true, isOurs: true };
   const parts: PartPlan[] = [];
   if (config.broker.enabled) {
@@ -74,15 +32,21 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       ...daemon,
       name: 'broker',
       kind: 'broker',
-      args: [COMMAND_FILE, 'broker', ...places, '--state-dir', config.stateDir, ...common, ...config.broker.args],
+      args: [
+        COMMAND_FILE,
+        'broker',
+        ...places,
+        '--state-dir',
+        config.stateDir,
+        ...common,
+        '--policy',
+        join(config.stateDir, HOST_FILES.brokerPolicy),
+        ...config.broker.args,
+      ],
       stopWithinMs: STOP_WITHIN_MS,
     });
   }
-  const stores = storesOf(config).flatMap((entry) => ['--allow-store', entry]);
-  const authority = config.bridge?.ca_file === undefined ? [] : ['--ca-file', config.bridge.ca_file];
-  const guest = ['--state-dir', config.stateDir, '--priority', config.guest.priority];
-  for (const executor of config.executor)
-    parts.push(...planExecutor(executor, [...places, ...common, ...stores, ...authority, ...guest], env, config));
+  parts.push(...planExecutors(config, logLevel, env));
   for (const watch of config.watch) {
     parts.push({
       ...daemon,
@@ -94,61 +58,42 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       isOurs: false,
     });
   }
-  if (config.bridge?.enabled === true) {
-    parts.push({
-      ...daemon,
-      name: 'bridge',
-      kind: 'bridge',
-      args: [
-        COMMAND_FILE,
-        'bridge',
-        ...places,
-        '--state-dir',
-        config.stateDir,
-        ...common,
-        ...bridgeFlags(config.bridge),
-      ],
-      stopWithinMs: config.bridge.drain_limit_sec * 1_000 + DRAIN_MARGIN_MS,
-    });
+  const bridgePart = (name: string, flags: readonly string[], drainLimitSec: number): PartPlan => ({
+    ...daemon,
+    name,
+    kind: 'bridge',
+    args: [COMMAND_FILE, 'bridge', ...places, '--state-dir', config.stateDir, ...common, ...flags],
+    stopWithinMs: drainLimitSec * 1_000 + DRAIN_MARGIN_MS,
+  });
+  const { bridge, bencher } = config;
+  if (bridge?.enabled === true) parts.push(bridgePart('bridge', bridgeFlags(bridge), bridge.drain_limit_sec));
+  if (bencher?.enabled === true) {
+    parts.push({ ...bridgePart('bencher', bencherBridgeFlags(bencher), bencher.drain_limit_sec), env: everything });
   }
   return withOwnNames(parts);
 }
 
-/** Logs and states belong to a name. Two watches of folders of the same name need two. */
-function withOwnNames(parts: readonly PartPlan[]): PartPlan[] {
-  const taken = new Set<string>();
-  return parts.map((part) => {
-    let { name } = part;
-    for (let at = 2; taken.has(name); at += 1) name = `${part.name} ${at}`;
-    taken.add(name);
-    return { ...part, name };
-  });
-}
-
-function watchWords({ folder, out, preset, command, subfolders, at_once }: UpConfig['watch'][number]): string[] {
-  const flags = ['--out', out, '--at-once', String(at_once), ...(subfolders ? ['--subfolders'] : [])];
-  return [...flags, ...(preset === undefined ? [] : ['--preset', preset]), '--', folder, ...(command ?? [])];
-}
-
-/** A gateway on this computer, as developers run it, has its object store here as well. */
-function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
-  const here = ['http://localhost:*', 'http://127.0.0.1:*', 'http://[::1]:*'];
-  const { hostname, port } = new URL(bridge?.gateway ?? 'wss://none');
+function watchWords(watch: WatchConfig): string[] {
   return [
-    ...allow_stores,
-    ...(bridge?.insecure_dev === true ? here : []),
-    ...(bridge?.serves_files === true ? [`${hostname}:${port || 443}`] : []),
+    ...flag('--out', watch.out),
+    ...flag('--at-once', watch.at_once),
+    ...(watch.subfolders ? ['--subfolders'] : []),
+    ...(watch.allow_damaged ? ['--allow-damaged'] : []),
+    ...(watch.exclusive ? ['--exclusive'] : []),
+    ...flag('--timeout', watch.timeout_sec && `${watch.timeout_sec}s`),
+    ...flag('--preset', watch.preset),
+    ...flag('--task', watch.task),
+    ...flag('--args', watch.args && JSON.stringify(watch.args)),
+    ...flag('--ext', watch.ext?.join(',')),
+    ...flag('--priority', watch.priority),
+    ...Object.entries(watch.uses).flatMap(([name, count]) => flag('--uses', `${name}=${count}`)),
+    '--',
+    watch.folder,
+    ...(watch.command ?? []),
   ];
 }
 
-/** A gateway sends media and arguments of strangers. One on this computer is a developer's own. */
-function needsSandbox({ bridge }: UpConfig): boolean {
-  return bridge?.enabled === true && !bridge.insecure_dev;
-}
-
 function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {
-  const flag = (name: string, value: string | number | undefined): string[] =>
-    value === undefined ? [] : [name, String(value)];
   return [
     ...flag('--gateway', bridge.gateway),
     ...(bridge.insecure_dev ? ['--insecure-dev'] : []),
@@ -162,47 +107,9 @@ function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {
     ...flag('--pool-credential-file', bridge.pool_credential_file),
     ...flag('--slots', bridge.slots),
     ...bridge.job_types.flatMap((jobType) => flag('--job-type', jobType)),
+    ...bridge.labels.flatMap((label) => flag('--label', label)),
     ...flag('--ca-file', bridge.ca_file),
     ...flag('--drain-limit-sec', bridge.drain_limit_sec),
     ...bridge.args,
   ];
-}
-
-function planExecutor(
-  executor: ExecutorConfig,
-  flags: readonly string[],
-  env: NodeJS.ProcessEnv,
-  config: UpConfig,
-): PartPlan[] {
-  const gpu = executor.gpu === undefined ? [] : ['--gpu', executor.gpu];
-  const ours = [process.execPath, COMMAND_FILE, 'executor', executor.name, ...flags, ...gpu];
-  const [program, ...own] = executor.command ?? ours;
-  const keep = (name: string): boolean => isForExecutors(name) || executor.pass_env.includes(name);
-  const child = {
-    kind: 'executor' as const,
-    file: program ?? process.execPath,
-    args: [...own, ...executor.args],
-    env: {
-      ...(executor.command === undefined && { REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto' }),
-      ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
-      // Otherwise Python buffers its output when it is not a terminal.
-      ...(executor.command !== undefined && { PYTHONUNBUFFERED: '1' }),
-      ...executor.env,
-      // The plain tay-client finds the socket here.
-      TAY_SOCKET_PATH: config.socket,
-      ...(executor.command === undefined && { [PARENT_PIPE_VARIABLE]: '1' }),
-    },
-    workingDir: executor.working_dir,
-    stopWithinMs: executor.stop_sec * 1_000,
-    vital: false,
-    isOurs: executor.command === undefined,
-  };
-  const names = Array.from({ length: executor.count }, (_, at) =>
-    executor.count === 1 ? `executor ${executor.name}` : `executor ${executor.name} ${at + 1}`,
-  );
-  return names.map((name) => ({ ...child, name }));
-}
-
-function defined(env: NodeJS.ProcessEnv): Record<string, string> {
-  return Object.fromEntries(Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined));
 }

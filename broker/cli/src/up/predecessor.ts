@@ -4,30 +4,86 @@
  * lost, because every part keeps its state on disk. The host that `reelhost run` started makes way. A process that only
  * has the same id is never touched.
  */
+
+import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { LifeLock, LockedError, type OpenLockDatabase } from '@reelhost/daemon/life-lock';
+import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { processMark } from '@reelhost/daemon/processes';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { endLocalHost, LOCAL_HOST } from '../run/local-host.js';
+import { defaultStateDir, notedSocket } from '../host/paths.js';
+import { LOCAL_HOST } from '../run/local-host.js';
 import type { UpConfig } from './config.js';
 import type { UpLog } from './log.js';
-import { readUpStatus } from './status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';
 
 /** Longest time for the parts of a killed predecessor, in milliseconds. */
 const HURRY_MS = 5_000;
+/** Longest time from a host's lock to its status file. */
+const NAMED_WITHIN_MS = 30_000;
 const LOOK_EVERY_MS = 50;
 
-/** @throws CommandError alreadyRunning when the predecessor lives */
-export async function endPredecessor({ stateDir, file }: UpConfig, log: UpLog): Promise<void> {
-  const before = readUpStatus(stateDir);
-  if (before === null) return;
-  const isAlive = (): boolean => before.mark !== null && processMark(before.pid) === before.mark;
-  if (isAlive() && before.config === LOCAL_HOST && file !== LOCAL_HOST) {
-    log('info', 'up.ends_predecessor', { parts: [LOCAL_HOST] });
-    await endLocalHost(stateDir);
+/**
+ * Takes the state directory for this process. Keep the lock until the end.
+ * @throws CommandError alreadyRunning when the predecessor lives
+ */
+export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> {
+  const { stateDir, file, socket } = config;
+  const open = await loadSqlite();
+  const running = (pid: number | null): CommandError =>
+    new CommandError(ExitCode.alreadyRunning, `reelhost up runs already on ${stateDir} (process ${pid})`);
+  for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(LOOK_EVERY_MS)) {
+    if (file !== LOCAL_HOST) {
+      // A command that does not know of `state_dir` starts its host in the default one.
+      const usual = defaultStateDir();
+      if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
+      if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;
+    }
+    // Earlier releases take no lock.
+    const before = readUpStatus(stateDir);
+    if (before !== null && isUpAlive(before)) {
+      if (before.config === LOCAL_HOST && file !== LOCAL_HOST) continue;
+      throw running(before.pid);
+    }
+    try {
+      const lock = LifeLock.take(join(stateDir, HOST_FILES.upLock), open);
+      if (before !== null) await endLeftParts(before, log);
+      return lock;
+    } catch (error) {
+      if (!(error instanceof LockedError)) throw error;
+      // Another host is starting. Its status file will say whether it must make way.
+      if (file === LOCAL_HOST || Date.now() > until) throw running(error.pid);
+    }
   }
-  if (isAlive()) {
-    throw new CommandError(ExitCode.alreadyRunning, `reelhost up runs already on ${stateDir} (process ${before.pid})`);
+}
+
+async function loadSqlite(): Promise<OpenLockDatabase> {
+  try {
+    const { default: SQLite } = await import('better-sqlite3');
+    new SQLite(':memory:').close();
+    return (path) => new SQLite(path, { timeout: 0, fileMustExist: true });
+  } catch (cause) {
+    throw new CommandError(ExitCode.badConfig, new NativeModuleError(cause).message, { cause });
   }
+}
+
+/** Stops it as `reelhost stop` does, so no job is lost. False if none runs. */
+async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
+  const host = readUpStatus(stateDir);
+  if (host?.config !== LOCAL_HOST || !isUpAlive(host)) return false;
+  log('info', 'up.ends_predecessor', { parts: [LOCAL_HOST] });
+  if (!isUpStopping(host)) signalUp(host, 'SIGINT');
+  for (let isTold = false; isUpAlive(host); await wait(LOOK_EVERY_MS)) {
+    const jobs = readUpStatus(stateDir)?.parts.flatMap(({ leavesAfter }) => leavesAfter ?? []) ?? [];
+    if (isTold || jobs.length === 0) continue;
+    isTold = true;
+    log('info', 'up.awaits_predecessor', { jobs });
+  }
+  return true;
+}
+
+async function endLeftParts(before: UpStatus, log: UpLog): Promise<void> {
   const left = before.parts.flatMap(({ name, pid, mark }) =>
     pid === null || mark === null ? [] : [{ name, pid, mark }],
   );

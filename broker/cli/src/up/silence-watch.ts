@@ -27,16 +27,16 @@ export function watchSilence(socket: string, limitMs: number, supervisor: Superv
 
 function silentParts(
   { parts }: Supervisor,
-  { executors }: BrokerStatus,
+  { connected }: BrokerStatus,
   brokerSilentMs: number,
   limitMs: number,
 ): Map<string, number> {
-  const silenceOf = new Map(executors.map(({ pid, silentMs }) => [pid, silentMs]));
   const silent = new Map<string, number>();
-  for (const { name, kind, state } of parts) {
+  for (const { name, kind, executor, state } of parts) {
     if (state.phase !== 'running') continue;
+    const own = connected.find((each) => each.pid === state.pid || each.name === executor);
     const runsForMs = Date.now() - state.since;
-    const silentMs = Math.min(runsForMs, (kind === 'broker' ? brokerSilentMs : silenceOf.get(state.pid)) ?? 0);
+    const silentMs = Math.min(runsForMs, (kind === 'broker' ? brokerSilentMs : own?.silentMs) ?? 0);
     if (silentMs > limitMs) silent.set(name, silentMs);
   }
   return silent;

@@ -3,11 +3,17 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { processMark } from '@reelhost/daemon/processes';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { ConfigSource } from './config-source.js';
 import type { PartView } from './supervisor.js';
 
 /** One part in the file. Times are unix milliseconds. */
 export interface UpPartStatus {
   readonly name: string;
+  /** The name by which the broker knows it, if it is an executor. */
+  readonly executor?: string | undefined;
+  /** It is about to stop or restart, after these jobs. */
+  readonly leavesAfter?: readonly string[] | null;
   readonly phase: PartView['state']['phase'];
   readonly since: number;
   readonly pid: number | null;
@@ -28,6 +34,10 @@ export interface UpStatus {
   readonly mark: string | null;
   readonly config: string;
   readonly startedAt: number;
+  /** The file that a reload reads. */
+  readonly source?: ConfigSource | undefined;
+  /** Missing in releases that take no requests. */
+  readonly stopping?: boolean;
   readonly parts: readonly UpPartStatus[];
 }
 
@@ -37,18 +47,12 @@ export function upStatusFile(stateDir: string): string {
 }
 
 /** Writes the file. */
-export function writeUpStatus(
-  stateDir: string,
-  head: Pick<UpStatus, 'config' | 'startedAt'>,
-  parts: readonly PartView[],
-  lastErrorOf: (part: string) => string | null,
-): void {
+export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema' | 'pid' | 'mark'>): void {
   const status: UpStatus = {
     schema: 'reelhost.up-status/1',
     pid: process.pid,
     mark: processMark(process.pid),
-    ...head,
-    parts: parts.map((part) => ({ ...describe(part), lastError: lastErrorOf(part.name) })),
+    ...content,
   };
   writeHostFile(stateDir, 'upStatus', status);
 }
@@ -68,10 +72,33 @@ export function removeUpStatus(stateDir: string): void {
   rmSync(upStatusFile(stateDir), { force: true });
 }
 
-function describe({ name, state }: PartView): Omit<UpPartStatus, 'lastError'> {
+/** Whether the process that wrote the file still runs. */
+export function isUpAlive({ pid, mark }: UpStatus): boolean {
+  return mark !== null && processMark(pid) === mark;
+}
+
+/** Whether it has begun to stop, or is gone. */
+export function isUpStopping(up: UpStatus | null): boolean {
+  return up === null || (up.stopping ?? up.parts.some(({ phase }) => phase === 'stopping' || phase === 'stopped'));
+}
+
+/** Signals it, unless it is gone. @throws CommandError if it belongs to another user */
+export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
+  try {
+    if (isUpAlive(up)) process.kill(up.pid, signal);
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ESRCH') return;
+    const message = `process ${up.pid} belongs to another user; run this command as the one who started it`;
+    throw new CommandError(ExitCode.unexpected, message, { cause });
+  }
+}
+
+/** What the supervisor knows of a part. */
+export function describePart({ name, executor, state }: PartView): Omit<UpPartStatus, 'lastError'> {
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
+    executor,
     phase: state.phase,
     since: state.since,
     pid,

@@ -1,34 +1,36 @@
 /**
  * Carries out the decisions of core/supervision.ts. Starts each part in a process group of its own, ends the processes
- * that a dead part left in its group, and wakes up for restarts. Stops the bridge and the watches first, then the
- * executors, then the broker.
+ * that a dead part left in its group, and wakes up for restarts.
  */
 import { spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import {
   beginPart,
   type PartEffect,
+  type PartExit,
   type PartInput,
   type PartState,
   policyForExecutors,
   type RestartPolicy,
   stepPart,
 } from '../core/supervision.js';
+import { commandOf, lowerPriority } from './cpu-priority.js';
 import type { UpOutput } from './log.js';
-import type { PartKind, PartPlan } from './plan.js';
+import type { PartPlan } from './part.js';
 
 /** A part as others see it. */
-export interface PartView {
-  readonly name: string;
-  readonly kind: PartKind;
+export interface PartView extends PartPlan {
   readonly state: PartState;
 }
 
 /** What the supervisor needs from outside. */
 export interface SupervisorSurroundings extends UpOutput {
   readonly clock: () => number;
+  readonly policy: () => RestartPolicy;
+  /** Called when an executor has exited, before it starts again. Resolves with whether it had a job; never rejects. */
+  readonly onExecutorExit: (executor: string, exit: Omit<PartExit, 'at'>) => Promise<boolean>;
   /** Called after every change. */
-  readonly onChange: (parts: readonly PartView[]) => void;
+  readonly onChange: () => void;
   /** Called when a part without which nothing works is given up. */
   readonly onVitalFailure: (part: PartView) => void;
 }
@@ -37,77 +39,76 @@ interface Part {
   readonly plan: PartPlan;
   state: PartState;
   timer: NodeJS.Timeout | undefined;
+  isHurried?: boolean;
   readonly stopped: Promise<void>;
   readonly resolveStopped: () => void;
 }
 
-const STOP_ORDER: readonly PartKind[] = ['bridge', 'watch', 'executor', 'broker'];
 /** Longest stop of a part after a second signal, in milliseconds. */
 const HURRY_MS = 3_000;
 
 /** Keeps parts running until it is stopped. */
 export class Supervisor {
-  readonly #parts: Part[] = [];
-  readonly #policy: RestartPolicy;
+  readonly #parts = new Map<string, Part>();
   readonly #around: SupervisorSurroundings;
-  #hurry = false;
-  #isStopping = false;
 
-  constructor(policy: RestartPolicy, around: SupervisorSurroundings) {
-    this.#policy = policy;
+  constructor(around: SupervisorSurroundings) {
     this.#around = around;
   }
 
-  /** Starts every part, in the order given. */
-  start(plans: readonly PartPlan[]): void {
-    for (const plan of plans) {
-      const first = beginPart(this.#around.clock(), this.#policyFor(plan));
-      let resolveStopped = (): void => {};
-      const stopped = new Promise<void>((resolve) => {
-        resolveStopped = resolve;
-      });
-      const part: Part = { plan, state: first.state, timer: undefined, stopped, resolveStopped };
-      this.#parts.push(part);
-      this.#carryOut(part, first.effects);
-    }
+  /** Starts a part, with no history. An earlier one of that name must have stopped. */
+  start(plan: PartPlan): void {
+    const first = beginPart(this.#around.clock(), this.#policyFor(plan));
+    let resolveStopped = (): void => {};
+    const stopped = new Promise<void>((resolve) => {
+      resolveStopped = resolve;
+    });
+    const part: Part = { plan, state: first.state, timer: undefined, stopped, resolveStopped };
+    this.#parts.set(plan.name, part);
+    this.#carryOut(part, first.effects);
     this.#changed();
   }
 
   /** All parts and their states. */
   get parts(): PartView[] {
-    return this.#parts.map((part) => ({ name: part.plan.name, kind: part.plan.kind, state: part.state }));
+    return [...this.#parts.values()].map(({ plan, state }) => ({ ...plan, state }));
   }
 
-  /** Stops one kind of parts after the other. Resolves when the last process is gone. */
-  async stop(): Promise<void> {
-    this.#isStopping = true;
-    for (const kind of STOP_ORDER) {
-      const parts = this.#parts.filter((part) => part.plan.kind === kind);
-      for (const part of parts) this.#input(part, { type: 'stopRequested' });
-      await Promise.all(parts.map((part) => part.stopped));
-    }
+  /** Stops a part. Resolves when its process is gone. */
+  async stop(name: string): Promise<void> {
+    const part = this.#parts.get(name);
+    if (part === undefined) return;
+    this.#input(part, { type: 'stopRequested' });
+    await part.stopped;
+  }
+
+  /** Drops a part that has stopped. */
+  forget(name: string): void {
+    this.#parts.delete(name);
+    this.#changed();
   }
 
   /** Starts a part again that runs but does not answer. */
   restartSilent(name: string, silentMs: number): void {
-    const part = this.#parts.find(({ plan, state }) => plan.name === name && state.phase === 'running');
-    if (part === undefined) return;
+    const part = this.#parts.get(name);
+    if (part?.state.phase !== 'running') return;
     this.#around.log('warn', 'up.part_silent', { part: name, silentMs });
     this.#input(part, { type: 'fellSilent' });
   }
 
-  /** For a second signal: asks all running parts again, and kills them soon after. */
-  hurry(): void {
-    this.#hurry = true;
-    for (const part of this.#parts) {
-      if (part.state.phase !== 'stopping' || part.state.pid === null) continue;
-      signal(part.state.pid, 'SIGTERM');
-      this.#endLater(part, part.state.pid, HURRY_MS);
-    }
+  /** Shortens the stop of a part: asks it again if it is stopping, and kills it soon after. */
+  hurry(name: string): void {
+    const part = this.#parts.get(name);
+    if (part === undefined || part.isHurried === true) return;
+    part.isHurried = true;
+    if (part.state.phase !== 'stopping' || part.state.pid === null) return;
+    signal(part.state.pid, 'SIGTERM');
+    this.#endLater(part, part.state.pid, HURRY_MS);
   }
 
   #policyFor(plan: PartPlan): RestartPolicy {
-    return plan.kind === 'executor' || plan.kind === 'watch' ? policyForExecutors(this.#policy) : this.#policy;
+    const policy = this.#around.policy();
+    return plan.kind === 'executor' || plan.kind === 'watch' ? policyForExecutors(policy) : policy;
   }
 
   #input(part: Part, input: PartInput): void {
@@ -129,7 +130,7 @@ export class Supervisor {
           break;
         case 'terminate':
           signal(effect.pid, 'SIGTERM');
-          this.#endLater(part, effect.pid, this.#hurry ? HURRY_MS : part.plan.stopWithinMs);
+          this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
           endGroup(effect.pid);
@@ -149,7 +150,7 @@ export class Supervisor {
   #spawn(part: Part): void {
     const { plan } = part;
     const { follow } = this.#around;
-    const child = spawn(plan.file, plan.args, {
+    const child = spawn(...commandOf(plan), {
       cwd: plan.workingDir,
       detached: true,
       env: { ...plan.env },
@@ -163,23 +164,30 @@ export class Supervisor {
       if (child.pid === undefined) this.#input(part, { type: 'spawnFailed', message: error.message });
     });
     child.stdin?.on('error', () => {});
-    child.once('exit', (code, signalName) => {
-      if (part.state.phase !== 'stopping') {
-        this.#around.log('warn', 'up.part_died', { part: plan.name, pid: child.pid, code, signal: signalName });
-      }
-      this.#input(part, { type: 'exited', code, signal: signalName });
-      // By then its last words have been read. At the end of `up` nobody asks for them.
-      setImmediate(() => this.#isStopping || this.#changed());
-      if (part.state.phase === 'waiting') {
-        const pauseMs = part.state.until - this.#around.clock();
-        this.#around.log('info', 'up.part_restarts', { part: plan.name, pauseMs, restarts: part.state.restarts + 1 });
-      }
-    });
+    child.once('exit', (code, signalName) => void this.#exited(part, child.pid, { code, signal: signalName }));
     // Its state is complete only after this turn.
     if (child.pid !== undefined) {
       const { pid } = child;
+      lowerPriority(child, plan.cpuPriority);
       this.#around.log('info', 'up.part_started', { part: plan.name, pid });
       queueMicrotask(() => this.#input(part, { type: 'started', pid }));
+    }
+  }
+
+  async #exited(part: Part, pid: number | undefined, exit: Omit<PartExit, 'at'>): Promise<void> {
+    const { name, executor } = part.plan;
+    const { log, clock, onExecutorExit } = this.#around;
+    if (part.state.phase !== 'stopping') log('warn', 'up.part_died', { part: name, pid, ...exit });
+    clearTimeout(part.timer);
+    // Its children must be gone before the broker hands its resources on.
+    if (executor !== undefined && pid !== undefined) signal(-pid, 'SIGKILL');
+    const inJob = executor !== undefined && (await onExecutorExit(executor, exit));
+    this.#input(part, { type: 'exited', ...exit, inJob });
+    // By then its last words have been read.
+    setImmediate(() => this.#changed());
+    if (part.state.phase === 'waiting') {
+      const pauseMs = part.state.until - clock();
+      log('info', 'up.part_restarts', { part: name, pauseMs, restarts: part.state.restarts + 1 });
     }
   }
 
@@ -188,7 +196,7 @@ export class Supervisor {
       this.#around.log('info', 'up.part_stopped', { part: part.plan.name });
     } else if (part.state.phase === 'failed') {
       this.#around.log('error', 'up.part_given_up', { part: part.plan.name, reason: part.state.reason });
-      const view = { name: part.plan.name, kind: part.plan.kind, state: part.state };
+      const view = { ...part.plan, state: part.state };
       if (part.plan.vital) queueMicrotask(() => this.#around.onVitalFailure(view));
       return; // A stop turns it into "stopped".
     }
@@ -204,7 +212,7 @@ export class Supervisor {
   }
 
   #changed(): void {
-    this.#around.onChange(this.parts);
+    this.#around.onChange();
   }
 }
 

@@ -13,48 +13,6 @@ export interface BrokerAddressFile {
   readonly socket: string;
 }
 
-/** `broker.policy.json`: what `reelhost up` tells the broker about the host. Written at every change. */
-export interface BrokerPolicyFile {
-  readonly schema: 'reelhost.broker-policy/1';
-  /** Changes with the content. The broker reports the one in force. */
-  readonly revision: string;
-  /** Capacity by name. */
-  readonly resources: Readonly<Record<string, number>>;
-  /** The host is stopping: no job starts, except ops of open sessions. */
-  readonly draining: boolean;
-  /** By task name, whichever executor serves it. */
-  readonly tasks: Readonly<Record<string, WorkPolicy>>;
-  readonly executors: readonly ExecutorPolicy[];
-  /** The latest unexpected exits of executors, oldest first. */
-  readonly exits: readonly ExecutorExit[];
-}
-
-/** What each job of a task or an executor needs. */
-export interface WorkPolicy {
-  readonly uses: Readonly<Record<string, number>>;
-  /** It takes the whole host. */
-  readonly exclusive: boolean;
-  /** It starts while the work gate is closed. */
-  readonly ignorePause: boolean;
-}
-
-/** A running executor. Every connection from its process group belongs to it. */
-export interface ExecutorPolicy extends WorkPolicy {
-  readonly name: string;
-  readonly group: number;
-  /** How long it may be silent in a job. */
-  readonly silentMs?: number;
-  /** It gets no new job, and an interruption is not the job's fault. */
-  readonly stopping: boolean;
-}
-
-export interface ExecutorExit {
-  readonly name: string;
-  readonly group: number;
-  readonly signal: string | null;
-  readonly code: number | null;
-}
-
 /** `bridge.status.json` and `bencher.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';
@@ -149,6 +107,7 @@ export const MAX_NOTE_CHARS = 200;
 
 export const HOST_FILES = {
   brokerAddress: 'broker.address.json',
+  /** A `HostPolicy` of @reelhost/protocol, written by `reelhost up`. */
   brokerPolicy: 'broker.policy.json',
   bencherStatus: 'bencher.status.json',
   bridgeStatus: 'bridge.status.json',

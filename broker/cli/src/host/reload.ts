@@ -1,0 +1,98 @@
+/** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { readBrokerStatus } from '../status/broker-status.js';
+import { isConnected } from '../status/part-troubles.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+import { type PatienceFlags, patienceOf } from '../up/patience.js';
+import { askUp, type UpChanges, type UpRequest } from '../up/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../up/status-file.js';
+import type { PathOptions } from './paths.js';
+import { runningUp } from './running-up.js';
+
+const LOOK_EVERY_MS = 100;
+/** A part that needs longer, to finish its work or to load, is reported as pending. */
+const SETTLE_WITHIN_MS = 15_000;
+
+/** The options of both commands. */
+export interface ChangeOptions extends PathOptions {
+  /** Return only when no part is pending. */
+  readonly wait?: boolean;
+  readonly json?: boolean;
+}
+
+/** A part that has not reached its new state. */
+interface Unsettled {
+  readonly name: string;
+  readonly state: 'draining' | 'stopping' | 'loading' | 'failed';
+  readonly message: string;
+}
+
+/** Applies the configuration file as it is now. */
+export async function reload(options: ChangeOptions): Promise<number> {
+  try {
+    return await change({ type: 'reload' }, options);
+  } catch (cause) {
+    if (!(cause instanceof CommandError) || cause.code !== ExitCode.badConfig) throw cause;
+    throw new CommandError(cause.code, `${cause.message}\nNothing was changed.`, { cause });
+  }
+}
+
+/** Restarts the parts of that name with the configuration in force. */
+export function restart(name: string, options: ChangeOptions & PatienceFlags): Promise<number> {
+  return change({ type: 'restart', name, patience: patienceOf(options) }, options);
+}
+
+async function change(request: UpRequest, options: ChangeOptions): Promise<number> {
+  const { stateDir, socket, up } = await runningUp(options);
+  const changes = await askUp(stateDir, up, request);
+  const names = [...changes.started, ...changes.restarted, ...changes.stopped];
+  const told = new Set<string>();
+  let left = await unsettled(names, stateDir, socket);
+  for (const until = Date.now() + SETTLE_WITHIN_MS; ; left = await unsettled(names, stateDir, socket)) {
+    const awaited = left.filter(({ state }) => state !== 'failed' && (options.wait === true || state !== 'draining'));
+    if (awaited.length === 0 || (options.wait !== true && Date.now() > until)) break;
+    for (const { name, state, message } of awaited) {
+      if (state === 'draining' && !told.has(name)) remark(`${name}: ${message}`);
+      if (state === 'draining') told.add(name);
+    }
+    await wait(LOOK_EVERY_MS);
+  }
+  if (options.json === true) printJson({ schema: `reelhost.${request.type}/1`, ...changes, unsettled: left });
+  else print(...describe(changes, left));
+  return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
+}
+
+async function unsettled(names: readonly string[], stateDir: string, socket: string): Promise<Unsettled[]> {
+  const up = readUpStatus(stateDir);
+  if (up === null || !isUpAlive(up) || isUpStopping(up)) {
+    throw new CommandError(ExitCode.notRunning, 'the host has begun to stop meanwhile; see: reelhost logs');
+  }
+  // Read second, so that an old process's connection is never taken for its successor's.
+  const broker = await readBrokerStatus(socket);
+  return up.parts
+    .filter(({ name }) => names.includes(name))
+    .flatMap((part) => stateOf(part, part.executor === undefined ? broker.answers : isConnected(part, broker)) ?? []);
+}
+
+function stateOf(part: UpPartStatus, isReady: boolean): Unsettled | null {
+  const { name, phase, leavesAfter = null, lastExit, lastError, reason } = part;
+  if (leavesAfter?.length === 0) return { name, state: 'stopping', message: 'is stopping' };
+  if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
+  if (isReady && phase === 'running') return null;
+  if (phase !== 'failed' && lastExit === null) return { name, state: 'loading', message: 'started, not connected yet' };
+  const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;
+  return { name, state: 'failed', message: `does not run: ${why}; see: reelhost logs` };
+}
+
+function describe(changes: UpChanges, left: readonly Unsettled[]): string[] {
+  const lines = (['applied', 'stopped', 'restarted', 'started'] as const).flatMap((kind) =>
+    changes[kind].map((name) => {
+      const pending = left.find((part) => part.name === name);
+      if (pending === undefined) return `${name}: ${kind === 'applied' ? 'new settings applied' : kind}`;
+      const isLeaving = pending.state === 'draining' || pending.state === 'stopping';
+      return `${name}: ${pending.message}${isLeaving ? `, and will be ${kind === 'stopped' ? 'removed' : 'restarted'}` : ''}`;
+    }),
+  );
+  return lines.length === 0 ? ['nothing has changed'] : lines;
+}

@@ -1,0 +1,17 @@
+/** Finds the `reelhost up` that a command wants to stop or change. */
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { readBrokerStatus } from '../status/broker-status.js';
+import { isUpAlive, readUpStatus, type UpStatus } from '../up/status-file.js';
+import { type PathOptions, type RunningHost, runningHost } from './paths.js';
+
+/** @throws CommandError notRunning; unhealthy if the daemons run without a supervisor */
+export async function runningUp(options: PathOptions): Promise<RunningHost & { readonly up: UpStatus }> {
+  const host = runningHost(options);
+  const up = readUpStatus(host.stateDir);
+  if (up !== null && isUpAlive(up)) return { ...host, up };
+  if ((await readBrokerStatus(host.socket)).answers) {
+    const message = 'the daemons here run without "reelhost up"; end them where they were started';
+    throw new CommandError(ExitCode.unhealthy, message);
+  }
+  throw new CommandError(ExitCode.notRunning, `nothing runs here${host.hint === null ? '' : `: ${host.hint}`}`);
+}

@@ -1,0 +1,66 @@
+/** What the status file of `reelhost up` says is wrong, or not finished yet. */
+import { formatDuration } from '../terminal/amounts.js';
+import { hasChanged } from '../up/config-source.js';
+import type { UpPartStatus, UpStatus } from '../up/status-file.js';
+import type { BrokerStatus } from './broker-status.js';
+import type { Trouble } from './trouble.js';
+
+/** An executor that needs longer may never connect. */
+const LOADS_WITHIN_MS = 60_000;
+
+/** Parts that do not run. */
+export function upTroubles(up: UpStatus): Trouble[] {
+  return up.parts.flatMap(({ name, executor, phase, reason, lastExit, lastError, startsAt }): Trouble[] => {
+    if (phase === 'failed') {
+      const fix = `fix the cause (see: reelhost logs), then: reelhost restart ${executor ?? JSON.stringify(name)}`;
+      return [{ code: 'part_given_up', message: `${name} is given up: ${lastError ?? reason}`, fix }];
+    }
+    if (phase !== 'waiting') return [];
+    const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
+    const advice =
+      executor !== undefined && lastExit?.code === 0
+        ? 'an executor keeps running: to run a program once per job, use [[task]]'
+        : 'see: reelhost logs, reelhost doctor';
+    const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
+    const fix = `it is tried again in ${again}; ${advice}`;
+    return [{ code: 'part_restarting', message: `${name} does not run: ${lastError ?? how}`, fix }];
+  });
+}
+
+/** Executors that still load, parts that drain, and a configuration that is not in force. */
+export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
+  const warnings = unconnected(up, broker).map(({ executor, since }): Trouble => {
+    const ageMs = Math.max(0, Date.now() - since);
+    const fix = ageMs < LOADS_WITHIN_MS ? null : 'it must connect to $TAY_SOCKET_PATH; its output: reelhost logs';
+    return {
+      code: 'executor_not_connected',
+      message: `${executor}: started ${formatDuration(ageMs)} ago, not connected yet`,
+      fix,
+    };
+  });
+  for (const { name, executor, leavesAfter } of up.parts) {
+    if (leavesAfter == null || leavesAfter.length === 0) continue;
+    const fix = `to interrupt it: reelhost ${up.stopping === true ? 'stop' : `restart ${executor}`} --now`;
+    warnings.push({
+      code: 'part_draining',
+      message: `${name} takes no new job, and finishes ${leavesAfter.join(', ')}`,
+      fix,
+    });
+  }
+  if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) {
+    const message = `${up.source.file} has changed since the host read it`;
+    warnings.push({ code: 'config_changed', message, fix: 'to apply it: reelhost reload' });
+  }
+  return warnings;
+}
+
+/** The executors that run, but that the broker does not know yet. */
+export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
+  if (!broker.answers) return [];
+  return parts.filter((part) => part.executor !== undefined && part.phase === 'running' && !isConnected(part, broker));
+}
+
+/** Whether the broker has a connection of this executor. */
+export function isConnected({ executor, pid }: UpPartStatus, { connected }: BrokerStatus): boolean {
+  return connected.some((each) => (each.name ?? each.runtimeId) === executor || (pid !== null && each.pid === pid));
+}

@@ -1,0 +1,87 @@
+/** Who holds and awaits the host's resources, and which schedules fire next. */
+import type { DemandView, ResourcesView } from '@reelhost/protocol';
+import type { BriefClient } from '@reelhost/sdk/brief-client';
+import { formatDuration, formatMoment } from '../terminal/amounts.js';
+import type { Colors } from '../terminal/terminal.js';
+import { ANSWER_WITHIN_MS, askBroker } from './broker-status.js';
+import { fieldsOf, listOf, numberOf } from './json-fields.js';
+
+const PAGE = 100;
+const SHOWN = 3;
+const INDENT = ' '.repeat(10);
+
+export interface ScheduleStatus {
+  readonly id: string;
+  readonly task: string;
+  /** Unix milliseconds. */
+  readonly nextAt: number;
+}
+
+/** Empty where the broker does not answer. */
+export interface Sharing {
+  readonly resources: ResourcesView['resources'];
+  /** The jobs that need the whole host. */
+  readonly wholeHost: DemandView;
+  /** The active ones, next first. */
+  readonly schedules: readonly ScheduleStatus[];
+}
+
+const NOTHING: Sharing = { resources: [], wholeHost: { holders: [], waiting: 0, waiters: [] }, schedules: [] };
+
+/** Never throws. */
+export function readSharing(socket: string): Promise<Sharing> {
+  return askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
+    const [{ data }, schedules] = await Promise.all([client.inspect('resources'), readSchedules(client)]);
+    const { resources, host } = data as unknown as ResourcesView;
+    return { resources, wholeHost: host, schedules };
+  }).catch(() => NOTHING);
+}
+
+async function readSchedules(client: BriefClient): Promise<ScheduleStatus[]> {
+  const active: ScheduleStatus[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await client.inspect('schedules', { limit: PAGE, ...(cursor !== undefined && { cursor }) });
+    for (const { id, task, next_at } of listOf(page.data).map(fieldsOf)) {
+      const nextAt = numberOf(next_at);
+      if (nextAt !== null) active.push({ id: String(id), task: String(task), nextAt });
+    }
+    cursor = page.nextCursor ?? undefined;
+  } while (cursor !== undefined);
+  return active.sort((a, b) => a.nextAt - b.nextAt);
+}
+
+/** The lines for `reelhost status`. */
+export function sharingLines({ resources, wholeHost, schedules }: Sharing, colors: Colors): string[] {
+  const head = `${colors.bold('resource')}  `;
+  const lines = [
+    ...resources.flatMap((each) => [
+      `${head}${each.name}, ${each.used} of ${each.capacity} in use`,
+      ...demandLines(each),
+    ]),
+    ...(wholeHost.holders.length + wholeHost.waiting === 0 ? [] : [`${head}the whole host`, ...demandLines(wholeHost)]),
+    ...schedules
+      .slice(0, SHOWN)
+      .map(
+        ({ id, task, nextAt }) => `${colors.bold('schedule')}  ${id}: ${task}, next ${formatMoment(new Date(nextAt))}`,
+      ),
+    ...(schedules.length > SHOWN ? [`${INDENT}and ${schedules.length - SHOWN} more: reelhost schedules`] : []),
+  ];
+  return lines.length === 0 ? [] : ['', ...lines];
+}
+
+function demandLines({ holders, waiters, waiting }: DemandView): string[] {
+  const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
+    `${job_id.slice(0, 8)}  ${task}${count > 1 ? ` ×${count}` : ''}`;
+  const shown = waiters.slice(0, SHOWN);
+  return [
+    ...holders.map((holder) => {
+      const heldFor = formatDuration(Math.max(0, Date.now() - holder.since));
+      return `held by  ${named(holder)}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
+    }),
+    ...shown.map(
+      (waiter) => `waiting  ${named(waiter)}${waiter.priority === 0 ? '' : `, priority ${waiter.priority}`}`,
+    ),
+    ...(waiting > shown.length ? [`waiting  ${waiting - shown.length} more`] : []),
+  ].map((line) => `${INDENT}${line}`);
+}

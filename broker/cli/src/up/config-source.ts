@@ -1,0 +1,24 @@
+/** Tells whether a configuration file has changed since a host read it, without loading its parser. */
+import { createHash } from 'node:crypto';
+import { readOwnedFile } from '@reelhost/daemon/owned-file';
+
+/** The file behind a configuration. */
+export interface ConfigSource {
+  readonly file: string;
+  /** Null: there was no such file. */
+  readonly digest: string | null;
+}
+
+/** The digest of a file's text. */
+export function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+}
+
+/** Whether the file has been edited, created or removed. */
+export function hasChanged({ file, digest }: ConfigSource): boolean {
+  try {
+    return digestOf(readOwnedFile(file)) !== digest;
+  } catch {
+    return digest !== null;
+  }
+}

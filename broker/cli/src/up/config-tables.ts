@@ -1,0 +1,110 @@
+/** The tables of the configuration file: keys, defaults and ranges. docs/reference/configuration.md */
+import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { z } from 'zod';
+import { BencherTable } from '../bencher/table.js';
+import { NO_GUEST } from '../core/guest.js';
+import { parseWorkHours } from '../core/work-hours.js';
+import { checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
+
+const LogLevel = z.enum(['trace', 'debug', 'info', 'warn', 'error']);
+
+const Bridge = z
+  .strictObject({
+    enabled: z.boolean().default(true),
+    gateway: z.url({ protocol: /^wss?$/, error: 'must be a wss:// address' }).optional(),
+    insecure_dev: z.boolean().default(false),
+    device_id: z.string().min(1).optional(),
+    device_key: z.string().min(1).optional(),
+    worker_name: z.string().min(1).optional(),
+    pool_credential_file: z.string().min(1).optional(),
+    slots: z.int().min(1).max(64).optional(),
+    /** Job types beyond those of the protocol that this gateway knows. */
+    job_types: z.array(z.string().regex(/^[\w.-]{1,100}$/, 'must be letters, digits, "_", "-" and "."')).default([]),
+    /** What jobs can require of this host, in the owner's words. */
+    labels: z.array(z.string().min(1)).default([]),
+    ca_file: z.string().optional(),
+    /** The gateway serves films itself, at an address that is not public. */
+    serves_files: z.boolean().default(false),
+    drain_limit_sec: z.int().min(1).max(3_600).default(120),
+    args: z.array(z.string()).default([]),
+  })
+  .superRefine((bridge, context) => {
+    if (!bridge.enabled) return;
+    if (bridge.gateway === undefined) {
+      context.addIssue({ code: 'custom', path: ['gateway'], message: 'is missing; it must be a wss:// address' });
+    }
+    const device = bridge.device_id !== undefined && bridge.device_key !== undefined;
+    const pool = bridge.pool_credential_file !== undefined;
+    if (device === pool) {
+      const message = 'give either device_id and device_key, or pool_credential_file';
+      context.addIssue({ code: 'custom', message });
+    }
+  });
+
+function checkStore(entry: string, context: z.RefinementCtx): void {
+  try {
+    parseStoreEntry(entry);
+  } catch (error) {
+    context.addIssue({ code: 'custom', message: (error as Error).message });
+  }
+}
+
+const Restart = z.strictObject({
+  first_pause_ms: z.int().min(10).max(60_000).default(500),
+  max_pause_ms: z.int().min(10).max(600_000).default(30_000),
+  max_deaths: z.int().min(0).max(1_000).default(10),
+  window_sec: z.int().min(1).max(86_400).default(300),
+  silent_sec: z.int().min(5).max(86_400).default(30),
+});
+
+const WORK_HOURS = 'must be hours such as "Mon-Fri 18:00-08:00", "Sat,Sun" or "22:00-06:00"';
+/** How considerate the host is to the person at this computer. */
+const Guest = z.strictObject({
+  hours: z.array(z.string().refine((text) => parseWorkHours(text) !== null, WORK_HOURS)).default([]),
+  away_min: z.int().min(0).max(1_440).default(NO_GUEST.away_min),
+  on_battery: z.enum(['work', 'pause']).default(NO_GUEST.on_battery),
+  running_work: z.enum(['pause', 'finish']).default(NO_GUEST.running_work),
+  priority: z.enum(['lowest', 'low']).default(NO_GUEST.priority),
+  stay_awake: z.boolean().default(NO_GUEST.stay_awake),
+});
+
+const Broker = z.strictObject({ enabled: z.boolean().default(true), args: z.array(z.string()).default([]) });
+
+/** The format of the file. A file without `version` has format 1. */
+export const CONFIG_VERSION = 1;
+
+export const Config = z
+  .strictObject({
+    version: z.int().min(1).optional(),
+    state_dir: z.string().optional(),
+    socket: z.string().optional(),
+    log_level: LogLevel.default('info'),
+    /** Object stores without a public address, or with plain http: --allow-store of our executors. */
+    allow_stores: z.array(z.string().superRefine(checkStore)).default([]),
+    broker: Broker.prefault({}),
+    bridge: Bridge.optional(),
+    bencher: BencherTable.optional(),
+    executor: z.array(Executor).default([]),
+    resources: Resources.default({}),
+    task: z.array(Task).default([]),
+    watch: z.array(Watch).default([]),
+    restart: Restart.prefault({}),
+    guest: Guest.prefault({}),
+  })
+  .superRefine(checkReferences, { when: ({ issues }) => issues.length === 0 });
+
+const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
+  bridge: Bridge,
+  bencher: BencherTable,
+  executor: Executor,
+  task: Task,
+  watch: Watch,
+  restart: Restart,
+  guest: Guest,
+  broker: Broker,
+};
+
+/** The keys of a table in the file, or of the file itself. */
+export function keysOf(table: PropertyKey | undefined): string[] {
+  return Object.keys(table === undefined ? Config.shape : (TABLES[table]?.shape ?? {}));
+}

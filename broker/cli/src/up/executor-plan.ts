@@ -1,0 +1,199 @@
+/**
+ * Plans the processes of `[[executor]]` and `[[task]]`. Each gets a socket of its own, by which the broker recognises it
+ * in any language and behind any wrapper. It may be a foreign program, so it gets a short list of variables and those
+ * that its block names.
+ */
+import { dirname, join } from 'node:path';
+import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
+import { bencherExecutor } from '../bencher/table.js';
+import { COMMAND_FILE } from '../command-file.js';
+import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
+import type { UpConfig } from './config.js';
+import { digestOf } from './config-source.js';
+import { defined, flag, type PartPlan, withOwnNames } from './part.js';
+import { Executor, type ExecutorConfig, type ProcessConfig, type TaskConfig } from './work-tables.js';
+
+/** After its grace an SDK needs 4 s at most to end its jobs and report them. */
+const KILL_MARGIN_MS = 5_000;
+
+/** The variables that every executor gets. */
+const EXECUTOR_ENVIRONMENT = [
+  'PATH',
+  'HOME',
+  'USER',
+  'LANG',
+  'TZ',
+  'TMPDIR',
+  'XDG_RUNTIME_DIR',
+  'XDG_CACHE_HOME',
+  'DOCKER_HOST',
+  'HTTP_PROXY',
+  'HTTPS_PROXY',
+  'ALL_PROXY',
+  'NO_PROXY',
+  'http_proxy',
+  'https_proxy',
+  'all_proxy',
+  'no_proxy',
+  'NODE_EXTRA_CA_CERTS',
+  'SSL_CERT_FILE',
+  'SSL_CERT_DIR',
+];
+
+/** Whether every executor gets this variable. */
+export function isForExecutors(name: string): boolean {
+  return EXECUTOR_ENVIRONMENT.includes(name) || /^(?:REELHOST_|LC_)/.test(name);
+}
+
+interface Host {
+  readonly config: UpConfig;
+  readonly logLevel: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+/** The executors, then the tasks. */
+export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
+  const host = { config, logLevel, env };
+  const processes = executorBlocks(config).flatMap((block) =>
+    Array.from({ length: block.count }, (_, at) => ({
+      block,
+      name: block.count === 1 ? block.name : `${block.name} ${at + 1}`,
+    })),
+  );
+  return [
+    ...withOwnNames(processes).map(({ block, name }) => planExecutor(block, name, host)),
+    ...config.task.map((block) => planTask(block, host)),
+  ];
+}
+
+/** `[bencher]` brings its executor. A block of that name adds to it. */
+function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfig[] {
+  if (bencher?.enabled !== true) return executor;
+  const { name, args } = bencherExecutor(bencher);
+  const isIt = (block: ExecutorConfig): boolean => block.name === name && block.command === undefined;
+  const blocks = executor.some(isIt) ? executor : [...executor, Executor.parse({ name })];
+  return blocks.map((block) => (isIt(block) ? { ...block, args: [...args, ...block.args] } : block));
+}
+
+function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan {
+  const { config } = host;
+  const { uses, exclusive, ignore_pause, max_silence_sec, command } = block;
+  const base = planProcess(block, name.replaceAll(' ', '.'), host);
+  const rules = {
+    ...base.rules,
+    uses,
+    exclusive,
+    ignore_pause,
+    max_silence_ms: max_silence_sec && max_silence_sec * 1_000,
+  };
+  const part = { ...base, name: `executor ${name}`, workingDir: block.working_dir, rules };
+  if (command !== undefined) {
+    const [file = '', ...args] = [...command, ...block.args];
+    return { ...part, file, args, isOurs: false, cpuPriority: block.cpu_priority ?? config.guest.priority };
+  }
+  const args = [
+    ...builtIn(block.name, block, rules.socket, host),
+    ...(block.name === 'benchmark' ? [] : transferFlags(config)),
+    ...flag('--gpu', block.gpu),
+    ...block.args,
+  ];
+  const env = {
+    REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto',
+    ...base.env,
+    [PARENT_PIPE_VARIABLE]: '1',
+  };
+  return { ...part, file: process.execPath, args, env, isOurs: true };
+}
+
+function planTask(block: TaskConfig, host: Host): PartPlan {
+  const base = planProcess(block, `task:${block.name}`, host);
+  return {
+    ...base,
+    name: `task ${block.name}`,
+    file: process.execPath,
+    args: [
+      ...builtIn('command', block, base.rules?.socket, host),
+      `--task=${block.name}`,
+      ...flag('--concurrency', block.concurrency),
+      ...flag('--timeout-sec', block.timeout_sec),
+      ...flag('--working-dir', block.working_dir),
+      ...flag('--max-stdout-bytes', block.max_stdout_bytes),
+      ...flag('--idempotent', block.idempotent),
+      ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+      '--',
+      ...block.command,
+    ],
+    env: { ...base.env, [PARENT_PIPE_VARIABLE]: '1' },
+    workingDir: dirname((host.config.source ?? host.config).file),
+    isOurs: true,
+  };
+}
+
+function planProcess(
+  block: ProcessConfig,
+  executor: string,
+  { config, env }: Host,
+): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'vital' | 'executor' | 'rules'> {
+  const socket = socketOf(executor, config);
+  const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
+  return {
+    kind: 'executor',
+    executor,
+    rules: { socket },
+    env: {
+      ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
+      // Otherwise Python buffers its output when it is not a terminal.
+      PYTHONUNBUFFERED: '1',
+      REELHOST_LOG_FORMAT: 'json',
+      REELHOST_STOP_GRACE_MS: String(block.stop_sec * 1_000),
+      ...block.env,
+      REELHOST_EXECUTOR_NAME: executor,
+      TAY_SOCKET_PATH: socket ?? config.socket,
+    },
+    stopWithinMs: block.stop_sec * 1_000 + KILL_MARGIN_MS,
+    vital: false,
+  };
+}
+
+/** Without one, the broker recognises the executor by the name that our SDKs announce. */
+function socketOf(executor: string, { socket, broker }: UpConfig): string | undefined {
+  const own = join(dirname(socket), digestOf(`${socket} ${executor}`).slice(0, 8));
+  return broker.enabled && Buffer.byteLength(own) <= MAX_SOCKET_PATH_BYTES ? own : undefined;
+}
+
+/** Ours lower the priority of their programs, not their own, and suspend them by the gate in the state directory. */
+function builtIn(name: string, block: ProcessConfig, socket: string | undefined, { config, logLevel }: Host): string[] {
+  const priority = block.cpu_priority ?? config.guest.priority;
+  return [
+    COMMAND_FILE,
+    'executor',
+    name,
+    ...flag('--socket', socket ?? config.socket),
+    ...flag('--log-level', logLevel),
+    ...(block.ignore_pause ? [] : flag('--state-dir', config.stateDir)),
+    ...(priority === 'normal' ? [] : flag('--priority', priority)),
+  ];
+}
+
+function transferFlags(config: UpConfig): string[] {
+  return [
+    ...storesOf(config).flatMap((entry) => flag('--allow-store', entry)),
+    ...flag('--ca-file', config.bridge?.ca_file),
+  ];
+}
+
+/** A gateway on this computer, as developers run it, has its object store here as well. */
+function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
+  const here = ['http://localhost:*', 'http://127.0.0.1:*', 'http://[::1]:*'];
+  const { hostname, port } = new URL(bridge?.gateway ?? 'wss://none');
+  return [
+    ...allow_stores,
+    ...(bridge?.insecure_dev === true ? here : []),
+    ...(bridge?.serves_files === true ? [`${hostname}:${port || 443}`] : []),
+  ];
+}
+
+/** A gateway sends media and arguments of strangers. One on this computer is a developer's own. */
+function needsSandbox({ bridge }: UpConfig): boolean {
+  return bridge?.enabled === true && !bridge.insecure_dev;
+}

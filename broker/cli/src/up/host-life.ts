@@ -1,0 +1,182 @@
+/**
+ * A host from its first process to its last: signals, requests and watches. SIGINT waits for jobs that cannot run again.
+ * SIGTERM and SIGHUP do not, because their sender has a deadline. A second signal waits for nothing. If the broker or a
+ * bridge is given up, the host ends with that part's exit code.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../core/supervision.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { watchGuest } from '../guest/guest-watch.js';
+import { LOCAL_HOST, watchIdle } from '../run/local-host.js';
+import { readRemoteJobs } from '../status/bridge-status.js';
+import { readBrokerStatus, rereadGate } from '../status/broker-status.js';
+import { version } from '../version.js';
+import { BrokerLink } from './broker-link.js';
+import { checkReload, partsNamed } from './changes.js';
+import type { UpConfig } from './config.js';
+import { HostParts, type HostPlan } from './host-parts.js';
+import type { UpLog, UpOutput } from './log.js';
+import { watchNpm } from './npm-watch.js';
+import { awaitedJobs, type Patience } from './patience.js';
+import { NO_CHANGES, serveRequests, type UpChanges, type UpRequest } from './requests.js';
+import { watchSilence } from './silence-watch.js';
+import { describePart, removeUpStatus, writeUpStatus } from './status-file.js';
+import { Supervisor } from './supervisor.js';
+
+/** Interval between two lines about the remote jobs that a stop waits for. */
+const TELL_EVERY_MS = 15_000;
+const ANSWER_WITHIN_MS = 200;
+
+/** Runs until stopped. @param replan reads the configuration again @returns the exit code */
+export async function runHost(first: HostPlan, output: UpOutput, replan?: () => Promise<HostPlan>): Promise<number> {
+  const { log } = output;
+  const { file, stateDir, socket } = first.config;
+  // Before the signals are caught, and before a part could begin to work.
+  const guest = await watchGuest(first.config, log);
+  const startedAt = Date.now();
+  let code: number = ExitCode.done;
+  let hasEnded = false;
+  let finish = (): void => {};
+  const finished = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+
+  const broker = new BrokerLink(first.config);
+  const supervisor: Supervisor = new Supervisor({
+    ...output,
+    clock: Date.now,
+    policy: () => policyOf(host.plan.config),
+    onChange: publish,
+    onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
+    onVitalFailure: ({ name, state }) => {
+      code = state.lastExit?.code ?? ExitCode.unexpected;
+      stop(`${name} was given up`, 'none');
+    },
+  });
+  const host = new HostParts(first, { supervisor, broker, log, onChange: publish });
+
+  function publish(): void {
+    if (hasEnded) return;
+    const parts = supervisor.parts.map((part) => ({
+      ...describePart(part),
+      lastError: output.lastErrorOf(part.name),
+      leavesAfter: host.leavesAfter(part.name),
+    }));
+    const { source } = host.plan.config;
+    try {
+      writeUpStatus(stateDir, { config: file, source, startedAt, stopping: host.isStopping, parts });
+    } catch (error) {
+      // A full disk must not end the host.
+      log('warn', 'up.status_unwritten', { reason: (error as Error).message });
+    }
+  }
+
+  function stop(why: string, patience: Patience): void {
+    if (host.isStopping) {
+      log('warn', 'up.hurries', { why });
+      for (const { name } of supervisor.parts) supervisor.hurry(name);
+      void host.stop('none');
+      return;
+    }
+    for (const end of stopWatches) end();
+    // It returns once all have stopped, so "stopping" is never logged after "stopped".
+    void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(finish);
+  }
+
+  async function handle(request: UpRequest): Promise<UpChanges> {
+    if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
+    switch (request.type) {
+      case 'drain':
+        stop('"reelhost stop --drain" asked for it', 'all');
+        return NO_CHANGES;
+      case 'restart': {
+        const restarted = partsNamed(request.name, supervisor.parts);
+        log('info', 'up.restart_requested', { parts: restarted });
+        for (const name of restarted) {
+          if (request.patience === 'none') supervisor.hurry(name);
+          void host.replace(name, request.patience);
+        }
+        return { ...NO_CHANGES, restarted };
+      }
+      case 'reload':
+        return reload();
+    }
+  }
+
+  async function reload(): Promise<UpChanges> {
+    if (replan === undefined) throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
+    const next = await replan();
+    const changes = await checkReload(host.plan, next);
+    if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
+    await host.change(next);
+    await guest.setRules(next.config.guest);
+    if (changes.applied.includes('guest')) await rereadGate(socket);
+    if (changes.applied.includes('restart') && !hasEnded) {
+      endSilenceWatch();
+      endSilenceWatch = watchSilence(socket, next.config.restart.silent_sec * 1_000, supervisor);
+    }
+    publish();
+    log('info', 'up.reloaded', changes);
+    return changes;
+  }
+
+  const endSignals = onStopSignal((signal) => stop(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none'));
+  // It outlasts the others: a stop must not wait for ever for the job of a frozen executor.
+  let endSilenceWatch = watchSilence(socket, first.config.restart.silent_sec * 1_000, supervisor);
+  const stopWatches = [
+    watchNpm(() => stop('npm, which started it, has ended', 'none')),
+    ...(file === LOCAL_HOST ? [watchIdle(socket, () => stop('nothing to do', 'all'))] : []),
+  ];
+  try {
+    serveRequests(stateDir, log, handle);
+    log('info', 'up.starts', { version, config: file, stateDir, socket });
+    host.start();
+    await finished;
+  } finally {
+    hasEnded = true;
+    for (const end of [endSignals, endSilenceWatch, guest.end, ...stopWatches]) end();
+    removeUpStatus(stateDir);
+  }
+  log(code === ExitCode.done ? 'info' : 'error', 'up.stopped', { exitCode: code });
+  return code;
+}
+
+/** Logs the local jobs that a stop may interrupt, and the remote ones that it waits for. */
+async function tellWaits(
+  { config, parts }: HostPlan,
+  { why, patience }: { readonly why: string; readonly patience: Patience },
+  log: UpLog,
+  end: Promise<void>,
+): Promise<void> {
+  const limitMs = Math.max(config.bridge?.drain_limit_sec ?? 0, config.bencher?.drain_limit_sec ?? 0) * 1_000;
+  const until = Date.now() + limitMs;
+  const heldJobs = async (): Promise<string[]> =>
+    (await readRemoteJobs(config.stateDir)).map((job) => `${job.jobType} ${job.jobId.slice(0, 8)}`);
+  const [jobs, broker] = await Promise.all([heldJobs(), readBrokerStatus(config.socket, ANSWER_WITHIN_MS)]);
+  const awaited =
+    awaitedJobs(
+      broker,
+      parts.map(({ executor }) => executor),
+      patience,
+    ) ?? [];
+  const cutOff = (broker.activity?.running ?? [])
+    .filter(({ id, from }) => from === 'local' && !awaited.some(({ jobId }) => jobId === id))
+    .map(({ what }) => what);
+  log('info', 'up.stops', { why, jobs, limitMs, cutOff });
+  for (;;) {
+    if (await Promise.race([end.then(() => true), wait(TELL_EVERY_MS, false, { ref: false })])) return;
+    const jobs = await heldJobs();
+    if (jobs.length > 0) log('info', 'up.waits', { jobs, leftMs: Math.max(0, until - Date.now()) });
+  }
+}
+
+function policyOf({ restart }: UpConfig): RestartPolicy {
+  return {
+    ...DEFAULT_RESTART_POLICY,
+    firstPauseMs: restart.first_pause_ms,
+    maxPauseMs: restart.max_pause_ms,
+    maxDeaths: restart.max_deaths,
+    windowMs: restart.window_sec * 1_000,
+  };
+}

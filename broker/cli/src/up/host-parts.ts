@@ -1,0 +1,199 @@
+/**
+ * Makes the running parts match a configuration, and stops them at the end. A part whose process would be the same is
+ * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
+ * SIGTERM, it exits. Only then does its successor start.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { HostPolicy } from '@reelhost/protocol';
+import { readBrokerStatus } from '../status/broker-status.js';
+import type { BrokerLink } from './broker-link.js';
+import type { UpConfig } from './config.js';
+import type { UpLog } from './log.js';
+import type { PartKind, PartPlan } from './part.js';
+import { awaitedJobs, jobName, type Patience } from './patience.js';
+import type { Supervisor } from './supervisor.js';
+
+const LOOK_EVERY_MS = 250;
+const ANSWER_WITHIN_MS = 5_000;
+/** Producers first, so that executors and the broker can finish their work. */
+const STOP_ORDER: readonly PartKind[] = ['bridge', 'watch', 'executor', 'broker'];
+
+/** A configuration and its processes. */
+export interface HostPlan {
+  readonly config: UpConfig;
+  readonly parts: readonly PartPlan[];
+}
+
+/** The names of the parts that a new plan touches. */
+export type PartChanges = Readonly<Record<'started' | 'restarted' | 'stopped', readonly string[]>>;
+
+/** What {@link HostParts} needs from outside. */
+export interface HostSurroundings {
+  readonly supervisor: Supervisor;
+  readonly broker: BrokerLink;
+  readonly log: UpLog;
+  readonly onChange: () => void;
+}
+
+interface Departure {
+  patience: Patience;
+  waitsFor: readonly string[];
+  done?: Promise<void>;
+}
+
+/** Compares two plans. */
+export function changesBetween(before: HostPlan, after: HostPlan): PartChanges {
+  const processes = ({ parts }: HostPlan): Map<string, object> =>
+    new Map(parts.map(({ rules: _, ...process }) => [process.name, process]));
+  const [old, next] = [processes(before), processes(after)];
+  return {
+    started: [...next.keys()].filter((name) => !old.has(name)),
+    restarted: [...next.keys()].filter((name) => old.has(name) && !isDeepStrictEqual(old.get(name), next.get(name))),
+    stopped: [...old.keys()].filter((name) => !next.has(name)),
+  };
+}
+
+/** The parts of one host. */
+export class HostParts {
+  readonly #around: HostSurroundings;
+  readonly #leaving = new Map<string, Departure>();
+  #plan: HostPlan;
+  /** Set once the host stops. */
+  #stopPatience: Patience | undefined;
+  #retry: NodeJS.Timeout | undefined;
+
+  constructor(plan: HostPlan, around: HostSurroundings) {
+    this.#plan = plan;
+    this.#around = around;
+  }
+
+  get plan(): HostPlan {
+    return this.#plan;
+  }
+
+  get isStopping(): boolean {
+    return this.#stopPatience !== undefined;
+  }
+
+  /** The jobs that a part finishes before it stops or restarts; null if it stays. */
+  leavesAfter(name: string): readonly string[] | null {
+    return this.#leaving.get(name)?.waitsFor ?? null;
+  }
+
+  /** Starts every part. */
+  start(): void {
+    this.#around.broker.write(this.#policy());
+    for (const part of this.#plan.parts) this.#around.supervisor.start(part);
+  }
+
+  /** Changes to another plan without interrupting a job. @throws if its policy is refused; the old plan stays then */
+  async change(next: HostPlan): Promise<void> {
+    const before = this.#plan;
+    this.#plan = next;
+    try {
+      await this.#around.broker.apply(this.#policy());
+    } catch (error) {
+      this.#plan = before;
+      throw error;
+    } finally {
+      await this.#applyPolicy();
+    }
+    if (this.isStopping) return;
+    const { restarted, stopped } = changesBetween(before, next);
+    for (const name of [...stopped, ...restarted]) if (!this.#leaving.has(name)) void this.replace(name, 'all');
+    const { supervisor } = this.#around;
+    const present = new Set(supervisor.parts.map(({ name }) => name));
+    for (const part of next.parts) if (!present.has(part.name)) supervisor.start(part);
+    await this.#applyPolicy();
+  }
+
+  /** Stops a part, then starts what the plan has under its name. A second call changes the patience. */
+  replace(name: string, patience: Patience): Promise<void> {
+    const departure = this.#leaving.get(name) ?? { patience, waitsFor: [] };
+    departure.patience = patience;
+    departure.waitsFor = [];
+    this.#leaving.set(name, departure);
+    departure.done ??= this.#leave(name, departure);
+    this.#around.onChange();
+    return departure.done;
+  }
+
+  /** Resolves when the last process is gone. A second call changes the patience. */
+  async stop(patience: Patience): Promise<void> {
+    this.#stopPatience = patience;
+    this.#around.onChange();
+    await this.#applyPolicy();
+    for (const kind of STOP_ORDER) {
+      const parts = this.#around.supervisor.parts.filter((part) => part.kind === kind);
+      await Promise.all(parts.map(({ name }) => this.replace(name, patience)));
+    }
+    clearTimeout(this.#retry);
+  }
+
+  async #leave(name: string, departure: Departure): Promise<void> {
+    const { supervisor, onChange } = this.#around;
+    await this.#untilDrained(name, departure);
+    departure.waitsFor = [];
+    await supervisor.stop(name);
+    if (this.isStopping) return;
+    const next = this.#plan.parts.find((part) => part.name === name);
+    this.#leaving.delete(name);
+    if (next === undefined) supervisor.forget(name);
+    else supervisor.start(next);
+    onChange();
+    await this.#applyPolicy();
+  }
+
+  async #untilDrained(name: string, departure: Departure): Promise<void> {
+    const { supervisor, log, onChange } = this.#around;
+    const { socket, broker } = this.#plan.config;
+    for (; ; await wait(LOOK_EVERY_MS)) {
+      const part = supervisor.parts.find((each) => each.name === name);
+      if (part?.executor === undefined || part.state.phase !== 'running' || !broker.enabled) return;
+      const isInForce = await this.#applyPolicy();
+      const patience = this.#stopPatience ?? departure.patience;
+      if (patience === 'none') return;
+      const jobs = awaitedJobs(await readBrokerStatus(socket, ANSWER_WITHIN_MS), [part.executor], patience);
+      // A host must be able to stop even if a full disk keeps the policy from being written.
+      if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
+      if (jobs === null || isDeepStrictEqual(jobs.map(jobName), departure.waitsFor)) continue;
+      departure.waitsFor = jobs.map(jobName);
+      log('info', 'up.part_drains', { part: name, jobs: departure.waitsFor });
+      onChange();
+    }
+  }
+
+  /** Keeps trying in the background: a lost update would leave an executor draining for ever. */
+  async #applyPolicy(): Promise<boolean> {
+    const isInForce = await this.#around.broker.apply(this.#policy()).catch(() => false);
+    if (isInForce) return true;
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => void this.#applyPolicy(), LOOK_EVERY_MS).unref();
+    return false;
+  }
+
+  #policy(): HostPolicy {
+    const { config, parts } = this.#plan;
+    // A removed executor keeps its socket until it exits. Its rules may name resources that are gone.
+    const removed = this.#around.supervisor.parts
+      .filter(({ name }) => !parts.some((part) => part.name === name))
+      .map((part) => ({
+        ...part,
+        rules: { socket: part.rules?.socket, max_silence_ms: part.rules?.max_silence_ms, draining: true },
+      }));
+    const executors = [...parts, ...removed].flatMap(({ name, executor, rules }) =>
+      executor === undefined
+        ? []
+        : [[executor, { draining: this.isStopping || this.#leaving.has(name), ...rules }] as const],
+    );
+    return {
+      resources: config.resources,
+      tasks: Object.fromEntries(
+        config.task.map(({ name, uses, exclusive, ignore_pause }) => [name, { uses, exclusive, ignore_pause }]),
+      ),
+      executors: Object.fromEntries(executors),
+      draining: this.isStopping,
+    };
+  }
+}

@@ -1,0 +1,31 @@
+/** The configuration of a host that a command starts on demand: the owner's, as far as it concerns local jobs. */
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { HostPaths } from '../host/paths.js';
+import { LOCAL_HOST, LOCAL_HOST_CONFIG } from '../run/local-host.js';
+import { checkConfig, readConfig, type UpConfig } from './config.js';
+
+/** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */
+export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {
+  const bare = { ...checkConfig(LOCAL_HOST_CONFIG, places), file: LOCAL_HOST };
+  if (!existsSync(places.config)) return { ...bare, source: { file: places.config, digest: null } };
+  const owners = await readConfig(places);
+  const ffmpeg = owners.executor
+    .filter(({ name, command }) => name === 'ffmpeg' && command === undefined)
+    .map((block) => ({ ...block, gpu: block.gpu ?? 'local' }));
+  // This host's own working directory is the root.
+  const own = owners.executor
+    .filter(({ command }) => command !== undefined)
+    .map((block) => ({ ...block, working_dir: block.working_dir ?? dirname(places.config) }));
+  return {
+    ...owners,
+    file: LOCAL_HOST,
+    stateDir: places.stateDir,
+    socket: places.socket,
+    broker: { ...owners.broker, enabled: true },
+    bridge: undefined,
+    bencher: undefined,
+    watch: [],
+    executor: [...(ffmpeg.length > 0 ? ffmpeg : bare.executor), ...own],
+  };
+}

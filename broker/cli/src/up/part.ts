@@ -1,0 +1,48 @@
+/** One process of `reelhost up`, and the pieces from which its plan is built. */
+import type { ExecutorPolicy } from '@reelhost/protocol';
+
+/** The kinds of parts. A command task is an executor. */
+export type PartKind = 'broker' | 'executor' | 'bridge' | 'watch';
+
+/** One process to keep running. */
+export interface PartPlan {
+  readonly name: string;
+  readonly kind: PartKind;
+  readonly file: string;
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly workingDir: string | undefined;
+  /** Longest orderly stop, in milliseconds. Then the part is killed. */
+  readonly stopWithinMs: number;
+  /** `up` ends when this part is given up. */
+  readonly vital: boolean;
+  /** One of our programs, which knows `--check`. */
+  readonly isOurs: boolean;
+  /** Missing: that of `up`. */
+  readonly cpuPriority?: 'normal' | 'low' | 'lowest';
+  /** The name by which the broker knows an executor. */
+  readonly executor?: string;
+  /** What the broker enforces for it. A change needs no restart. */
+  readonly rules?: ExecutorPolicy;
+}
+
+/** A flag with its value; nothing without a value. */
+export function flag(name: string, value: string | number | boolean | undefined): string[] {
+  return value === undefined ? [] : [name, String(value)];
+}
+
+/** The variables that have a value. */
+export function defined(env: NodeJS.ProcessEnv): Record<string, string> {
+  return Object.fromEntries(Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined));
+}
+
+/** Logs and states belong to a name. Two watches of folders of the same name need two. */
+export function withOwnNames<Named extends { readonly name: string }>(parts: readonly Named[]): Named[] {
+  const taken = new Set<string>();
+  return parts.map((part) => {
+    let { name } = part;
+    for (let at = 2; taken.has(name); at += 1) name = `${part.name} ${at}`;
+    taken.add(name);
+    return { ...part, name };
+  });
+}

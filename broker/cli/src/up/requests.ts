@@ -1,0 +1,101 @@
+/**
+ * How a command asks `reelhost up` for something. It writes `<id>.request` into a private folder and sends SIGUSR2;
+ * `up` writes `<id>.reply`. This works while the broker is down, and gives executors on the socket no say.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
+import { hasChanged } from './config-source.js';
+import type { UpLog } from './log.js';
+import type { Patience } from './patience.js';
+import { isUpAlive, signalUp, type UpStatus } from './status-file.js';
+
+const LOOK_EVERY_MS = 25;
+const REPLY_WITHIN_MS = 60_000;
+
+export type UpRequest =
+  | { readonly type: 'reload' }
+  | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
+  | { readonly type: 'drain' };
+
+/** What a request has set in motion: names of parts, and in `applied` the settings that needed no restart. */
+export type UpChanges = Readonly<Record<'started' | 'restarted' | 'stopped' | 'applied', readonly string[]>>;
+
+export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], applied: [] };
+
+type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
+
+/** Sends a request. @throws CommandError the refusal of `up`; notRunning or unhealthy without a reply */
+export async function askUp(stateDir: string, up: UpStatus, request: UpRequest): Promise<UpChanges> {
+  // SIGUSR2 would kill it.
+  if (up.stopping === undefined) {
+    throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
+  }
+  const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
+  try {
+    writeFileSync(file, JSON.stringify(request));
+    // The host's user must be able to read a request of root.
+    chmodSync(file, 0o644);
+    renameSync(file, `${file}.request`);
+    signalUp(up, 'SIGUSR2');
+    for (const until = Date.now() + REPLY_WITHIN_MS; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+      const wasAlive = isUpAlive(up);
+      if (existsSync(`${file}.reply`)) {
+        const reply = JSON.parse(readFileSync(`${file}.reply`, 'utf8')) as Reply;
+        if ('changes' in reply) return reply.changes;
+        throw new CommandError(reply.code, reply.message);
+      }
+      if (!wasAlive) throw new CommandError(ExitCode.notRunning, 'the host has stopped meanwhile');
+    }
+    throw new CommandError(ExitCode.unhealthy, `reelhost up (process ${up.pid}) does not answer; see: reelhost logs`);
+  } finally {
+    for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
+  }
+}
+
+/** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */
+export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
+  if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
+  await askUp(stateDir, up, { type: 'reload' });
+}
+
+/** Answers requests one at a time, for as long as the process lives. */
+export function serveRequests(stateDir: string, log: UpLog, handle: (request: UpRequest) => Promise<UpChanges>): void {
+  const folder = join(stateDir, HOST_FILES.upRequests);
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { mode: 0o700 });
+  const answer = async (file: string): Promise<Reply> => {
+    try {
+      return { changes: await handle(JSON.parse(readFileSync(file, 'utf8')) as UpRequest) };
+    } catch (error) {
+      return {
+        code: error instanceof CommandError ? error.code : ExitCode.unexpected,
+        message: (error as Error).message,
+      };
+    } finally {
+      rmSync(file, { force: true });
+    }
+  };
+  const answerAll = async (): Promise<void> => {
+    for (const name of readdirSync(folder).filter((each) => each.endsWith('.request'))) {
+      writeWhole(join(folder, name.replace('.request', '.reply')), JSON.stringify(await answer(join(folder, name))));
+    }
+  };
+  let queue = Promise.resolve();
+  process.on('SIGUSR2', () => {
+    queue = queue.then(answerAll).catch(({ message }: Error) => log('warn', 'up.request_failed', { reason: message }));
+  });
+}

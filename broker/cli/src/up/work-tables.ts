@@ -1,0 +1,157 @@
+/** The tables that say what a host runs and how it is shared: resources, executors, tasks and watched folders. */
+import { commandTaskProblem } from '@reelhost/daemon/command-task';
+import { nearest } from '@reelhost/daemon/nearest';
+import { MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, readUses, usesFault } from '@reelhost/protocol';
+import { z } from 'zod';
+import { EXECUTOR_NAMES } from '../host/handover.js';
+import { PRESETS } from '../run/presets.js';
+
+const DAY_SEC = 86_400;
+
+const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
+const Env = z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable'), Argument);
+const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
+
+/** Capacity by name. */
+export const Resources = z.record(
+  z.string().regex(RESOURCE_NAME, 'must be up to 64 letters, digits, ".", "_" and "-"'),
+  z.int().min(1).max(MAX_RESOURCE_COUNT),
+);
+
+const Uses = z.unknown().transform((value, context): ResourceCounts => {
+  const counts = readUses(value);
+  if (typeof counts !== 'string') return counts;
+  context.addIssue({ code: 'custom', message: `${counts}; write ["gpu"] or { cpu = 4 }` });
+  return z.NEVER;
+});
+
+/** The keys that `[[executor]]` and `[[task]]` share. */
+const Process = z.object({
+  env: Env.default({}),
+  pass_env: z.array(z.string()).default([]),
+  working_dir: Argument.optional(),
+  /** How long running jobs may go on after SIGTERM. */
+  stop_sec: z.int().min(1).max(DAY_SEC).default(10),
+  uses: Uses.default({}),
+  exclusive: z.boolean().default(false),
+  ignore_pause: z.boolean().default(false),
+  /** Overrides `[guest] priority`. */
+  cpu_priority: z.enum(['normal', 'low', 'lowest']).optional(),
+});
+
+export const Executor = z
+  .strictObject({
+    name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and "-"'),
+    /** The program and its arguments; the built-in executor of that name if it is missing. */
+    command: z.array(Argument.min(1)).min(1).optional(),
+    args: z.array(Argument).default([]),
+    /** The number of processes. */
+    count: z.int().min(1).max(64).default(1),
+    /** Who may encode on the GPU. For our ffmpeg executor only. */
+    gpu: z.enum(['off', 'local', 'all']).optional(),
+    max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
+    ...Process.shape,
+  })
+  .superRefine(({ name, command, gpu, cpu_priority }, context) => {
+    if (gpu !== undefined && (command !== undefined || name !== 'ffmpeg')) {
+      refuse(context, ['gpu'], 'belongs to the built-in executor "ffmpeg" only');
+    }
+    if (command !== undefined) return;
+    if (cpu_priority === 'normal')
+      refuse(context, ['cpu_priority'], 'must be "low" or "lowest" for a built-in executor');
+    if (EXECUTOR_NAMES.includes(name)) return;
+    const message = `unknown executor "${name}" (built in: ${EXECUTOR_NAMES.join(', ')}); set command to run your own`;
+    refuse(context, ['name'], message);
+  });
+
+export const Task = z
+  .strictObject({
+    name: z.string(),
+    command: z.array(Argument, COMMAND).min(1),
+    /** Values of the placeholders that a job omits. */
+    defaults: z.record(z.string(), z.unknown()).optional(),
+    concurrency: z.int().min(1).max(64).default(1),
+    timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
+    max_stdout_bytes: z.int().min(0).max(524_288).optional(),
+    idempotent: z.boolean().optional(),
+    ...Process.shape,
+  })
+  .superRefine(({ name, command }, context) => {
+    const problem = commandTaskProblem(name, command);
+    if (problem !== undefined) refuse(context, [problem.key], problem.message);
+  });
+
+export const Watch = z
+  .strictObject({
+    folder: Argument.min(1),
+    out: Argument.min(1).optional(),
+    preset: z.enum(PRESETS.map(({ name }) => name)).optional(),
+    /** Arguments for ffmpeg, with `{in}` and `{out}`. */
+    command: z.array(Argument).min(1).optional(),
+    task: Argument.min(1).optional(),
+    /** The task's arguments. */
+    args: z.record(z.string(), z.unknown(), 'must be a table, such as { file = "{in}" }').optional(),
+    ext: z.array(Argument.min(1)).min(1).optional(),
+    allow_damaged: z.boolean().default(false),
+    subfolders: z.boolean().default(false),
+    at_once: z.int().min(1).max(64).default(1),
+    priority: z.int().min(-1_000_000).max(1_000_000).optional(),
+    uses: Uses.default({}),
+    exclusive: z.boolean().default(false),
+    timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
+  })
+  .superRefine(({ preset, command, task, args, out, allow_damaged }, context) => {
+    if ([preset, command, task].filter((kind) => kind !== undefined).length !== 1) {
+      return refuse(context, [], 'give either preset or command, or a task');
+    }
+    if (task === undefined && out === undefined)
+      refuse(context, ['out'], 'is missing; name the folder for the results');
+    if (task === undefined && args !== undefined) refuse(context, ['args'], 'belongs to a task only');
+    if (task !== undefined && allow_damaged) refuse(context, ['allow_damaged'], 'does not apply to a task');
+  });
+
+export type ProcessConfig = z.infer<typeof Process>;
+export type ExecutorConfig = z.infer<typeof Executor>;
+export type TaskConfig = z.infer<typeof Task>;
+export type WatchConfig = z.infer<typeof Watch>;
+
+interface WorkTables {
+  readonly broker: { readonly enabled: boolean };
+  readonly resources: ResourceCounts;
+  readonly executor: readonly ExecutorConfig[];
+  readonly task: readonly TaskConfig[];
+  readonly watch: readonly WatchConfig[];
+}
+
+/** Checks what no table can check alone: that resources exist and can be enforced, and that tasks differ. */
+export function checkReferences(tables: WorkTables, context: z.RefinementCtx): void {
+  const { resources, task, broker } = tables;
+  for (const table of ['executor', 'task', 'watch'] as const) {
+    for (const [at, { uses }] of tables[table].entries()) {
+      const fault = usesFault(uses, resources);
+      if (fault !== undefined) refuse(context, [table, at, 'uses'], `${fault}${adviceFor(uses, resources)}`);
+    }
+  }
+  for (const [at, { name }] of task.entries()) {
+    const first = task.findIndex((other) => other.name === name);
+    if (first < at) refuse(context, ['task', at, 'name'], `task[${first}] has the same name`);
+  }
+  const hasRules =
+    Object.keys(resources).length > 0 ||
+    [...tables.executor, ...task].some((block) => block.exclusive || block.ignore_pause || 'max_silence_sec' in block);
+  if (hasRules && !broker.enabled) {
+    const message = 'must be true for resources, exclusive, ignore_pause and max_silence_sec: the broker enforces them';
+    refuse(context, ['broker', 'enabled'], message);
+  }
+}
+
+function adviceFor(uses: ResourceCounts, resources: ResourceCounts): string {
+  const unknown = Object.keys(uses).find((name) => !Object.hasOwn(resources, name));
+  if (unknown === undefined) return '';
+  const meant = nearest(unknown, Object.keys(resources));
+  return meant === undefined ? `; add "${unknown} = 1" to [resources]` : `; did you mean ${meant}?`;
+}
+
+function refuse(context: z.RefinementCtx, path: (string | number)[], message: string): void {
+  context.addIssue({ code: 'custom', path, message });
+}
