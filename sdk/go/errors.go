@@ -38,6 +38,10 @@ type TaskError struct {
 	Retryable bool
 	// Details has further facts for the producer, at most 16 KiB of JSON.
 	Details map[string]any
+	// Final fails the job now, even if it has retries left.
+	Final bool
+	// Traceback is set in an outcome, if the handler panicked or raised an unexpected error.
+	Traceback string
 }
 
 func (e *TaskError) Error() string {
@@ -50,7 +54,7 @@ func (e *TaskError) Error() string {
 // BrokerError says that a broker refused a request, or did not get it. Decide by the code, never by the message.
 //
 // The codes are those of the protocol, and these: `not_running`, `socket_forbidden`, `request_timeout`,
-// `client_closed`, `not_supported`.
+// `client_closed`, `not_supported`, `unknown_outcome`.
 type BrokerError struct {
 	Code, Message string
 	// Reason may narrow the code down.
@@ -80,6 +84,7 @@ type failure struct {
 	Message   string          `json:"message"`
 	Traceback string          `json:"traceback,omitempty"`
 	Retryable bool            `json:"retryable,omitempty"`
+	Final     bool            `json:"final,omitempty"`
 	Details   json.RawMessage `json:"details,omitempty"`
 }
 
@@ -101,7 +106,7 @@ func failureReport(err error, terms core.Terms, directory string) core.Report {
 	case errors.As(err, &task):
 		found.Type = task.Type
 		if terms.Extension {
-			found.Retryable = task.Retryable
+			found.Retryable, found.Final = task.Retryable, task.Final
 			found.Details = detailsOf(task)
 		}
 	case errors.As(err, &bug):

@@ -31,27 +31,48 @@ const (
 	defaultGrace = 10 * time.Second
 	// sayAgainAfter is how often the log repeats why there is no connection.
 	sayAgainAfter = time.Minute
-	// stopPatience is giveUpAfter in an executor that stops: `reelhost up` ends a process 15 s after it asked for that.
+	// stopPatience is giveUpAfter in an executor that stops: `reelhost up` ends a process 5 s after its grace period.
 	stopPatience = 3 * time.Second
 )
 
 // giveUpAfter is how long a handler may take to end after its context. Tests shorten it.
 var giveUpAfter = 10 * time.Second
 
+// StuckPolicy says what to do about a handler that still runs 10 s after its context has ended.
+type StuckPolicy int
+
+const (
+	// StuckWait lets the job keep its slot and resources until the handler returns.
+	StuckWait StuckPolicy = iota
+	// StuckRestart finishes the other jobs. Then Run returns ErrRestart, and Main exits with code 75.
+	StuckRestart
+	// StuckAbandon runs the next job beside the handler, unless its job holds resources.
+	StuckAbandon
+)
+
+// ErrRestart is returned by Run when only the end of the process can stop a handler.
+var ErrRestart = errors.New("a handler does not end, so this process must be restarted")
+
 // Executor runs jobs of the broker on this computer. Add tasks with Handle or HandleOp, then call Main or Run.
 type Executor struct {
 	// Concurrency is how many jobs run at the same time; default 1.
 	Concurrency int
-	// Name finds the jobs of this process again after a lost connection; default `worker-<pid>`.
+	// Name finds the jobs of this process again after a lost connection. Default: its name under `reelhost up`,
+	// else `worker-<pid>`.
 	Name string
 	// Software is the name and version that `reelhost status` shows.
 	Software string
-	// Grace is how long running jobs may go on when the executor stops; default 10 s.
+	// Grace is how long running jobs may go on when the executor stops. Default: `stop_sec` under `reelhost up`,
+	// else 10 s.
 	Grace time.Duration
 	// Socket is the path of the broker's socket; default: see SocketPath.
 	Socket string
 	// Log is slog.Default where there is none.
 	Log *slog.Logger
+	// OnStuck is StuckWait by default.
+	OnStuck StuckPolicy
+	// MaxSilence is how long the process may stall in a job before it counts as hung. Default: the broker's limit.
+	MaxSilence time.Duration
 
 	tasks map[string]*task
 	// refused says why a task or op cannot be served, for example because it was added more than once.
@@ -86,7 +107,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		return errors.New("the executor has no tasks: add some with Handle")
 	}
 	run := newRunner(ctx, e, tasks)
-	grace := cmp.Or(e.Grace, defaultGrace)
+	grace := cmp.Or(e.Grace, hostGrace())
 	defer context.AfterFunc(ctx, func() { run.stop(grace) })()
 	run.link.do(run.core.Start)
 	for {
@@ -98,6 +119,9 @@ func (e *Executor) Run(ctx context.Context) error {
 			grace = 0
 		case reason := <-run.ended:
 			run.leave()
+			if run.isRestarting.Load() {
+				return ErrRestart
+			}
 			return publicError(reason)
 		}
 	}
@@ -119,10 +143,15 @@ type runner struct {
 	// lines of the log are written by Run, so that a slow reader of the log holds up no job.
 	lines chan func()
 	said  map[string]time.Time
+
+	// hostLog replaces log for jobs, unless it is nil.
+	hostLog      *slog.Logger
+	onStuck      StuckPolicy
+	isRestarting atomic.Bool
 }
 
 func newRunner(ctx context.Context, e *Executor, tasks map[string]json.RawMessage) *runner {
-	name := fmt.Sprintf("worker-%d", os.Getpid())
+	name := hostName()
 	if number := executors.Add(1); number > 1 {
 		name = fmt.Sprintf("%s-%d", name, number)
 	}
@@ -132,17 +161,22 @@ func newRunner(ctx context.Context, e *Executor, tasks map[string]json.RawMessag
 			Concurrency: cmp.Or(e.Concurrency, 1),
 			Software:    e.Software,
 			PID:         os.Getpid(),
+			MaxSilence:  e.MaxSilence,
 			Random:      rand.Float64,
 		}, tasks),
 		tasks:    e.tasks,
 		log:      cmp.Or(e.Log, slog.Default()),
 		base:     context.WithoutCancel(ctx),
 		cancels:  map[string]context.CancelCauseFunc{},
+		onStuck:  e.OnStuck,
 		patience: giveUpAfter,
 		programs: programs{groups: map[owner]*group{}},
 		ended:    make(chan error, 1),
 		lines:    make(chan func(), 64),
 		said:     map[string]time.Time{},
+	}
+	if e.Log == nil {
+		run.hostLog = hostJobLog()
 	}
 	run.link = newLink(e.Socket, run.core, run.perform)
 	return run
@@ -225,7 +259,7 @@ func (r *runner) run(ctx context.Context, order *core.Order, terms core.Terms) {
 	report = reportOf(ctx, r.tasks[order.Task], job, order.Args, terms)
 }
 
-// watchEnd names a job that ignores the end of its context, and frees its slot.
+// watchEnd notices a job that ignores the end of its context.
 func (r *runner) watchEnd(ctx context.Context, done <-chan struct{}, order *core.Order, log *slog.Logger) {
 	patience := r.patience
 	if context.Cause(ctx) == ErrStopping {
@@ -234,9 +268,27 @@ func (r *runner) watchEnd(ctx context.Context, done <-chan struct{}, order *core
 	select {
 	case <-done:
 	case <-time.After(patience):
-		log.Error("executor: the job still runs after its context has ended; its slot is free again", "task", order.Task)
-		r.finish(order, stopReport(ctx))
+		r.stuck(ctx, order, log)
 	}
+}
+
+// stuck applies OnStuck. A report frees the job's resources at the broker, so it waits for the handler if there are any.
+func (r *runner) stuck(ctx context.Context, order *core.Order, log *slog.Logger) {
+	const text = "executor: the job still runs after its context has ended; "
+	isStopping := context.Cause(ctx) == ErrStopping
+	switch {
+	case !order.HoldsResources && (r.onStuck == StuckAbandon || isStopping):
+		log.Error(text+"its slot is free again", "task", order.Task)
+		r.finish(order, stopReport(ctx))
+		return
+	case r.onStuck == StuckRestart && !isStopping:
+		log.Error(text+"the executor ends when its other jobs are done", "task", order.Task)
+		r.isRestarting.Store(true)
+		r.stop(maxGrace)
+	default:
+		log.Error(text+"it keeps its slot (StuckRestart ends the process instead)", "task", order.Task)
+	}
+	r.link.do(func(now time.Time) { r.core.Stuck(now, order.ExecutionID) })
 }
 
 func (r *runner) finish(order *core.Order, report core.Report) {
@@ -256,7 +308,11 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 		Attempt:   order.Attempt,
 		SessionID: order.SessionID,
 		Log:       r.log.With("job", order.JobID),
+		Cwd:       order.Cwd,
 		runner:    r,
+	}
+	if r.hostLog != nil {
+		job.Log = r.hostLog.With("jobId", order.JobID)
 	}
 	if terms.SessionsDir != "" && order.SessionID != "" {
 		job.directory = filepath.Join(terms.SessionsDir, order.SessionID)

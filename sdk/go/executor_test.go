@@ -232,7 +232,7 @@ func TestAJobThatIgnoresItsCancelIsNamedAndGivesItsSlotBack(t *testing.T) {
 	defer reelhost.SetPatience(10 * time.Second)
 	b := sharedBroker(t)
 	log := &lockedBuffer{}
-	executor := &reelhost.Executor{Log: slog.New(slog.NewTextHandler(log, nil))}
+	executor := &reelhost.Executor{Log: slog.New(slog.NewTextHandler(log, nil)), OnStuck: reelhost.StuckAbandon}
 	conformanceTasks(executor)
 	started, release := make(chan bool), make(chan bool)
 	reelhost.Handle(executor, "deaf", func(context.Context, *reelhost.Job, none) (*none, error) {

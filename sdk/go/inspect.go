@@ -54,7 +54,7 @@ type Schedule struct {
 	Args any
 	// Cron has five fields: minute, hour, day, month, weekday.
 	Cron string
-	// Timezone is `UTC` or an offset like `+02:00`; for Cron only.
+	// Timezone is an IANA name like `Europe/Berlin`, or an offset like `+02:00`; for Cron only.
 	Timezone string
 	Every    time.Duration
 	// Overlap says what happens while the last job is unfinished: `skip` (default), `queue` or `allow`.
@@ -65,11 +65,16 @@ type Schedule struct {
 	Timeout time.Duration
 	Retries int
 	Queue   string
+	// These mean the same as in JobOptions.
+	Priority  int
+	Uses      map[string]int
+	Exclusive bool
+	Cwd       string
 }
 
 // Query says what Client.Inspect returns.
 type Query struct {
-	// What is `stats`, `jobs`, `job`, `sessions`, `session`, `runtimes` or `schedules`.
+	// What is `stats`, `jobs`, `job`, `sessions`, `session`, `runtimes`, `resources` or `schedules`.
 	What string
 	// ID is that of one job or session.
 	ID string
@@ -88,6 +93,17 @@ func (c *Client) Status(ctx context.Context, jobID string) (info JobInfo, err er
 		return info, err
 	}
 	return info, json.Unmarshal(reply.Job, &info)
+}
+
+// Retry queues a failed or cancelled job again under its id. Client.Job follows the new run. It returns the ids of the
+// jobs that had failed because of it, and wait for it again.
+func (c *Client) Retry(ctx context.Context, jobID string) (revived []string, err error) {
+	request := &core.Request{Kind: "retry", Fields: map[string]any{"job_id": jobID}, IsExtended: true, IsOnce: true}
+	reply, err := c.request(ctx, request, 0)
+	if err != nil {
+		return nil, err
+	}
+	return reply.Revived, nil
 }
 
 // OpenSession opens a session for the jobs of a task, or returns the open one with this id.
@@ -127,6 +143,9 @@ func (c *Client) Schedule(ctx context.Context, schedule Schedule) (ScheduleInfo,
 	if err != nil {
 		return info, &BrokerError{Code: "invalid_schedule", Message: "the arguments cannot be sent: " + err.Error()}
 	}
+	options := jobOptions(schedule.Timeout, schedule.Retries, schedule.Queue)
+	terms := JobOptions{Priority: schedule.Priority, Uses: schedule.Uses, Exclusive: schedule.Exclusive, Cwd: schedule.Cwd}
+	hasTerms := terms.addTerms(options)
 	fields := map[string]any{
 		"declaration_id": schedule.ID,
 		"task":           schedule.Task,
@@ -135,12 +154,12 @@ func (c *Client) Schedule(ctx context.Context, schedule Schedule) (ScheduleInfo,
 		"timezone":       schedule.Timezone,
 		"overlap":        schedule.Overlap,
 		"catch_up":       schedule.CatchUp,
-		"options":        jobOptions(schedule.Timeout, schedule.Retries, schedule.Queue),
+		"options":        options,
 	}
 	if schedule.Every > 0 {
 		fields["every"] = map[string]float64{"seconds": schedule.Every.Seconds()}
 	}
-	return scheduleOf(c.request(ctx, &core.Request{Kind: "schedule", Fields: fields}, 0))
+	return scheduleOf(c.request(ctx, &core.Request{Kind: "schedule", Fields: fields, IsExtended: hasTerms}, 0))
 }
 
 // CancelSchedule ends a schedule. Jobs that it made go on.

@@ -19,6 +19,8 @@ type Job struct {
 	Attempt int
 	// SessionID is empty for a job without a session.
 	SessionID string
+	// Cwd is the submitter's working directory, if it sent one. Resolve relative paths in the arguments against it.
+	Cwd string
 	// Spec is what the job type says about the session, for ops alone.
 	Spec json.RawMessage
 	// Log has the job's id in every line.

@@ -32,6 +32,31 @@ type JobOptions struct {
 	Queue   string
 	// Secrets replace the strings `reelhost-secret:<name>` in the arguments when the job starts. They are never stored.
 	Secrets map[string]string
+	// After has the ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`.
+	After []string
+	// Priority orders the waiting jobs: higher runs first.
+	Priority int
+	// Uses counts the resources of the host that the job holds while it runs, such as {"gpu": 1}.
+	Uses map[string]int
+	// Exclusive takes the whole host: no other job runs meanwhile.
+	Exclusive bool
+	// Cwd is the absolute directory to which relative paths in the arguments refer. A command task runs there.
+	Cwd string
+}
+
+// addTerms adds the options that a plain Tay broker lacks, and tells whether there are any.
+func (o JobOptions) addTerms(wire map[string]any) (hasAny bool) {
+	add := func(name string, value any, isSet bool) {
+		if isSet {
+			wire[name], hasAny = value, true
+		}
+	}
+	add("after", o.After, len(o.After) > 0)
+	add("priority", o.Priority, o.Priority != 0)
+	add("uses", o.Uses, len(o.Uses) > 0)
+	add("exclusive", o.Exclusive, o.Exclusive)
+	add("cwd", o.Cwd, o.Cwd != "")
+	return hasAny
 }
 
 // JobHandle follows one job.
@@ -98,6 +123,7 @@ func (c *Client) Enqueue(ctx context.Context, task string, args any, options Job
 		return nil, &BrokerError{Code: "invalid_enqueue", Message: "the arguments cannot be sent: " + err.Error()}
 	}
 	wire := jobOptions(options.Timeout, options.Retries, options.Queue)
+	hasTerms := options.addTerms(wire)
 	if options.Delay > 0 {
 		wire["delay_ms"] = options.Delay.Milliseconds()
 	}
@@ -113,7 +139,7 @@ func (c *Client) Enqueue(ctx context.Context, task string, args any, options Job
 		fields["secrets"] = options.Secrets
 	}
 	job := c.watched(id)
-	isExtended := options.Session != "" || options.Secrets != nil
+	isExtended := hasTerms || options.Session != "" || options.Secrets != nil
 	reply, err := c.request(ctx, &core.Request{Kind: "enqueue", Fields: fields, IsExtended: isExtended}, 0)
 	if err != nil {
 		c.link.do(func(time.Time) {
@@ -195,7 +221,7 @@ func (h *JobHandle) Outcome(ctx context.Context, result any) error {
 		return job.failure
 	}
 	if fault := job.outcome.Error; fault != nil {
-		failed := &TaskError{Type: fault.Type, Message: fault.Message, Retryable: fault.Retryable}
+		failed := &TaskError{Type: fault.Type, Message: fault.Message, Retryable: fault.Retryable, Traceback: fault.Traceback}
 		json.Unmarshal(fault.Details, &failed.Details)
 		return failed
 	}

@@ -10,6 +10,9 @@ import (
 	"syscall"
 )
 
+// restartExitCode is EX_TEMPFAIL: it asks the supervisor for a new process.
+const restartExitCode = 75
+
 // Main runs the executor until SIGTERM or SIGINT, and exits: with 0 after an orderly stop, with 1 when the broker
 // refuses the executor. A second signal ends the grace of running jobs.
 //
@@ -26,6 +29,9 @@ func Main(e *Executor) {
 	}
 	if err := e.Run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "executor:", err)
+		if err == ErrRestart {
+			os.Exit(restartExitCode)
+		}
 		os.Exit(1)
 	}
 	os.Exit(0)

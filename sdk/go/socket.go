@@ -66,6 +66,13 @@ func socketPath(given string, host socketHost) (string, error) {
 	if named := host.env("TAY_SOCKET_PATH"); named != "" {
 		return checkedPath(named, "TAY_SOCKET_PATH")
 	}
+	if home := host.env("REELHOST_HOME"); home != "" {
+		path, err := filepath.Abs(filepath.Join(home, "run", "tay.sock"))
+		if err != nil {
+			return "", err
+		}
+		return checkedPath(path, "the socket in REELHOST_HOME")
+	}
 	if host.isDirectory("/run/tay") {
 		return "/run/tay/tay.sock", nil
 	}

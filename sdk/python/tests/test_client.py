@@ -12,6 +12,33 @@ import reelhost
 
 
 class Clients(BrokerCase):
+    # [sdk:control] [sdk:final]
+    def test_a_final_failure_ends_its_dependent_and_a_retry_revives_it(self) -> None:
+        executor = reelhost.Executor(self.socket)
+
+        @executor.task("step")
+        def step(args, job):
+            if args["flaky"] and job.attempt == 1:
+                raise reelhost.TaskError("no_file", "not yet", final=True)
+            return job.cwd
+
+        client = self.client()
+        first = client.enqueue("step", {"flaky": True}, timeout=60, retries=2)
+        terms = {"after": [first.id], "priority": 3, "exclusive": True, "cwd": "/clips"}
+        second = client.enqueue("step", {"flaky": False}, timeout=60, **terms)
+        stored, _ = client.inspect("job", second.id)
+        self.assertEqual({name: stored[name] for name in terms}, terms)
+        with executor:
+            self.assertEqual(second.outcome(60).error.type, "dependency_failed")
+            self.assertEqual(client.retry(first.id), [second.id])
+            self.assertEqual(client.job(second.id).outcome(60).result, "/clips")
+            self.assertIn("KeyError: 'flaky'", client.enqueue("step", timeout=60).outcome(60).error.traceback)
+        with self.assertRaisesRegex(reelhost.BrokerError, "tpu"):
+            client.enqueue("step", timeout=60, uses="tpu")
+        july = client.schedule("july", "step", timeout=60, cron="0 12 15 7 *", timezone="Europe/Berlin", priority=1)
+        client.cancel_schedule(july["id"])
+        self.assertEqual(july["next_at"] // 3_600_000 % 24, 10)
+
     def test_sessions_have_a_directory_that_handlers_see(self) -> None:
         executor = reelhost.Executor(self.socket)
 

@@ -20,7 +20,7 @@ type (
 	Forgotten struct{ JobID string }
 )
 
-// Request is a request of a producer. It must be one that may be sent twice: one that makes something carries its id.
+// Request is a request of a producer. Unless IsOnce, it may be sent twice: one that makes something carries its id.
 type Request struct {
 	Kind string
 	// Fields are those of the message besides its envelope. An empty text is left out.
@@ -29,6 +29,8 @@ type Request struct {
 	IsPatient bool
 	// IsExtended: the request has no meaning without the extension.
 	IsExtended bool
+	// IsOnce: the request fails as `unknown_outcome` if the connection ends before the reply.
+	IsOnce bool
 
 	number uint64
 	isDone bool
@@ -150,6 +152,14 @@ func (c *Client) connected() {
 
 func (c *Client) disconnected(error) {
 	again := slices.Collect(maps.Values(c.sent))
+	for _, request := range again {
+		if request.IsOnce && !request.isDone {
+			request.isDone = true
+			lost := &Refusal{Request: request.Kind}
+			lost.Code, lost.Message = "unknown_outcome", "the connection was lost before the reply"
+			c.event(Replied{request, &Message{}, lost})
+		}
+	}
 	for line := range c.lines {
 		again = append(again, c.lines[line]...)
 		c.lines[line] = nil

@@ -32,6 +32,7 @@ type Config struct {
 	Concurrency int
 	Software    string
 	PID         int
+	MaxSilence  time.Duration
 	// Random returns a number from 0 to 1, for the pauses between dials.
 	Random func() float64
 }
@@ -44,6 +45,9 @@ type Order struct {
 	Timeout                           time.Duration
 	Attempt                           int
 	SessionID                         string
+	Cwd                               string
+	// HoldsResources: the report frees resources at the broker.
+	HoldsResources bool
 }
 
 // Cause says why a job must stop.
@@ -127,6 +131,7 @@ type execution struct {
 	sentAs     uint64 // the number of the message that carried the report
 	resumed    bool   // the broker has seen it in `hello`, and believes that it runs
 	unwanted   bool   // the report is dropped when the run ends
+	stuck      bool   // the handler ignores its cancel
 	unreadable int    // connections that ended while this report was the oldest without a reply
 	progress   json.RawMessage
 	progressed time.Time
@@ -143,6 +148,7 @@ type Executor struct {
 	lookAt     time.Time // when to look for orders that have waited too long
 	orders     int
 	busy       int                      // those that run
+	stuck      int                      // those of them that ignore their cancel
 	reports    map[string]*execution    // without a reply, by request id
 	alarms     map[*execution]time.Time // when to send the progress or the report that waits
 	preparing  map[string]bool          // registrations without a reply
@@ -190,6 +196,16 @@ func (e *Executor) Finished(now time.Time, executionID string, report Report) {
 	}
 }
 
+// Stuck: a run ignores its cancel. It keeps its slot. Only the end of the process can end it, so no stop waits for it.
+func (e *Executor) Stuck(now time.Time, executionID string) {
+	e.now = now
+	if run := e.executions[executionID]; run != nil && run.state == running && !run.stuck {
+		run.stuck = true
+		e.stuck++
+		e.advance()
+	}
+}
+
 // Stop begins an orderly stop: no more jobs, `grace` for those that run, then they are asked to stop. The executor
 // leaves when the broker has all reports. Another call may shorten the grace.
 func (e *Executor) Stop(now time.Time, grace time.Duration) {
@@ -213,7 +229,7 @@ func (e *Executor) advance() {
 		e.isAsked = true
 		e.stopAll()
 	}
-	if len(e.executions) == 0 || !e.now.Before(e.stopAt.Add(leaveAfter)) {
+	if len(e.executions) == e.stuck || !e.now.Before(e.stopAt.Add(leaveAfter)) {
 		e.end(nil)
 	}
 }
@@ -253,14 +269,16 @@ func (e *Executor) ordered(message *Message) {
 	}
 	e.orders++
 	run := &execution{number: e.orders, since: e.now, Order: &Order{
-		ExecutionID:   message.ExecutionID,
-		ReservationID: message.ReservationID,
-		JobID:         message.JobID,
-		Task:          message.Task,
-		Args:          message.Args,
-		Timeout:       time.Duration(message.TimeoutMS) * time.Millisecond,
-		Attempt:       max(1, message.Attempt),
-		SessionID:     message.SessionID,
+		ExecutionID:    message.ExecutionID,
+		ReservationID:  message.ReservationID,
+		JobID:          message.JobID,
+		Task:           message.Task,
+		Args:           message.Args,
+		Timeout:        time.Duration(message.TimeoutMS) * time.Millisecond,
+		Attempt:        max(1, message.Attempt),
+		SessionID:      message.SessionID,
+		Cwd:            message.Cwd,
+		HoldsResources: len(message.Uses) > 0 || message.Exclusive,
 	}}
 	e.executions[run.ExecutionID] = run
 	if _, served := e.tasks[run.Task]; !served || e.stopping {
@@ -312,6 +330,10 @@ func (e *Executor) fill() {
 func (e *Executor) finish(run *execution, report Report) {
 	if run.state == running {
 		e.busy--
+	}
+	if run.stuck {
+		run.stuck = false
+		e.stuck--
 	}
 	run.state, run.report = finished, report
 	if run.unwanted {

@@ -28,7 +28,7 @@ func (e *Executor) hello() []field {
 			resume = append(resume, resumeEntry{run.ExecutionID, run.ReservationID, run.JobID, "running"})
 		}
 	}
-	return []field{
+	fields := []field{
 		{"mode", "worker"},
 		{"runtime_id", e.config.RuntimeID},
 		{"max_concurrency", e.config.Concurrency},
@@ -38,6 +38,10 @@ func (e *Executor) hello() []field {
 		{"software", e.config.Software},
 		{"resume", resume},
 	}
+	if e.config.MaxSilence > 0 {
+		fields = append(fields, field{"max_silence_ms", max(1, e.config.MaxSilence.Milliseconds())})
+	}
+	return fields
 }
 
 func (e *Executor) greeted(reply *Message) {

@@ -65,6 +65,10 @@ type Message struct {
 	Reason        string          `json:"reason"`
 	PingID        string          `json:"ping_id"`
 
+	Cwd       string         `json:"cwd"`
+	Uses      map[string]int `json:"uses"`
+	Exclusive bool           `json:"exclusive"`
+
 	Extensions  []string `json:"extensions"`
 	SessionsDir string   `json:"sessions_dir"`
 	Limits      Limits   `json:"limits"`
@@ -84,6 +88,7 @@ type Message struct {
 	NextCursor string          `json:"next_cursor"`
 	Stopped    bool            `json:"stopped"`
 	Conflict   bool            `json:"conflict"`
+	Revived    []string        `json:"revived"`
 	Unknown    []string        `json:"unknown"`
 }
 
@@ -93,6 +98,7 @@ type Fault struct {
 	Type      string          `json:"type"`
 	Message   string          `json:"message"`
 	Reason    string          `json:"reason"`
+	Traceback string          `json:"traceback"`
 	Retryable bool            `json:"retryable"`
 	Details   json.RawMessage `json:"details"`
 	// Error is the kept error of the job, for `task_failed` and `job_cancelled`.

@@ -12,7 +12,7 @@ import json
 import os
 import queue
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
 from concurrent import futures
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -122,15 +122,25 @@ class _Requests(Generic[H]):
         retries: int = 0,
         queue: str | None = None,
         secrets: Mapping[str, str] | None = None,
+        after: Iterable[str] = (),
+        priority: int = 0,
+        uses: Iterable[str] | Mapping[str, int] = (),
+        exclusive: bool = False,
+        cwd: str | os.PathLike[str] | None = None,
     ) -> Future[H]:
         """Makes a job. One execution may take `timeout` seconds.
 
         `id` is any name of yours: the same name gives the same job, so a repeated call cannot make a second one. The
         broker puts `secrets` in the place of strings `reelhost-secret:<name>` of the arguments, and never stores them.
+
+        `after` has the ids of jobs that must succeed first. A higher `priority` runs first. `uses` names resources of
+        the host, as `["gpu"]` or `{"cpu": 4}`; `exclusive` takes the whole host. `cwd` is the directory to which
+        relative paths in `args` refer.
         """
         submission = id or uuid.uuid4().hex
         job_id = job_id_of(submission)
-        options = _options(timeout, retries, queue)
+        terms = _terms(priority, uses, exclusive, cwd, after)
+        options = _options(timeout, retries, queue) | terms
         options["submission_id"] = submission
         if delay:
             options["delay_ms"] = round(delay * 1000)
@@ -143,7 +153,7 @@ class _Requests(Generic[H]):
         }
         is_new = job_id not in self._jobs
         followed = self._jobs.setdefault(job_id, _Followed(job_id))
-        needs = session is not None or secrets is not None
+        needs = session is not None or secrets is not None or bool(terms)
         made = self._ask("enqueue", fields, lambda reply: self._handle(followed), extended=needs, job_id=job_id)
         if is_new:
             made.add_done_callback(lambda done: self._jobs.pop(job_id, None) if done.exception() else None)
@@ -165,6 +175,16 @@ class _Requests(Generic[H]):
         """Cancels a job. True when its executor has reported the end within `wait` seconds (at most 20)."""
         fields = {"job_id": job_id, "wait_ms": round(wait * 1000) or None}
         return self._ask("cancel", fields, lambda reply: reply.fields.get("stopped") is True, more=wait)
+
+    def retry(self, job_id: str) -> Future[list[str]]:
+        """Queues a failed or cancelled job again under its id. `job` follows the new run.
+
+        Returns the ids of the jobs that had failed because of it, and wait for it again.
+        """
+        fields = {"job_id": job_id}
+        return self._ask(
+            "retry", fields, lambda reply: list(reply.fields.get("revived") or ()), extended=True, repeatable=False
+        )
 
     def open_session(self, id: str, task: str, labels: Mapping[str, str] | None = None) -> Future[SessionInfo]:
         """Opens a session for jobs of one task, or returns the open one."""
@@ -190,11 +210,17 @@ class _Requests(Generic[H]):
         catch_up: Literal["latest", "all"] = "latest",
         retries: int = 0,
         queue: str | None = None,
+        priority: int = 0,
+        uses: Iterable[str] | Mapping[str, int] = (),
+        exclusive: bool = False,
+        cwd: str | os.PathLike[str] | None = None,
     ) -> Future[ScheduleInfo]:
         """Makes a job again and again: at the times of `cron`, or `every` so many seconds.
 
-        The same `id` replaces a schedule. `timezone` is `UTC` or an offset such as `+02:00`.
+        The same `id` replaces a schedule. `timezone` is an IANA name such as `Europe/Berlin`, or an offset such as
+        `+02:00`. The other options are those of `enqueue`.
         """
+        terms = _terms(priority, uses, exclusive, cwd)
         fields = {
             "declaration_id": id,
             "task": task,
@@ -204,9 +230,9 @@ class _Requests(Generic[H]):
             "timezone": timezone,
             "overlap": overlap,
             "catch_up": catch_up,
-            "options": _options(timeout, retries, queue),
+            "options": _options(timeout, retries, queue) | terms,
         }
-        return self._ask("schedule", fields, _member("schedule"))
+        return self._ask("schedule", fields, _member("schedule"), extended=bool(terms))
 
     def cancel_schedule(self, id: str) -> Future[ScheduleInfo]:
         """Ends a schedule. The jobs that it has made go on."""
@@ -214,7 +240,7 @@ class _Requests(Generic[H]):
 
     def inspect(
         self,
-        what: Literal["stats", "jobs", "job", "sessions", "session", "runtimes", "schedules"],
+        what: Literal["stats", "jobs", "job", "sessions", "session", "runtimes", "schedules", "resources"],
         id: str | None = None,
         *,
         state: str | None = None,
@@ -234,6 +260,7 @@ class _Requests(Generic[H]):
         read: Callable[[Message], R],
         *,
         extended: bool = False,
+        repeatable: bool = True,
         more: float = 0,
         job_id: str | None = None,
     ) -> Future[R]:
@@ -250,7 +277,9 @@ class _Requests(Generic[H]):
 
         def ask(core: ClientCore, now: float) -> None:
             wait = REPLY_WITHIN + more
-            number = core.ask(type, texts, now, wait=wait, extended=extended, patient=more > 0, job_id=job_id)
+            number = core.ask(
+                type, texts, now, wait=wait, repeatable=repeatable, extended=extended, patient=more > 0, job_id=job_id
+            )
             self._replies[number] = reply
 
         self.connection.call(ask)
@@ -295,6 +324,29 @@ def _options(timeout: float, retries: int, queue: str | None) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}
 
 
+def _terms(
+    priority: int,
+    uses: Iterable[str] | Mapping[str, int],
+    exclusive: bool,
+    cwd: str | os.PathLike[str] | None,
+    after: Iterable[str] = (),
+) -> dict[str, Any]:
+    """The options that a plain Tay broker lacks. Defaults are left out, so that they work with every broker."""
+    terms = {
+        "priority": priority,
+        "uses": dict(uses) if isinstance(uses, Mapping) else _names(uses),
+        "exclusive": exclusive,
+        "cwd": None if cwd is None else os.path.abspath(cwd),
+        "after": _names(after),
+    }
+    return {name: value for name, value in terms.items() if value}
+
+
+def _names(names: Iterable[str]) -> list[str]:
+    """A string is one name, not its letters."""
+    return [names] if isinstance(names, str) else list(names)
+
+
 def _outcome(event: Settled) -> Outcome:
     if event.state == "completed":
         return Outcome("completed", event.result)
@@ -305,6 +357,7 @@ def _outcome(event: Settled) -> Outcome:
         retryable=error.get("retryable") is True,
         details=error.get("details"),
     )
+    failure.traceback = error.get("traceback")
     return Outcome("cancelled" if event.state == "cancelled" else "discarded", error=failure)
 
 
@@ -415,6 +468,7 @@ class Client:
     job = _blocking(_Requests[ClientJob].job)
     status = _blocking(_Requests[ClientJob].status)
     cancel = _blocking(_Requests[ClientJob].cancel)
+    retry = _blocking(_Requests[ClientJob].retry)
     open_session = _blocking(_Requests[ClientJob].open_session)
     close_session = _blocking(_Requests[ClientJob].close_session)
     schedule = _blocking(_Requests[ClientJob].schedule)
@@ -443,6 +497,7 @@ class AsyncClient:
     job = _awaitable(_Requests[AsyncClientJob].job)
     status = _awaitable(_Requests[AsyncClientJob].status)
     cancel = _awaitable(_Requests[AsyncClientJob].cancel)
+    retry = _awaitable(_Requests[AsyncClientJob].retry)
     open_session = _awaitable(_Requests[AsyncClientJob].open_session)
     close_session = _awaitable(_Requests[AsyncClientJob].close_session)
     schedule = _awaitable(_Requests[AsyncClientJob].schedule)

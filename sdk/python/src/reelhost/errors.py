@@ -12,16 +12,26 @@ class TaskError(Exception):
 
     The producer sees no traceback. Any other exception counts as a bug and is reported with its traceback.
     `retryable` says that the same work may succeed later. `details` are further facts, at most 16 KiB of JSON.
+    `final` fails the job now, even if it has retries left.
     """
 
     def __init__(
-        self, type: str, message: str, *, retryable: bool = False, details: Mapping[str, Any] | None = None
+        self,
+        type: str,
+        message: str,
+        *,
+        retryable: bool = False,
+        details: Mapping[str, Any] | None = None,
+        final: bool = False,
     ) -> None:
         super().__init__(message)
         self.type = type
         self.message = message
         self.retryable = retryable
         self.details = details
+        self.final = final
+        self.traceback: str | None = None
+        """In an outcome: where the handler raised an unexpected error."""
 
     def __repr__(self) -> str:
         return f"TaskError({self.type!r}, {self.message!r})"

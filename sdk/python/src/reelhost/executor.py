@@ -18,12 +18,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypeVar
 
+from . import host_settings, job_log
 from .arguments import reader_of
 from .connection import LOG, Connection, chance, check_names
 from .errors import TaskError
 from .job import Job
 from .protocol import Abandoned, Cancel, ExecutorCore, Log, Order, Report, Run, failure, json_text, success
-from .protocol.executor import STOP_GRACE
+from .protocol.executor import MAX_GRACE, Stuck, StuckPolicy
 from .protocol.limits import MAX_CONCURRENCY, MAX_KEY_BYTES
 from .protocol.wire import is_name
 from .socket_place import socket_path
@@ -31,6 +32,8 @@ from .workers import Loop, Threads, spawn
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
 _numbers = itertools.count(1)
+_RESTART_EXIT_CODE = 75
+"""EX_TEMPFAIL: asks the supervisor for a new process."""
 _ENDED, _PARENT_GONE = b"\xff", b"\xfe"
 """Words for the main thread, beside the numbers of signals."""
 
@@ -46,6 +49,11 @@ class Executor:
 
     `socket` is the path of the broker's socket; without it, it is found as docs/reference/local-protocol.md says. `name` is that
     of this process at the broker. Two processes need two names. `software` is shown by `reelhost status`.
+
+    `max_silence` is how many seconds a job may hold the interpreter lock before the executor counts as hung.
+    `on_stuck` applies to a handler that still runs 10 s after its cancel. With `wait` the job keeps its slot and
+    resources. `restart` finishes the other jobs and exits with code 75. `abandon` runs the next job beside the handler,
+    unless its job holds resources.
     """
 
     def __init__(
@@ -55,11 +63,19 @@ class Executor:
         max_concurrency: int = 1,
         name: str | None = None,
         software: str | None = None,
+        max_silence: float | None = None,
+        on_stuck: StuckPolicy = "wait",
     ) -> None:
         socket_path(socket)
         if not 1 <= max_concurrency <= MAX_CONCURRENCY:
             raise ValueError(f"max_concurrency must lie between 1 and {MAX_CONCURRENCY}")
+        if max_silence is not None and not 0 < max_silence <= MAX_GRACE:
+            raise ValueError(f"max_silence must be above 0 and at most {MAX_GRACE:g} seconds")
+        if on_stuck not in ("wait", "restart", "abandon"):
+            raise ValueError("on_stuck is wait, restart or abandon")
         check_names(name, software)
+        self._max_silence = max_silence
+        self._on_stuck = on_stuck
         self._socket = socket
         self._max_concurrency = max_concurrency
         self._name = name
@@ -124,26 +140,26 @@ class Executor:
 
     # The life of the executor.
 
-    def run(self) -> None:
+    def run(self, grace: float | None = None) -> None:
         """Runs until SIGTERM, SIGINT, or the end of a parent that holds the other end of standard input.
 
-        Then it takes no more jobs, gives the running ones 10 s, and cancels them. Jobs that it could not finish run
-        elsewhere. A second signal cancels at once. Raises `BrokerError` when the broker refuses this executor for good.
+        Then it takes no more jobs, gives the running ones `grace` seconds, and cancels them. The default is `stop_sec`
+        under `reelhost up`, else 10. Idempotent jobs that it could not finish run again. A second signal cancels at once.
+        Raises `BrokerError` when the broker refuses this executor for good.
         """
-        if not LOG.hasHandlers():
-            logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
-            LOG.setLevel(logging.INFO)
+        job_log.configure()
         with _words() as (listen, say):
             connection = self.start()
             spawn("reelhost-end", lambda: connection.ended.wait() and say(_ENDED))
             if _has_parent():
                 spawn("reelhost-stdin", lambda: _outlives_parent() and say(_PARENT_GONE))
-            grace = STOP_GRACE
+            grace = host_settings.stop_grace() if grace is None else grace
+            is_stopping = False
             while (word := listen()) != _ENDED:
-                if word != _PARENT_GONE or grace:
+                if word != _PARENT_GONE or not is_stopping:
                     LOG.info("stopping, %d jobs run", len(self._jobs))
-                    connection.call(partial(ExecutorCore.stop, grace=grace))
-                    grace = 0
+                    connection.call(partial(ExecutorCore.stop, grace=0 if is_stopping else grace))
+                    is_stopping = True
         self.stop()
 
     def start(self) -> Connection[ExecutorCore]:
@@ -152,7 +168,7 @@ class Executor:
             if not self._tasks:
                 raise ValueError("the executor has no tasks: add some with @executor.task")
             number = next(_numbers)
-            name = f"worker-{os.getpid()}" + (f"-{number}" if number > 1 else "")
+            name = host_settings.executor_name() + (f"-{number}" if number > 1 else "")
             core = ExecutorCore(
                 self._declarations,
                 runtime_id=self._name or name,
@@ -160,19 +176,24 @@ class Executor:
                 pid=os.getpid(),
                 software=self._software,
                 chance=chance,
+                on_stuck=self._on_stuck,
+                max_silence=self._max_silence,
             )
             self._connection = Connection(core, self._socket, self._perform)
             self._connection.start()
+            if self._on_stuck == "restart":
+                spawn("reelhost-restart", partial(_exit_for_restart, self._connection))
         return self._connection
 
-    def stop(self, grace: float = STOP_GRACE) -> None:
+    def stop(self, grace: float | None = None) -> None:
         """Takes no more jobs, cancels the running ones after `grace` seconds, and returns when all is reported."""
         connection = self._connection
         if connection is None:
             return
         if not connection.ended.is_set():
-            connection.call(partial(ExecutorCore.stop, grace=grace))
+            connection.call(partial(ExecutorCore.stop, grace=host_settings.stop_grace() if grace is None else grace))
             connection.ended.wait()
+        _exit_for_restart(connection)
         self._threads.stop()
         self._loop.stop()
         LOG.info("stopped")
@@ -195,7 +216,7 @@ class Executor:
 
     # Jobs.
 
-    def _perform(self, event: Run | Cancel | Abandoned) -> Log | None:
+    def _perform(self, event: Run | Cancel | Abandoned | Stuck) -> Log | None:
         """Does what the core wants, at once. The connection holds its lock."""
         if isinstance(event, Run):
             job = self._jobs[event.order.execution_id] = self._job(event.order)
@@ -210,7 +231,11 @@ class Executor:
             return None
         place = _place_of(self._jobs[event.order.execution_id])
         text = f"job {event.order.job_id} ({event.order.task}) still runs {event.after:g} s after its cancel{place}"
-        return Log(logging.WARNING, f"{text}; its slot is free again")
+        if isinstance(event, Abandoned):
+            return Log(logging.WARNING, f"{text}; its slot is free again")
+        if self._on_stuck == "restart":
+            return Log(logging.WARNING, f"{text}; this process exits when its other jobs are done")
+        return Log(logging.WARNING, f'{text}; it keeps its slot (on_stuck="restart" ends the process instead)')
 
     def _task_of(self, order: Order) -> _Task | None:
         """The task of an order. None when its op is unknown."""
@@ -232,6 +257,7 @@ class Executor:
             attempt=order.attempt,
             deadline=order.deadline,
             session_id=order.session_id,
+            cwd=order.message.fields.get("cwd"),
             folder=folder,
             spec=spec if isinstance(spec, dict) else None,
             raw_args=lambda: order.message.raw("args"),
@@ -285,6 +311,13 @@ class Executor:
     def _flush(self) -> None:
         if self._connection is not None:
             self._connection.flush()
+
+
+def _exit_for_restart(connection: Connection[ExecutorCore]) -> None:
+    connection.ended.wait()
+    if connection.link.is_restarting:
+        # A normal exit could wait for a thread or a lock of the stuck handler.
+        os._exit(_RESTART_EXIT_CODE)
 
 
 def _args_of(order: Order) -> dict[str, Any]:

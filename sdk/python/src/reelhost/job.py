@@ -30,6 +30,7 @@ class Job:
         attempt: int = 1,
         deadline: float = math.inf,
         session_id: str | None = None,
+        cwd: str | None = None,
         folder: str | None = None,
         spec: Mapping[str, Any] | None = None,
         raw_args: Callable[[], str] = lambda: "{}",
@@ -42,6 +43,8 @@ class Job:
         self.deadline = deadline
         """When the time of the job is over, as `time.monotonic()` counts."""
         self.session_id = session_id
+        self.cwd = cwd
+        """The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it."""
         self.spec = spec or {}
         """What the gateway says about the session, for an op."""
         self.reason: Reason | None = None

@@ -25,6 +25,9 @@ def socket_path(explicit: str | None = None) -> str:
     named = os.environ.get("TAY_SOCKET_PATH")
     if named:
         return _checked(named, "TAY_SOCKET_PATH")
+    home = os.environ.get("REELHOST_HOME")
+    if home:
+        return _checked(os.path.abspath(os.path.join(home, "run", "tay.sock")), "the socket in REELHOST_HOME")
     if os.path.isdir("/run/tay"):
         return "/run/tay/tay.sock"
     runtime = os.environ.get("XDG_RUNTIME_DIR", "")

@@ -21,11 +21,14 @@ from .values import Report
 from .wire import Message, RawJson, write_json
 
 Reason = Literal["cancel", "timeout", "session_closed", "stopping"]
+StuckPolicy = Literal["wait", "restart", "abandon"]
 
 CANCEL_GRACE: Final = 10.0
 """How long a handler may go on after its job was cancelled."""
 STOP_GRACE: Final = 10.0
 """How long jobs may go on after `stop`, before they are cancelled."""
+MAX_GRACE: Final = 86_400.0
+"""No job runs longer."""
 LAST_GRACE: Final = 3.0
 """How long a cancelled handler may go on while the executor stops."""
 FAREWELL: Final = 1.0
@@ -87,6 +90,14 @@ class Abandoned:
     after: float
 
 
+@dataclass(frozen=True)
+class Stuck:
+    """The handler ignores its cancel. Its job keeps its slot and resources."""
+
+    order: Order
+    after: float
+
+
 @dataclass(slots=True)
 class _Execution:
     order: Order
@@ -101,6 +112,7 @@ class _Execution:
     progress: Mapping[str, Any] | None = None
     progress_at: float = 0.0
     unreadable: int = 0
+    is_stuck: bool = False
 
 
 class ExecutorCore(Link):
@@ -115,6 +127,8 @@ class ExecutorCore(Link):
         pid: int | None = None,
         software: str | None = None,
         chance: Callable[[], float] = lambda: 0.5,
+        on_stuck: StuckPolicy = "abandon",
+        max_silence: float | None = None,
     ) -> None:
         super().__init__(chance)
         self._tasks = dict(tasks)
@@ -125,7 +139,11 @@ class ExecutorCore(Link):
             "prefetch": PREFETCH,
             "pid": pid,
             "software": software,
+            "max_silence_ms": None if max_silence is None else math.ceil(max_silence * 1000),
         }
+        self._on_stuck = on_stuck
+        self.is_restarting = False
+        """It stops because of a stuck handler. The driver must then end the process."""
         self._capacity = max_concurrency
         self._executions: dict[str, _Execution] = {}
         self._queue: deque[_Execution] = deque()
@@ -190,6 +208,7 @@ class ExecutorCore(Link):
         if self._leave_at is None and self._greeted_now:
             self._send_tasks("unregister_tasks")
         self._tasks.clear()
+        grace = min(grace, MAX_GRACE)
         self._cancel_at = now + grace
         self._leave_at = now + grace + LAST_GRACE + FAREWELL
         self._go_on_stopping(now)
@@ -358,10 +377,23 @@ class ExecutorCore(Link):
         elif execution.reason is None:
             self._cancel(execution, "timeout", now)
         else:
-            after = LAST_GRACE if execution.reason == "stopping" else CANCEL_GRACE
+            self._stuck(execution, execution.reason, now)
+
+    def _stuck(self, execution: _Execution, reason: Reason, now: float) -> None:
+        """A report frees the job's resources at the broker, so it waits for the handler if there are any."""
+        after = LAST_GRACE if reason == "stopping" else CANCEL_GRACE
+        fields = execution.order.message.fields
+        holds_resources = fields.get("uses") or fields.get("exclusive")
+        if not holds_resources and (self._on_stuck == "abandon" or reason == "stopping"):
             self.events.append(Abandoned(execution.order, after))
-            self._settle(execution, _cancelled(execution.reason, f", and did not end within {after:g} s"))
+            self._settle(execution, _cancelled(reason, f", and did not end within {after:g} s"))
             self._fill(now)
+            return
+        execution.is_stuck = True
+        self.events.append(Stuck(execution.order, after))
+        if self._on_stuck == "restart" and self._leave_at is None:
+            self.is_restarting = True
+            self.stop(now, MAX_GRACE)
 
     def _drop_execution(self, execution: _Execution, now: float) -> None:
         """The broker does not want this execution."""
@@ -375,6 +407,7 @@ class ExecutorCore(Link):
     def _settle(self, execution: _Execution, report: Report) -> None:
         if execution.state == "running":
             self._running -= 1
+        execution.is_stuck = False
         execution.alarm = None
         execution.progress = None
         execution.state = "finished"
@@ -445,8 +478,10 @@ class ExecutorCore(Link):
             self._cancel_at = None
             for execution in list(self._executions.values()):
                 self._cancel(execution, "stopping", now)
-        if not self._executions or self._leave_at <= now:
-            if self._executions:
+        # Only the end of this process can end a stuck handler, so nothing waits for one.
+        is_done = all(execution.is_stuck for execution in self._executions.values())
+        if is_done or self._leave_at <= now:
+            if not is_done:
                 text = f"stopped with {len(self._executions)} jobs whose reports the broker has not accepted"
                 self.events.append(Log(logging.WARNING, text))
             self.end()

@@ -121,6 +121,8 @@ def failure(error: BaseException, max_bytes: int, extension: bool, folder: str |
         members = {"type": error.type, "message": error.message}
         if extension:
             members["retryable"] = error.retryable
+            if error.final:
+                members["final"] = True
             if error.details is not None:
                 members |= _details(error.details)
     elif isinstance(error, JobCancelled):

@@ -1,0 +1,28 @@
+"""What `reelhost up` tells an executor through its environment. An invalid value counts as absent."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from .protocol.executor import MAX_GRACE, STOP_GRACE
+from .protocol.wire import is_name
+
+_MAX_NAME_BYTES = 120
+"""Leaves room for a suffix in the 128 bytes of a runtime id."""
+
+
+def executor_name() -> str:
+    """The executor's name in the configuration, else `worker-<pid>`."""
+    name = os.environ.get("REELHOST_EXECUTOR_NAME", "")
+    return name if is_name(name, _MAX_NAME_BYTES) else f"worker-{os.getpid()}"
+
+
+def stop_grace() -> float:
+    """How many seconds running jobs may go on at a stop."""
+    text = os.environ.get("REELHOST_STOP_GRACE_MS", "")
+    return min(int(text) / 1000, MAX_GRACE) if re.fullmatch(r"[0-9]{1,9}", text) else STOP_GRACE
+
+
+def logs_json() -> bool:
+    return os.environ.get("REELHOST_LOG_FORMAT") == "json"
