@@ -12,8 +12,18 @@ function keysIn(value: unknown): number {
 }
 
 /** What a broker refuses in the extension's part of a `hello`, or undefined. */
-export function helloFaultOf({ pid, resume }: { readonly [field: string]: unknown }): string | undefined {
+export function helloFaultOf({
+  pid,
+  resume,
+  max_silence_ms,
+}: {
+  readonly [field: string]: unknown;
+}): string | undefined {
   if (pid !== undefined && pid !== null && !Number.isInteger(pid)) return 'pid must be a whole number';
+  const silenceMs = max_silence_ms ?? 1;
+  if (!Number.isInteger(silenceMs) || Number(silenceMs) < 1 || Number(silenceMs) > 86_400_000) {
+    return 'max_silence_ms must be a whole number from 1 to 86,400,000';
+  }
   if (resume === undefined || resume === null) return undefined;
   if (!Array.isArray(resume)) return 'resume must be an array';
   for (const entry of resume) {

@@ -251,6 +251,7 @@ function dial() {
       prefetch: 2,
       extensions: ['reelhost.1'],
       pid: is('pid as text') ? `${process.pid}` : process.pid,
+      max_silence_ms: is('no silence at all') ? 0 : 60_000,
       resume: is('lists nothing') ? [] : resume,
     });
   });
