@@ -1,6 +1,7 @@
 /** A task: the SHA-256 of a file. */
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { TaskError, task } from '@reelhost/sdk';
 
 export const checksum = task({
@@ -9,8 +10,8 @@ export const checksum = task({
     if (typeof path !== 'string') throw new TaskError('invalid_args', 'args.path must be a string');
     return path;
   },
-  async run(path, { signal, progress }) {
-    const file = await open(path).catch((error: Error) => {
+  async run(path, { cwd = '.', signal, progress }) {
+    const file = await open(resolve(cwd, path)).catch((error: Error) => {
       throw new TaskError('not_readable', error.message);
     });
     const { size } = await file.stat();

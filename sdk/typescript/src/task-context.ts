@@ -48,7 +48,7 @@ export interface TaskContext {
 
 /** How a context learns of its run. */
 export interface ContextSource {
-  readonly order: Execute & { readonly cwd?: string };
+  readonly order: Execute;
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
   log(level: keyof JobLog, message: string): void;

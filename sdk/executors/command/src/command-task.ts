@@ -58,7 +58,7 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
     maxTimeoutMs: task.maxTimeoutMs,
     attributes: { placeholders, required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)) },
     handler(args, job) {
-      // All remote work arrives in sessions, so this holds whatever the task's name is.
+      // Only a ReelBolt gateway has a say in task keys, and its work always arrives in a session.
       if (job.sessionId !== undefined) {
         throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
       }

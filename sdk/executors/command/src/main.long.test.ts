@@ -1,0 +1,136 @@
+/** The command executor as a process, with the real broker. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeHostFile } from '@reelhost/daemon/host-files';
+import { processTable } from '@reelhost/daemon/platform';
+import { BrokerHome, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { BrokerClient } from '@reelhost/sdk';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+
+const scope = new Scope();
+const PATIENT = { timeout: 60_000 };
+let home: BrokerHome;
+let client: BrokerClient;
+let tasks = 0;
+beforeAll(async () => {
+  home = scope.use(new BrokerHome());
+  await home.start();
+  client = scope.use(await BrokerClient.connect({ socketPath: home.socket, onEvent: () => undefined }));
+});
+afterAll(() => scope.close());
+
+async function serve(command, ...flags) {
+  tasks += 1;
+  const task = `task-${tasks}`;
+  const cwd = await scope.tempDir('cmd');
+  const argv = ['executor', 'command', '--socket', home.socket, '--task', task, ...flags, '--', ...command];
+  const executor = spawnReelhost(scope, argv, { env: { REELHOST_STOP_GRACE_MS: '0' } });
+  const submit = (args = {}, more = {}) => client.enqueue({ task, args, cwd, timeoutMs: 600_000, ...more });
+  return { task, cwd, executor, submit, outcome: async (args = {}, more = {}) => (await submit(args, more)).outcome };
+}
+
+test("runs in the submitter's directory, and reports output and failures", async () => {
+  const { task, cwd, executor, submit, outcome } = await serve(
+    ['cat', '{file}'],
+    '--max-stdout-bytes=5',
+    '--defaults={"file":"a b"}',
+  );
+  writeFileSync(join(cwd, 'a b'), 'hi\n');
+  writeFileSync(join(cwd, 'big'), 'ä'.repeat(1e6));
+  expect((await outcome()).result).toEqual({ exitCode: 0, stdout: 'hi\n', stderr: '' });
+  expect((await outcome({ file: 'big' })).result).toMatchObject({ stdout: 'ää', stdoutTruncated: true });
+
+  const failed = await submit({ file: 'absent' });
+  const said = expect.stringContaining('cat: absent');
+  expect((await failed.outcome).error).toMatchObject({
+    type: 'command_failed',
+    message: said,
+    details: { exitCode: 1, stderr: said },
+  });
+  await expect
+    .poll(() => executor.events, PATIENT)
+    .toContainEqual(expect.objectContaining({ event: 'job.log', jobId: failed.jobId, msg: said }));
+
+  const option = await submit({ file: '--version' }, { retries: 3 });
+  expect((await option.outcome).error.type).toBe('invalid_args');
+  expect((await client.status(option.jobId)).attempt).toBe(1);
+  expect((await outcome({ file: 'x'.repeat(3e6) })).error.message).toContain('too long');
+  expect((await outcome({}, { cwd: join(cwd, 'gone') })).error.message).toContain('working directory');
+  await client.openSession({ sessionId: 'remote', task });
+  expect((await outcome({}, { sessionId: 'remote' })).error.type).toBe('unsupported_op');
+});
+
+test('names a missing program, and the signal that killed one', async () => {
+  expect((await (await serve(['no-such-program'])).outcome()).error.message).toContain('not found');
+  const killed = await serve(['sh', '-c', 'head -c 99999 /dev/zero; head -c 99999 /dev/zero >&2; kill -9 $$']);
+  expect((await killed.outcome()).error).toMatchObject({
+    message: 'sh was killed by SIGKILL',
+    details: { exitCode: 137, signal: 'SIGKILL' },
+  });
+});
+
+/** Exits with 0 on SIGTERM, and has a child in another session. */
+const TREE = [
+  process.execPath,
+  '-e',
+  `process.on('SIGTERM', () => process.exit(0));
+  const child = child_process.spawn('sleep', ['600'], { detached: true });
+  fs.writeFileSync('new', process.pid + ' ' + child.pid);
+  fs.renameSync('new', 'pids');`,
+];
+
+async function startTree(...flags) {
+  const served = await serve(TREE, ...flags);
+  const job = await served.submit();
+  const file = join(served.cwd, 'pids');
+  await expect.poll(() => existsSync(file), PATIENT).toBe(true);
+  const pids = readFileSync(file, 'utf8').split(' ').map(Number);
+  return { ...served, job, alive: () => pids.filter((pid) => processTable().get(pid)?.isAlive) };
+}
+
+test('a cancel is confirmed only when the tree is gone', async () => {
+  const { job, alive } = await startTree();
+  expect(alive()).toHaveLength(2);
+  expect((await job.cancel({ waitMs: 20_000 })).stopped).toBe(true);
+  expect(alive()).toEqual([]);
+});
+
+test("the task's timeout ends the tree, and exit code 0 is no success then", async () => {
+  const { job, alive } = await startTree('--timeout-sec=8');
+  expect(await job.outcome).toMatchObject({ state: 'discarded', error: { type: 'timeout' } });
+  expect(alive()).toEqual([]);
+});
+
+test.each(['SIGKILL', 'SIGTERM'])(
+  '%s to the executor ends the tree, and the job does not run twice',
+  async (signal) => {
+    const { job, alive, executor } = await startTree();
+    executor.signal(signal);
+    await expect.poll(alive, PATIENT).toEqual([]);
+    expect((await job.outcome).error.type).toBe('executor_lost');
+  },
+);
+
+test('a program is suspended while the host may not work', async () => {
+  const stateDir = await scope.tempDir('state');
+  const gate = (closed) =>
+    writeHostFile(stateDir, 'guestStatus', {
+      schema: 'reelhost.guest-status/1',
+      pid: process.pid,
+      closed,
+      rules: { running_work: 'pause' },
+    });
+  const { cwd, submit } = await serve(
+    ['sh', '-c', 'echo 40% >&2; until [ -e go ]; do sleep 0.1; done; nice'],
+    '--state-dir',
+    stateDir,
+    '--priority=lowest',
+  );
+  const job = await submit();
+  for await (const { percent, stage } of job.progress()) {
+    if (percent === 40) gate({ code: 'in_use', reason: 'in use', until: null });
+    if (stage === 'paused') gate(null);
+    if (stage === 'resumed') writeFileSync(join(cwd, 'go'), '');
+  }
+  expect((await job.outcome).result.stdout).toBe('19\n');
+});
