@@ -19,6 +19,7 @@ const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/ma
   ['main', 'argv-check', 'host-checks'].map((name) => `@reelhost/executor-ffmpeg/${name}`),
   '@reelhost/executor-remotion/main',
   '@reelhost/conformance/main',
+  '@reelhost/executor-benchmark/main',
   '@reelhost/executor-command/main',
 );
 

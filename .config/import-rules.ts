@@ -29,7 +29,12 @@ export interface PackageRule {
   readonly onlyExternal?: readonly string[];
 }
 
-const EXECUTORS = ['@reelhost/executor-command', '@reelhost/executor-ffmpeg', '@reelhost/executor-remotion'];
+const EXECUTORS = [
+  '@reelhost/executor-benchmark',
+  '@reelhost/executor-command',
+  '@reelhost/executor-ffmpeg',
+  '@reelhost/executor-remotion',
+];
 
 /** The rules of the design. A package folder without a row here fails the test. */
 export const PACKAGE_RULES: readonly PackageRule[] = [
@@ -52,6 +57,10 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
     ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
   },
   { dir: 'sdk/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  {
+    dir: 'sdk/executors/benchmark',
+    ours: ['@reelhost/containers', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
+  },
   {
     dir: 'sdk/executors/remotion',
     ours: ['@reelhost/containers', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],

@@ -18,6 +18,7 @@ interface DaemonModule {
 const EXECUTORS: Readonly<Record<string, () => Promise<unknown>>> = {
   ffmpeg: () => import('@reelhost/executor-ffmpeg/main'),
   remotion: () => import('@reelhost/executor-remotion/main'),
+  benchmark: () => import('@reelhost/executor-benchmark/main'),
 };
 
 /** Names that `reelhost executor NAME` knows. */

@@ -43,6 +43,8 @@ export interface ContainerEnd {
   /** The kernel killed a process of it for want of memory. The command may have gone on. */
   readonly ranOutOfMemory: boolean;
   readonly durationMs: number;
+  /** From start to exit by the engine's clock, so without its setup and teardown. */
+  readonly runningMs: number;
   /** False when the engine was away for a while. */
   readonly isOutputComplete: boolean;
 }
@@ -61,7 +63,30 @@ export async function runContainer(
   plan: Omit<ContainerPlan, 'argv'>,
   command: Command,
 ): Promise<ContainerEnd> {
-  const { engine, removals } = place;
+  const name = containerName();
+  try {
+    const end = await runAndKeep(place, name, plan, command);
+    void place.removals.container(name);
+    return end;
+  } catch (error) {
+    // What ended by itself harms nobody. What was stopped must not run on beside the next op.
+    await Promise.race([place.removals.container(name), sleep(STOP_MS, undefined, { ref: false })]);
+    throw error;
+  }
+}
+
+export function containerName(): string {
+  return `reelhost-${randomUUID()}`;
+}
+
+/** Like `runContainer`, but the caller removes the container. After an error it may still be running. */
+export async function runAndKeep(
+  place: RunPlace,
+  name: string,
+  plan: Omit<ContainerPlan, 'argv'>,
+  command: Command,
+): Promise<ContainerEnd> {
+  const { engine } = place;
   const startedAt = performance.now();
   const stop = new AbortController();
   const onAbort = (): void => stop.abort(abortReason(command.signal));
@@ -70,33 +95,32 @@ export async function runContainer(
   const late = `the command did not finish within ${command.timeoutSec} s and was stopped`;
   const timer = setTimeout(() => stop.abort(new TaskError('timeout', late)), command.timeoutSec * 1_000);
   const { signal } = stop;
-  const name = `reelhost-${randomUUID()}`;
   const container = engine.docker.getContainer(name);
+  // Slow reading would change what a benchmark measures.
+  const output = new OutputReader(command, plan.dedicated === undefined ? FREE_BYTES : Number.POSITIVE_INFINITY);
   try {
     await makeContainer(engine, name, { ...plan, argv: command.argv }, signal);
-    const output = new OutputReader(command);
     await output.attach(engine, container, signal);
     const { wasAway, notStarted } = await start(place, container, signal);
     if (notStarted !== undefined) {
       command.onStderr(Buffer.from(`${command.argv[0]} cannot be started: it is missing, or no program\n`));
       const durationMs = Math.round(performance.now() - startedAt);
-      return { exitCode: notStarted, ranOutOfMemory: false, durationMs, isOutputComplete: true };
+      return { exitCode: notStarted, ranOutOfMemory: false, durationMs, runningMs: 0, isOutputComplete: true };
     }
     if (wasAway && output.hasEnded) output.isComplete = false;
-    const { ExitCode, OOMKilled } = await endOf(engine, container, output, signal);
+    const { ExitCode, OOMKilled, StartedAt, FinishedAt } = await endOf(engine, container, output, signal);
     await output.end();
     return {
       exitCode: ExitCode,
       ranOutOfMemory: OOMKilled,
       durationMs: Math.round(performance.now() - startedAt),
+      runningMs: Math.max(0, Date.parse(FinishedAt) - Date.parse(StartedAt)) || 0,
       isOutputComplete: output.isComplete,
     };
   } finally {
     clearTimeout(timer);
     command.signal.removeEventListener('abort', onAbort);
-    const gone = removals.container(name);
-    // What ended by itself harms nobody. What was stopped must not run on beside the next op.
-    if (signal.aborted) await Promise.race([gone, sleep(STOP_MS, undefined, { ref: false })]);
+    stop.abort();
   }
 }
 
@@ -126,7 +150,9 @@ async function start(
         throw refused(error);
       }
     }
-    await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
+    const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
+    // It may have run to its end meanwhile, and another start would run it again.
+    if (Date.parse(State?.StartedAt) > 0) return { wasAway: true };
   }
 }
 
@@ -139,20 +165,20 @@ async function endOf(
 ): Promise<ContainerInspectInfo['State']> {
   while (true) {
     const isOver = new AbortController();
-    const waits = engine.once((abortSignal) => container.wait({ condition: 'not-running', abortSignal }), {
-      signal: AbortSignal.any([signal, isOver.signal]),
-      callMs: WAIT_MS,
-    });
-    const isCut = await Promise.race([
-      waits.then(
+    const limits = { signal: AbortSignal.any([signal, isOver.signal]), callMs: WAIT_MS };
+    const cut = engine
+      .once((abortSignal) => container.wait({ condition: 'not-running', abortSignal }), limits)
+      .then(
         () => false,
-        () => true,
-      ),
-      output.whenEnded.then(() => sleep(SETTLE_MS, true, { ref: false })),
-    ]);
-    isOver.abort();
+        // Our own time limit has no cause, and says nothing about the output's connection.
+        (error: unknown) => !(error instanceof EngineAway) || error.cause !== undefined,
+      );
+    const settled = (): Promise<true> => sleep(SETTLE_MS, true, { ref: false });
+    await Promise.race([cut, output.whenEnded.then(settled)]);
     const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
-    if (isCut && output.hasEnded) output.isComplete = false;
+    // A busy engine reports the exit long after the end of the output. Nothing is lost then.
+    if (output.hasEnded && (State.Running || (await Promise.race([cut, settled()])))) output.isComplete = false;
+    isOver.abort();
     if (!State.Running) return State;
     if (output.hasEnded) await output.attach(engine, container, signal);
   }
@@ -166,7 +192,10 @@ class OutputReader {
   whenEnded: Promise<void> = Promise.resolve();
   #bytes = 0;
 
-  constructor(private readonly command: Command) {}
+  constructor(
+    private readonly command: Command,
+    private readonly freeBytes: number,
+  ) {}
 
   async attach(engine: Engine, container: Container, signal: AbortSignal): Promise<void> {
     this.#stream?.destroy();
@@ -196,7 +225,7 @@ class OutputReader {
         if (from === 'stdout') this.command.onStdout(bytes);
         else this.command.onStderr(bytes);
         this.#bytes += bytes.length;
-        if (this.#bytes > FREE_BYTES) await sleep(bytes.length / SLOW_BYTES_PER_MS);
+        if (this.#bytes > this.freeBytes) await sleep(bytes.length / SLOW_BYTES_PER_MS);
       }
     } catch {
       this.isComplete = false;

@@ -26,8 +26,20 @@ export interface ContainerPlan {
   readonly outlivesMemory?: true;
   /** The volume of the workspace. */
   readonly volume?: string;
-  /** Only the control of the probe has a network. */
+  /** For the control of the probe, and for a benchmark if the owner allows it. */
   readonly network?: 'bridge';
+  readonly dedicated?: DedicatedPlan;
+}
+
+/**
+ * For a container that has the host to itself. It runs as its image says (user, working directory, writable root), at
+ * normal priority, and on pinned cores instead of a quota, which would throttle it.
+ */
+export interface DedicatedPlan {
+  readonly cpus: readonly number[];
+  /** Added to the image's variables. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly maxFileBytes: number;
 }
 
 /**
@@ -51,22 +63,21 @@ export async function makeContainer(
 
 function hardened(plan: ContainerPlan): ContainerCreateOptions {
   const [program = '', ...rest] = plan.argv;
+  const { HostConfig, ...config } = plan.dedicated === undefined ? inBackground(plan) : dedicated(plan.dedicated);
   return {
+    ...config,
     Image: plan.image,
     Entrypoint: [program],
     Cmd: rest,
     Labels: { ...plan.labels },
-    User: `${BOX_USER}:${BOX_USER}`,
-    WorkingDir: plan.volume === undefined ? '/' : WORKSPACE,
-    Env: ['HOME=/tmp'],
     Hostname: 'box',
     // Nothing in it has to be asked to end.
     StopSignal: 'SIGKILL',
     // The image may name a health check, which would run beside the command.
     Healthcheck: { Test: ['NONE'] },
     HostConfig: {
+      ...HostConfig,
       NetworkMode: plan.network ?? 'none',
-      ReadonlyRootfs: true,
       CapDrop: ['ALL'],
       SecurityOpt: ['no-new-privileges'],
       IpcMode: 'private',
@@ -74,19 +85,38 @@ function hardened(plan: ContainerPlan): ContainerCreateOptions {
       // The same number: no swap.
       MemorySwap: plan.memoryBytes,
       PidsLimit: plan.processes,
-      NanoCpus: Math.round(plan.cores * 1e9),
-      // The owner's own programs get the processor first, and lose their memory last.
-      CpuShares: 256,
+      // The owner's own programs lose their memory last.
       OomScoreAdj: plan.outlivesMemory === true ? 0 : 1_000,
       ShmSize: SHM_BYTES,
-      Tmpfs: { '/tmp': `rw,nosuid,nodev,exec,mode=1777,size=${TMP_BYTES}` },
-      Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }],
+      Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }, ...(HostConfig?.Ulimits ?? [])],
       // A log would let hostile output fill the owner's disk.
       LogConfig: { Type: 'none', Config: {} },
       ...(plan.volume !== undefined && {
         Mounts: [{ Type: 'volume' as const, Source: plan.volume, Target: WORKSPACE, VolumeOptions: VOLUME_OPTIONS }],
       }),
     },
+  };
+}
+
+function inBackground(plan: ContainerPlan): ContainerCreateOptions {
+  return {
+    User: `${BOX_USER}:${BOX_USER}`,
+    WorkingDir: plan.volume === undefined ? '/' : WORKSPACE,
+    Env: ['HOME=/tmp'],
+    HostConfig: {
+      ReadonlyRootfs: true,
+      NanoCpus: Math.round(plan.cores * 1e9),
+      // The owner's own programs get the CPU first.
+      CpuShares: 256,
+      Tmpfs: { '/tmp': `rw,nosuid,nodev,exec,mode=1777,size=${TMP_BYTES}` },
+    },
+  };
+}
+
+function dedicated({ cpus, env, maxFileBytes }: DedicatedPlan): ContainerCreateOptions {
+  return {
+    Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
+    HostConfig: { CpusetCpus: cpus.join(), Ulimits: [{ Name: 'fsize', Soft: maxFileBytes, Hard: maxFileBytes }] },
   };
 }
 

@@ -86,7 +86,7 @@ export function exists(folder: string): boolean {
 }
 
 /** This machine since it was started, its space of process ids, the process, and when that was started. */
-function generation(): string {
+export function generation(): string {
   return `${machine()}/${process.pid}/${processMark(process.pid) ?? ''}`;
 }
 

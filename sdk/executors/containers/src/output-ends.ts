@@ -6,8 +6,8 @@ export class OutputEnds {
   readonly #tail: TailBuffer;
 
   constructor(limit: number) {
-    this.#head = new HeadBuffer(limit / 2);
-    this.#tail = new TailBuffer(limit / 2);
+    this.#head = new HeadBuffer(Math.floor(limit / 2));
+    this.#tail = new TailBuffer(this.#head.limit);
   }
 
   feed(chunk: Uint8Array): void {
@@ -15,22 +15,32 @@ export class OutputEnds {
     this.#tail.feed(chunk);
   }
 
-  /** Bytes that are missing in the middle. */
-  get missing(): number {
-    return Math.max(0, this.#head.total - this.#head.limit - this.#tail.limit);
+  /** Bytes ever fed. */
+  get total(): number {
+    return this.#head.total;
   }
 
   get truncated(): boolean {
-    return this.missing > 0;
+    return this.total > 2 * this.#head.limit;
   }
 
-  text(): string {
+  /** With `limit`, fewer bytes than were kept. */
+  text(limit: number = 2 * this.#head.limit): string {
     const [head, tail] = [this.#head.bytes(), this.#tail.bytes()];
-    if (!this.truncated) {
-      const rest = tail.subarray(head.length + tail.length - this.#head.total);
-      return Buffer.concat([head, rest]).toString('utf8');
+    const half = Math.min(Math.floor(limit / 2), this.#head.limit);
+    if (this.total <= 2 * half)
+      return Buffer.concat([head, tail.subarray(head.length + tail.length - this.total)]).toString('utf8');
+    const [first, last] = [alignEnd(head.subarray(0, half)), alignStart(tail.subarray(tail.length - half))];
+    return `${Buffer.from(first)}\n[${this.total - 2 * half} bytes left out]\n${Buffer.from(last)}`;
+  }
+
+  /** As much as fits into `jsonBytes` as a JSON string, where a byte can take six. At least the marker. */
+  within(jsonBytes: number): { readonly text: string; readonly truncated: boolean } {
+    for (let half = Math.min(Math.ceil(this.total / 2), this.#head.limit); ; ) {
+      const text = this.text(2 * half);
+      const size = Buffer.byteLength(JSON.stringify(text));
+      if (size <= jsonBytes || half === 0) return { text, truncated: this.total > 2 * half };
+      half = Math.floor(half * 0.95 * (Math.max(0, jsonBytes) / size));
     }
-    const [first, last] = [alignEnd(head), alignStart(tail)].map((bytes) => Buffer.from(bytes).toString('utf8'));
-    return `${first}\n[${this.missing} bytes left out]\n${last}`;
   }
 }

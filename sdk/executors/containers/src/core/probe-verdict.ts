@@ -2,6 +2,7 @@
  * Decides from what two probe containers saw whether an engine holds back a hostile program. One has the engine's normal
  * network: it must reach its own listener, or the failures of the other would prove nothing.
  */
+import { DELEGATION_FIX } from './enforcement.js';
 
 /** What a container sees of itself. */
 export interface ProbeFacts {
@@ -113,7 +114,7 @@ function limitProblem(box: ProbeFacts, expected: ProbeExpectation): string | und
     const found = box[name];
     // A page or a thousandth of a core may be lost to rounding.
     if (found === null || found > expected[name] * 1.001 + 4_096 * Number(name.endsWith('Bytes')))
-      return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${expected[name]}); rootless engines need cgroup v2`;
+      return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${expected[name]}); ${DELEGATION_FIX}`;
   }
   return undefined;
 }

@@ -1,6 +1,9 @@
 /** Finds the container engine of this computer. */
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import type { EngineSupport } from '../core/enforcement.js';
 import { type EngineAnswers, type EngineIdentity, identifyEngine } from '../core/engine-identity.js';
 import { Engine } from './engine.js';
 
@@ -8,8 +11,10 @@ const CALL_MS = 10_000;
 
 /** The types of dockerode do not know that these calls take options. */
 interface Asked {
-  version(options: object): Promise<EngineAnswers['version']>;
-  info(options: object): Promise<EngineAnswers['info'] & { readonly NCPU?: number; readonly MemTotal?: number }>;
+  version(options: object): Promise<EngineAnswers['version'] & { readonly Arch?: string }>;
+  info(
+    options: object,
+  ): Promise<EngineAnswers['info'] & EngineSupport & { readonly NCPU?: number; readonly MemTotal?: number }>;
 }
 
 /** An engine that answers and is new enough. */
@@ -17,11 +22,14 @@ export interface FoundEngine extends EngineIdentity {
   readonly engine: Engine;
   readonly cores: number;
   readonly memoryBytes: number;
+  /** As images name it, such as `amd64`. */
+  readonly architecture: string;
+  readonly support: EngineSupport;
 }
 
 /**
  * The sockets where an engine may listen. Rootless ones come first: who breaks out of a container there is only an
- * ordinary user.
+ * ordinary user. Docker's current context, which Colima and others set, comes last unless DOCKER_CONTEXT names it.
  */
 export function engineSockets(
   named: string | undefined,
@@ -31,6 +39,8 @@ export function engineSockets(
   if (given !== '') return [given.replace(/^unix:\/\//, '')];
   const own = variables['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.() ?? 0}`;
   const home = homedir();
+  const context = contextSockets(variables['DOCKER_CONFIG'] || join(home, '.docker'), variables['DOCKER_CONTEXT']);
+  if (variables['DOCKER_CONTEXT'] && context.length > 0) return context;
   return [
     join(own, 'docker.sock'),
     join(own, 'podman/podman.sock'),
@@ -38,7 +48,20 @@ export function engineSockets(
     join(home, '.local/share/containers/podman/machine/podman.sock'),
     '/var/run/docker.sock',
     '/run/podman/podman.sock',
+    ...context,
   ];
+}
+
+function contextSockets(folder: string, named: string | undefined): string[] {
+  const read = <T>(...path: string[]): T => JSON.parse(readFileSync(join(folder, ...path), 'utf8')) as T;
+  try {
+    const name = named || read<{ currentContext: string }>('config.json').currentContext;
+    const id = createHash('sha256').update(name).digest('hex');
+    const { Endpoints } = read<{ Endpoints: { docker: { Host: string } } }>('contexts/meta', id, 'meta.json');
+    return [Endpoints.docker.Host.replace(/^unix:\/\//, '')];
+  } catch {
+    return []; // The default context has no files.
+  }
 }
 
 /** @returns the first usable engine, or a sentence that says why there is none */
@@ -64,7 +87,14 @@ async function look(socket: string, signal: AbortSignal): Promise<FoundEngine | 
     const info = await engine.once((abortSignal) => docker.info({ abortSignal }), limits);
     const identity = identifyEngine({ version, info, platform: process.platform });
     if (typeof identity === 'string') return identity;
-    return { ...identity, engine, cores: Number(info.NCPU) || 1, memoryBytes: Number(info.MemTotal) || 0 };
+    return {
+      ...identity,
+      engine,
+      cores: Number(info.NCPU) || 1,
+      memoryBytes: Number(info.MemTotal) || 0,
+      architecture: String(version.Arch),
+      support: info,
+    };
   } catch (error) {
     if (signal.aborted) throw error;
     const message = String((error as Error).message);

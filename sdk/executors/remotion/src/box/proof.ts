@@ -7,6 +7,7 @@
  */
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { enforcementProblem } from '@reelhost/containers/enforcement';
 import { type Engine, statusOf } from '@reelhost/containers/engine';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
 import { labels } from '@reelhost/containers/labels';
@@ -140,8 +141,8 @@ export class Proof {
       processes: this.options.processes,
       cores: found.cores,
     };
-    const tooSmall = memoryProblem(found, proven);
-    if (tooSmall !== undefined) return tooSmall;
+    const unfit = memoryProblem(found, proven) ?? enforcementProblem(found, 'CpuCfsQuota');
+    if (unfit !== undefined) return unfit;
     // It is opened before the probe, so no end of the engine goes unnoticed.
     const events = await this.#events(engine);
     try {

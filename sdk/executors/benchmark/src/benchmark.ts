@@ -1,0 +1,84 @@
+/** Runs the iterations of a job. Once one has started, every end is a result, so that no output is lost. */
+
+import type { ContainerPlan } from '@reelhost/containers/hardening';
+import { labels } from '@reelhost/containers/labels';
+import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/benchmark';
+import type { TaskContext } from '@reelhost/sdk';
+import { CONTAINER_KIND, type ReadyHost } from './container-host.js';
+import { jsonBytes, runIteration } from './iteration.js';
+import { admitJob, commandOf, type Job } from './job.js';
+import type { Options } from './options.js';
+
+/** Of the broker's limit on a result, for the failure. */
+const FAILURE_BYTES = 16 * 1024;
+const MAX_MESSAGE_LENGTH = 1_000;
+/** This long after its timeout, any executor may remove a container. */
+const SPARE_SEC = 600;
+
+export type JobContext = Pick<TaskContext, 'jobId' | 'signal' | 'progress' | 'terms'>;
+
+export interface PreparedJob {
+  readonly job: Job;
+  readonly container: ContainerPlan;
+  readonly workingDir: string;
+}
+
+/** @throws TaskError if this host cannot run the job */
+export async function prepare(
+  args: unknown,
+  host: ReadyHost,
+  options: Options,
+  context: JobContext,
+): Promise<PreparedJob> {
+  const job = admitJob(args, host, options);
+  const { Id, Config } = await host.images.get(job.image, context);
+  const container: ContainerPlan = {
+    image: Id,
+    argv: commandOf(job, Config),
+    labels: { ...labels(CONTAINER_KIND, job.timeoutSec + SPARE_SEC), 'reelhost.job': context.jobId },
+    memoryBytes: job.memoryBytes,
+    processes: options['max-processes'],
+    cores: job.cpu,
+    ...(job.network && { network: 'bridge' }),
+    // One byte more, so that a file which was cut off is over the disk limit.
+    dedicated: { cpus: host.cpus.slice(0, job.cpu), env: job.env, maxFileBytes: job.diskBytes + 1 },
+  };
+  return { job, container, workingDir: Config.WorkingDir ?? '/' };
+}
+
+export async function runBenchmark(
+  host: ReadyHost,
+  prepared: PreparedJob,
+  context: JobContext,
+): Promise<BenchmarkResult> {
+  const { job } = prepared;
+  const iterations: BenchmarkIteration[] = [];
+  const failed = (code: string, reason: string): BenchmarkResult => {
+    const message = reason.slice(0, MAX_MESSAGE_LENGTH);
+    return { iterations, failure: { code, message }, exitCode: iterations.at(-1)?.exitCode || 1, stderrTail: message };
+  };
+  const late = `the benchmark did not finish within its timeout of ${job.timeoutSec} s`;
+  const deadline = performance.now() + job.timeoutSec * 1_000;
+  let freeBytes = context.terms.maxResultBytes - FAILURE_BYTES;
+  await host.guard.start();
+  for (let done = 0; done < job.iterations; done += 1) {
+    const timeoutSec = (deadline - performance.now()) / 1_000;
+    if (timeoutSec <= 0) return failed('timeout', late);
+    const detail = `iteration ${done + 1} of ${job.iterations}`;
+    context.progress({ stage: RUNNING_STAGE, percent: Math.floor((100 * done) / job.iterations), detail });
+    const maxBytes = Math.floor(freeBytes / (job.iterations - done));
+    const { output, error, ranOutOfMemory } = await runIteration(
+      host,
+      { ...prepared, timeoutSec, maxBytes },
+      context.signal,
+    );
+    iterations.push(output);
+    freeBytes -= jsonBytes(output) + 1;
+    if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);
+    if (output.exitCode === 0 || job.allowFailure) continue;
+    return ranOutOfMemory
+      ? failed('memory_limit', `the benchmark needed more than its ${job.memoryBytes} bytes of memory`)
+      : failed('exit_code', `the benchmark ended with exit code ${output.exitCode} in ${detail}`);
+  }
+  return { iterations };
+}

@@ -1,0 +1,21 @@
+/**
+ * Runs in the guard process once the executor has ended, however that happened. The guard's heap is too small for
+ * dockerode. What it cannot remove, the next executor does.
+ */
+import { request } from 'node:http';
+import { text } from 'node:stream/consumers';
+
+const CALL_MS = 10_000;
+
+export async function sweep(_groups: unknown, socketPath: string, label: string): Promise<void> {
+  const call = (method: string, path: string): Promise<string> =>
+    new Promise((resolve, reject) => {
+      const options = { socketPath, method, path, signal: AbortSignal.timeout(CALL_MS) };
+      request(options, (response) => resolve(text(response)))
+        .on('error', reject)
+        .end();
+    });
+  const filters = encodeURIComponent(JSON.stringify({ label: [label] }));
+  const left = JSON.parse(await call('GET', `/containers/json?all=1&filters=${filters}`)) as { Id: string }[];
+  await Promise.all(left.map(({ Id }) => call('DELETE', `/containers/${Id}?force=1&v=1`)));
+}

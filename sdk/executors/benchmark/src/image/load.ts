@@ -1,0 +1,71 @@
+/**
+ * Streams an image from its registry into the engine, in the format of `docker save`. The engine does not pull it: in a
+ * VM it cannot reach this host's loopback, it would follow any redirect, and plain http or a private CA needs root's
+ * configuration. The archive's manifest comes last, so nothing is loaded unless every digest was right.
+ */
+import { PassThrough, type Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import type { Engine } from '@reelhost/containers/engine';
+import { TaskError } from '@reelhost/sdk';
+import tar from 'tar-stream';
+import type { ResolvedImage } from './manifest.js';
+import type { Repository } from './registry.js';
+
+export interface Load {
+  readonly image: ResolvedImage;
+  readonly repository: Repository;
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  onBytes(count: number): void;
+}
+
+/** @throws TaskError `pull_failed`, `not_allowed`. The caller must then abort `signal`, to close the connections. */
+export async function loadImage(engine: Engine, load: Load, signal: AbortSignal): Promise<void> {
+  const archive = tar.pack();
+  try {
+    await new Promise((resolve, reject) => {
+      const body = archive.on('error', reject).pipe(new PassThrough());
+      Promise.all([pack(archive, load), send(engine, body, signal)]).then(resolve, reject);
+    });
+  } catch (cause) {
+    if (cause instanceof TaskError) throw cause;
+    throw new TaskError('pull_failed', `the container engine could not load the image: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
+}
+
+async function pack(archive: tar.Pack, { image, repository, name, labels, onBytes }: Load): Promise<void> {
+  const fileOf = ({ digest }: { digest: string }): string => `${digest.replace(':', '-')}.tar`;
+  for (const [file, { digest, size }] of new Map(image.layers.map((layer) => [fileOf(layer), layer]))) {
+    await new Promise<void>((resolve, reject) => {
+      const entry = archive.entry({ name: file, size }, (error) => (error ? reject(error) : resolve()));
+      const copy = async (): Promise<void> => {
+        for await (const chunk of repository.fetch('blobs', digest, size)) {
+          await new Promise((written) => entry.write(chunk, written));
+          onBytes(chunk.length);
+        }
+        entry.end();
+      };
+      copy().catch(reject);
+    });
+  }
+  const config = {
+    ...image.config,
+    created: new Date().toISOString(),
+    config: { ...image.config.config, Labels: labels },
+  };
+  archive.entry({ name: 'config.json' }, JSON.stringify(config));
+  const manifest = [{ Config: 'config.json', RepoTags: [name], Layers: image.layers.map(fileOf) }];
+  archive.entry({ name: 'manifest.json' }, JSON.stringify(manifest));
+  archive.finalize();
+}
+
+async function send(engine: Engine, body: Readable, abortSignal: AbortSignal): Promise<void> {
+  const answer = await text(await engine.docker.loadImage(body, { quiet: true, abortSignal }));
+  // A failure comes inside a 200.
+  for (const line of answer.split('\n').filter((each) => each.startsWith('{'))) {
+    const { error, errorDetail } = JSON.parse(line) as { error?: string; errorDetail?: { message?: string } };
+    if (error ?? errorDetail) throw new Error(errorDetail?.message ?? error);
+  }
+}

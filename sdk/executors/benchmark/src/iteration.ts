@@ -1,0 +1,137 @@
+/**
+ * One iteration in a new container: run it, check its disk use, read its files, remove it. It returns only when the
+ * container is gone, however long that takes, because the broker then gives the host to other work.
+ */
+import { isUtf8 } from 'node:buffer';
+import { posix } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readContainerFile, writtenBytes } from '@reelhost/containers/container-files';
+import { type ContainerEnd, containerName, runAndKeep } from '@reelhost/containers/container-run';
+import { refused } from '@reelhost/containers/engine';
+import type { ContainerPlan } from '@reelhost/containers/hardening';
+import { OutputEnds } from '@reelhost/containers/output-ends';
+import type { BenchmarkIteration } from '@reelhost/daemon/benchmark';
+import { TaskError } from '@reelhost/sdk';
+import type { ReadyHost } from './container-host.js';
+import type { Job } from './job.js';
+
+/** 128 + SIGKILL. */
+const KILLED = 137;
+/** For the field names, numbers and truncation markers of an iteration. */
+const FRAME_BYTES = 256;
+/** Measuring the disk disturbs the benchmark, so it waits this many times as long as it took, within bounds. */
+const DISK_REST = { factor: 100, minMs: 1_000, maxMs: 15_000 };
+
+export interface IterationPlan {
+  readonly job: Job;
+  readonly container: ContainerPlan;
+  readonly workingDir: string;
+  readonly timeoutSec: number;
+  /** Its share of the result, as JSON. */
+  readonly maxBytes: number;
+}
+
+export interface IterationEnd {
+  readonly output: BenchmarkIteration;
+  readonly ranOutOfMemory: boolean;
+  /** Why the job cannot go on, whatever the exit code. */
+  readonly error: TaskError | undefined;
+}
+
+export async function runIteration(host: ReadyHost, plan: IterationPlan, signal: AbortSignal): Promise<IterationEnd> {
+  const { job, container, timeoutSec, maxBytes } = plan;
+  const name = containerName();
+  const [stdout, stderr] = [new OutputEnds(maxBytes), new OutputEnds(maxBytes)];
+  const note = (line: string): void => stderr.feed(Buffer.from(`\nreelhost: ${line}`));
+  const over = new AbortController();
+  const running = AbortSignal.any([signal, over.signal]);
+  const checkDisk = async (until: AbortSignal): Promise<void> => {
+    if ((await writtenBytes(host.engine, name, until)) > job.diskBytes)
+      throw new TaskError('disk_full', `the benchmark wrote more than its ${job.diskBytes} bytes of disk`);
+  };
+  const startedAt = performance.now();
+  let end: ContainerEnd | undefined;
+  let files: BenchmarkIteration['files'] = [];
+  let error: TaskError | undefined;
+  try {
+    watchDisk(checkDisk, running).catch((reason: unknown) => over.abort(reason));
+    end = await runAndKeep(host, name, container, {
+      argv: container.argv,
+      timeoutSec,
+      signal: running,
+      onStdout: (chunk) => stdout.feed(chunk),
+      onStderr: (chunk) => stderr.feed(chunk),
+    }).finally(() => over.abort());
+    if (!end.isOutputComplete)
+      throw new TaskError(
+        'container_unavailable',
+        'the container engine went away during the benchmark, and output may be lost',
+      );
+    if (end.ranOutOfMemory) note(`a process was killed at the memory limit of ${job.memoryBytes} bytes`);
+    await checkDisk(signal);
+    files = await readFiles(host, name, plan, note, signal);
+  } catch (thrown) {
+    const cause = refused(thrown);
+    error = cause instanceof TaskError ? cause : new TaskError('internal_error', String(cause), { cause });
+  }
+  const durationMs = end?.runningMs ?? Math.round(performance.now() - startedAt);
+  await host.removals.container(name);
+
+  // Metrics are in the files or in stdout, so stderr gives way first, down to a sixteenth.
+  const room = maxBytes - FRAME_BYTES - jsonBytes(files);
+  const { text, truncated } = stdout.within(room - maxBytes / 16);
+  if (text.includes('\ufffd')) note('stdout has invalid UTF-8, shown as U+FFFD');
+  const texts = { stdout: text, stdoutTruncated: truncated, stderr: stderr.within(room - jsonBytes(text)).text };
+  const output = { exitCode: end?.exitCode ?? KILLED, ...texts, durationMs, files };
+  return { output, ranOutOfMemory: end?.ranOutOfMemory ?? false, error };
+}
+
+export function jsonBytes(value: unknown): number {
+  return Buffer.byteLength(JSON.stringify(value));
+}
+
+/** Engines enforce a size only on few file systems. Rejects when the limit is passed, or after `signal`. */
+async function watchDisk(check: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never> {
+  const { factor, minMs, maxMs } = DISK_REST;
+  // The faster of the last two counts: one slow answer is a busy engine, not a large tree.
+  for (let tookMs = 0, beforeMs = 0; ; ) {
+    await sleep(Math.min(maxMs, Math.max(minMs, factor * Math.min(tookMs, beforeMs))), undefined, { signal });
+    const from = performance.now();
+    await check(signal).catch((error: TaskError) => {
+      // The container may not exist yet, and the run itself notices a lost engine.
+      if (error.code === 'disk_full') throw error;
+    });
+    [beforeMs, tookMs] = [tookMs, performance.now() - from];
+  }
+}
+
+/** A cut file would give wrong metrics, so one that does not fit is an error. */
+async function readFiles(
+  { engine }: ReadyHost,
+  name: string,
+  { job, workingDir, maxBytes }: IterationPlan,
+  note: (line: string) => void,
+  signal: AbortSignal,
+): Promise<BenchmarkIteration['files']> {
+  const files: BenchmarkIteration['files'][number][] = [];
+  let room = Math.floor((maxBytes * 7) / 8) - FRAME_BYTES;
+  for (const path of new Set(job.files)) {
+    const wanted = { path: posix.resolve('/', workingDir, path), maxBytes: job.sizesOnly ? -1 : room };
+    const found = await readContainerFile(engine, name, wanted, signal);
+    if (found === undefined) {
+      note(`the output file ${path} is missing, or is not a regular file`);
+      continue;
+    }
+    const { bytes, content } = found;
+    const file = { path, bytes, ...(content && { text: content.toString() }) };
+    if (jsonBytes(file) > room || (content === undefined && !job.sizesOnly))
+      throw new TaskError(
+        'output_too_large',
+        `the output file ${path} has ${bytes} bytes, and the result has room for ${room} bytes of JSON`,
+      );
+    if (content && !isUtf8(content)) note(`${path} has invalid UTF-8, shown as U+FFFD`);
+    room -= jsonBytes(file) + 1;
+    files.push(file);
+  }
+  return files;
+}

@@ -1,0 +1,86 @@
+import {
+  anyText,
+  type OptionTable,
+  type OptionValues,
+  readOptions,
+  SESSION_OPTIONS,
+  UsageError,
+  wholeNumber,
+} from '@reelhost/session-ops/options';
+import { parseCpuList } from './cpus.js';
+
+/** Flags without a value. */
+export const SWITCHES = {
+  '--allow-network': "give a job that asks for it the engine's default network, which reaches your LAN",
+  '--allow-container-sandbox': 'run a job that asks for Firecracker in a container, which shares the kernel',
+} as const;
+
+export const OPTIONS = {
+  socket: SESSION_OPTIONS.socket,
+  engine: {
+    value: 'SOCKET',
+    help: 'the socket of Docker or Podman (default: DOCKER_HOST, then the usual places)',
+    variable: 'DOCKER_HOST',
+    read: anyText,
+  },
+  'allow-registry': {
+    value: 'URL',
+    help: 'a registry to pull from, or a host that it redirects to; repeatable',
+    repeatable: true,
+    read: parseRegistry,
+  },
+  cpus: {
+    value: 'LIST',
+    help: 'the CPUs that jobs may be pinned to, such as 2-5,7 (default: all)',
+    read: parseCpuList,
+  },
+  'max-processes': { value: 'N', help: 'most processes and threads of a job', initial: '4096', read: wholeNumber(16) },
+  'image-cache': {
+    value: 'NAME',
+    help: 'the name of the cached images in the engine',
+    initial: 'reelhost-cache',
+    read: parseCacheName,
+  },
+  'image-cache-bytes': {
+    value: 'N',
+    help: 'largest sum of the cached images',
+    initial: String(20 * 1024 ** 3),
+    read: wholeNumber(1),
+  },
+  'ca-file': { ...SESSION_OPTIONS['ca-file'], help: 'PEM file with one more CA for registries' },
+  'runtime-id': SESSION_OPTIONS['runtime-id'],
+  'log-level': SESSION_OPTIONS['log-level'],
+  // `reelhost up` passes these to every built-in executor.
+  'state-dir': { value: 'DIR', help: 'ignored: a pause lets a running benchmark finish', read: anyText },
+  priority: { value: 'P', help: 'ignored: a benchmark runs at normal priority', read: anyText },
+  concurrency: { value: 'N', help: 'ignored: one job runs at a time', read: anyText },
+} as const satisfies OptionTable;
+
+export type Options = OptionValues<typeof OPTIONS> & {
+  readonly allowsNetwork: boolean;
+  readonly allowsContainerSandbox: boolean;
+};
+
+/** @throws UsageError */
+export function readCommandLine(argv: readonly string[], variables?: NodeJS.ProcessEnv): Options | 'help' | 'check' {
+  const valued = argv.filter((word) => !Object.hasOwn(SWITCHES, word));
+  const options = readOptions(OPTIONS, valued, variables);
+  if (typeof options === 'string') return options;
+  const has = (flag: keyof typeof SWITCHES): boolean => argv.includes(flag);
+  return {
+    ...options,
+    allowsNetwork: has('--allow-network'),
+    allowsContainerSandbox: has('--allow-container-sandbox'),
+  };
+}
+
+function parseRegistry(text: string): URL {
+  const full = text.includes('://') ? text : `https://${text}`;
+  if (/^https?:/i.test(full) && URL.canParse(full) && !full.includes('*')) return new URL(new URL(full).origin);
+  throw new UsageError('is a URL such as https://registry.example or http://127.0.0.1:6610');
+}
+
+function parseCacheName(text: string): string {
+  if (/^[a-z0-9][a-z0-9-]{0,62}$/.test(text) && !text.endsWith('-')) return text;
+  throw new UsageError(`is a name of lower-case letters, digits and dashes, not "${text}"`);
+}
