@@ -5,6 +5,7 @@
 import { Command, CommanderError } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { version } from '../version.js';
+import { declareBencherCommands } from './bencher-commands.js';
 import { CommandMaker } from './command-maker.js';
 import { declareGatewayCommands } from './gateway-commands.js';
 import { declareHostCommands } from './host-commands.js';
@@ -88,6 +89,7 @@ function declare(end: (code: number) => void, writeErr: (text: string) => void):
   declareWorkCommands(maker);
   declareHostCommands(maker);
   declareSetupCommands(maker);
+  declareBencherCommands(maker);
   declareGatewayCommands(maker);
   return program;
 }

@@ -1,6 +1,7 @@
 /**
  * `reelhost doctor`: shows whether this computer is ready, and what repairs it. Ends with exit code 10 when a check
- * failed. Sends no credential. Changes nothing, but starts short-lived containers for a configured Remotion executor.
+ * failed. The only credential that it sends is the key of a Bencher runner. Changes nothing, but starts short-lived
+ * containers for a configured Remotion executor.
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
@@ -11,12 +12,13 @@ import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
-import { readConfig, type UpConfig } from '../up/config.js';
+import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { type PartPlan, planParts } from '../up/plan.js';
 import { version } from '../version.js';
+import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
-import { checkGateway } from './network-checks.js';
+import { checkGateway, flagsOfPart } from './network-checks.js';
 
 /** Runs all checks and prints them. @param options.strict warnings count as failures */
 export async function doctor(
@@ -34,7 +36,8 @@ export async function doctor(
     ...(await checkExecutors(executorOf(config, 'ffmpeg')?.env ?? process.env, executorOf(config, 'remotion'))),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
-    ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file)),
+    ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
+    ...(await checkBencher(config ?? checkConfig('', places))),
     checkService(places.mode),
     ...checkHost(host),
     ...checkWatches(config),

@@ -6,8 +6,17 @@ import { lookup } from 'node:dns/promises';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
 import { connectionFailure, requestGateway, routeTo } from '../join/gateway-call.js';
+import type { UpConfig } from '../up/config.js';
+import { planParts } from '../up/plan.js';
 
 const ANSWER_WITHIN_MS = 8_000;
+
+/** The arguments that `up` gives one of its bridges. Empty if it starts none of this name. */
+export function flagsOfPart(config: UpConfig | undefined, name: string): readonly string[] {
+  const parts = config === undefined ? [] : planParts(config, config.log_level, process.env);
+  const args = parts.find((part) => part.name === name)?.args ?? [];
+  return args.slice(args.indexOf('bridge') + 1);
+}
 
 /** Runs the steps. @param gateway undefined when the configuration names none */
 export async function checkGateway(

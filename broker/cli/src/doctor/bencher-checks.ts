@@ -1,0 +1,27 @@
+import { type CheckResult, fail } from '@reelhost/daemon/host-check';
+import { BencherTable } from '../bencher/table.js';
+import type { UpConfig } from '../up/config.js';
+import { planParts } from '../up/plan.js';
+import { checkGateway, flagsOfPart } from './network-checks.js';
+
+/** Server, key and container engine of a Bencher runner, from `[bencher]` or else the variables of `bencher up`. */
+export async function checkBencher(given: UpConfig): Promise<CheckResult[]> {
+  const hasVariables = ['BENCHER_HOST', 'BENCHER_RUNNER', 'BENCHER_RUNNER_KEY'].every((name) => process.env[name]);
+  if (!(given.bencher?.enabled ?? hasVariables)) return [];
+  const bencher = given.bencher ?? BencherTable.safeParse({}).data;
+  if (bencher === undefined) return [fail('bencher', 'BENCHER_HOST is not a plain https:// or http:// URL', null)];
+  const config = { ...given, bencher };
+  const server = await checkGateway(bencher.host, bencher.ca_file, flagsOfPart(config, 'bencher'));
+  const executor = planParts(config, config.log_level, process.env).find(
+    ({ name, isOurs }) => isOurs && name === 'executor benchmark',
+  );
+  const { checkHost } = await import('@reelhost/executor-benchmark/main');
+  return [
+    // The codes of the network checks belong to the gateway, which may be checked too.
+    ...server.map((result) => (result.code === 'runner_key' ? result : { ...result, code: 'bencher' })),
+    // The check of the configuration reports wrong arguments.
+    ...(executor === undefined
+      ? []
+      : await checkHost(executor.env, executor.args.slice(executor.args.indexOf('benchmark') + 1)).catch(() => [])),
+  ];
+}
