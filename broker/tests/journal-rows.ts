@@ -11,7 +11,7 @@ export function finishedJob(
   completedAt: number,
   { sessionId = null, ...more }: Partial<Job & Pick<JobDefinition, 'sessionId'>> = {},
 ): Job {
-  const when = { delayMs: null, runAt: null };
+  const when = { delayMs: null, runAt: null, priority: 0, after: [], needs: null, cwd: null };
   const definition = { task: 't', queue: 'default', maxAttempts: 1, timeoutMs: 30_000, sessionId, ...when };
   const id = `f${seq.toString(16).padStart(31, '0')}`;
   const job = new Job(seq, id, definition, completedAt - 5, '{"n":1.0}', 9);

@@ -101,7 +101,7 @@ export const BROKER_FAILURES = {
   error_too_large: { retryable: false, meaning: 'the error object is over the limit' },
   interrupted_too_often: { retryable: false, meaning: 'the job was cut off as often as is allowed' },
   secrets_lost: { retryable: true, meaning: 'the secrets of the job did not come again after a restart; it never ran' },
-  dependency_failed: { retryable: false, meaning: 'a job in its `after` failed or was cancelled; it never ran' },
+  dependency_failed: { retryable: false, meaning: 'a job that it depends on failed or was cancelled; it never ran' },
 } as const satisfies Record<string, { readonly retryable: boolean; readonly meaning: string }>;
 
 /** A failure type set by the broker. */

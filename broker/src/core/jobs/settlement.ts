@@ -228,8 +228,9 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
 function afterInterruption(core: Core, execution: Execution): Fate {
   const { job, session, idempotent, extension, terms, cause } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
-  if (terms.excused) {
-    if (isRepeatable(execution)) return { to: 'available' };
+  if (terms.excused || execution.isGivenUp) {
+    // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
+    if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
     const text = `${executor} was stopped while the job ran; it is not idempotent and has no retries, so it does not run again`;
     return { to: 'discarded', error: brokerError('executor_lost', text) };
   }

@@ -9,6 +9,8 @@ import type { Timer } from './timers.js';
 
 export class Execution implements StoredExecution {
   terms: ExecutionTerms = NO_TERMS;
+  /** Its executor has reported `interrupted`. */
+  isGivenUp = false;
   /** What happened to its executor, if that is known. It continues "executor NAME". */
   cause: string | null = null;
   /** Whether its executor has reported `started`; not durable. */

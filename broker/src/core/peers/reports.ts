@@ -76,7 +76,7 @@ export function reportInterrupted(core: Core, peer: Peer, request: RequestOf<'in
   peer.refusingUntil = Number.POSITIVE_INFINITY;
   const execution = findEnding(core, peer, request);
   if (execution === null) return;
-  execution.terms = { ...execution.terms, excused: true };
+  execution.isGivenUp = true;
   interrupt(core, execution);
   reply(core, peer, 'accepted', request.request_id, '');
 }
