@@ -24,6 +24,7 @@ export const STATES: Readonly<Record<Machine['state'], string>> = {
   online: 'online',
   paused: 'paused',
   draining: 'takes no new work',
+  quarantined: 'quarantined',
   away: 'away',
 };
 

@@ -7,6 +7,7 @@ import { GatewayClock, systemClock } from './clock.js';
 import { DEFAULT_LIMITS } from './core/limits.js';
 import { FailedOps } from './fleet/failed-ops.js';
 import { FleetWatch } from './fleet/fleet-watch.js';
+import { Health } from './fleet/health.js';
 import { Tally } from './fleet/tally.js';
 import { addressReader } from './http/client-address.js';
 import { Peers } from './http/peers.js';
@@ -44,6 +45,7 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const runners = new Runners();
   const tally = new Tally();
   const failedOps = new FailedOps();
+  const health = new Health({ ...context, runners });
   const watch = new JobWatch(store, clock);
 
   // Three events go to a component that is created later: the database is back, a job is claimed, a session is closed.
@@ -53,12 +55,12 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
 
   const availability = new Availability(database, clock, log, limits, renewAll);
   const assigner = new Assigner({ ...context, runners, availability, jobsInHand: { offer } });
-  const ops = new Ops({ ...context, runners, availability, failedOps, jobsInHand: { completeIsDue } });
-  const jobsInHand = new JobsInHand({ ...context, runners, availability, assigner, ops, watch, tokens, tally });
+  const ops = new Ops({ ...context, runners, availability, failedOps, health, jobsInHand: { completeIsDue } });
+  const jobsInHand = new JobsInHand({ ...context, runners, availability, assigner, ops, watch, tokens, tally, health });
   const renewals = new Renewals({ ...context, runners, availability, jobsInHand });
-  const fleet = new FleetWatch({ ...context, runners, ops, peers, failedOps });
+  const fleet = new FleetWatch({ ...context, runners, ops, peers, health });
 
   const access = { publicUrl, addressOf, fingerprint, pool, tokens, peers };
   const jobs = { assigner, ops, jobsInHand, renewals, watch };
-  return { ...context, ...access, ...jobs, runners, availability, fleet, tally, failedOps };
+  return { ...context, ...access, ...jobs, runners, availability, fleet, tally, failedOps, health };
 }

@@ -2,6 +2,8 @@
  * The fleet as people look at it: what waits, which machines are there, what they do, what failed. A snapshot is made
  * once for all who look. {@link viewOf} cuts it to what one of them has asked for, so that an answer stays small.
  */
+import type { Quarantine } from './quarantine.js';
+import type { Candidate } from './waiting.js';
 
 /** Waiting and held jobs of one type. */
 export interface QueueRow {
@@ -15,10 +17,12 @@ export interface QueueRow {
   readonly unserved: number;
   /** The organisation of some of them, or null. */
   readonly unservedOrg: string | null;
+  /** Why those wait, or null. */
+  readonly unservedWhy: string | null;
 }
 
 /** `draining`: the machine itself takes no new work. `paused`: somebody paused it here. */
-export type MachineState = 'online' | 'paused' | 'draining' | 'away';
+export type MachineState = 'online' | 'paused' | 'draining' | 'quarantined' | 'away';
 
 /** What a machine does for a job. */
 export interface Doing {
@@ -46,6 +50,14 @@ export interface Machine {
   readonly version: string | null;
   /** Whether the gateway gives it no work because it is too old. */
   readonly isOutdated: boolean;
+  /** Also during the trial that follows it. */
+  readonly quarantine: Quarantine<string> | null;
+  /** It is connected, but advertises no job type. */
+  readonly offersNothing: boolean;
+  /** When it last reported that another host uses its identity, if that was within a day. */
+  readonly sharedKeyAt: string | null;
+  readonly ffmpegVersion: string | null;
+  readonly labels: readonly string[];
   readonly jobs: number;
   /** The oldest of its jobs. */
   readonly doing: Doing | null;
@@ -54,6 +66,7 @@ export interface Machine {
 /** A job in the hands of a machine. */
 export interface Work extends Doing {
   readonly jobId: string;
+  readonly name: string | null;
   readonly jobType: string;
   readonly orgId: string;
   readonly executionId: string;
@@ -66,6 +79,7 @@ export interface Work extends Doing {
 /** A job that failed, or that its machine lost; or one of its ops that failed. */
 export interface Failure {
   readonly jobId: string;
+  readonly name: string | null;
   readonly jobType: string;
   readonly orgId: string;
   readonly executionId: string;
@@ -85,6 +99,7 @@ export interface Snapshot {
   readonly machines: readonly Machine[];
   readonly work: readonly Work[];
   readonly failures: readonly Failure[];
+  readonly candidates?: readonly Candidate[];
 }
 
 /** A part of a list, and how long the list is. */
@@ -119,7 +134,7 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     return { total: found.length, list: found.slice(0, most) };
   };
   const { queue, machines, work, failures } = snapshot;
-  const counts = { online: 0, paused: 0, draining: 0, away: 0, waiting: 0, held: 0, slots: 0 };
+  const counts = { online: 0, paused: 0, draining: 0, quarantined: 0, away: 0, waiting: 0, held: 0, slots: 0 };
   for (const { state, slots } of machines) {
     counts[state] += 1;
     if (state === 'online') counts.slots += slots;

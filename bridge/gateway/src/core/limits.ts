@@ -67,6 +67,11 @@ export interface GatewayLimits {
   readonly maxStrangerBytesInAll: number;
   /** An ended job is kept for this time, with its idempotency key. */
   readonly keepJobsMs: number;
+  /** A runner is quarantined when this many different pieces of work fail in a row through its fault. */
+  readonly quarantineAfter: number;
+  /** The first quarantine. Each failed trial doubles it, up to the longest. */
+  readonly quarantineMs: number;
+  readonly longestQuarantineMs: number;
 }
 
 export const DAY_MS = 86_400_000;
@@ -102,4 +107,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   maxBacklogBytesInAll: 512 * 1024 * 1024,
   maxStrangerBytesInAll: 64 * 1024 * 1024,
   keepJobsMs: 90 * DAY_MS,
+  quarantineAfter: 3,
+  quarantineMs: 30_000,
+  longestQuarantineMs: 600_000,
 };

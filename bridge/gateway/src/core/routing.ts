@@ -3,10 +3,11 @@
  * organisation whose `requires` it meets, and only for a free slot. The highest priority goes first, then the oldest
  * job.
  *
- * A lane is all waiting jobs that ask for the same: target, organisation, job type and pinned versions. A lane fits a
- * runner as a whole or not at all, so a claim never reads past jobs that nobody here can do.
+ * A lane is all waiting jobs that ask for the same: target, organisation, job type, requirements and avoided runners.
+ * A lane fits a runner as a whole or not at all, so a claim never reads past jobs that nobody here can do.
  */
-import { type Capabilities, compareVersions } from '@reelhost/reelbolt-protocol';
+import type { Capabilities } from '@reelhost/reelbolt-protocol';
+import { type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
 
 /** Where a job may run. Jobs never change their target. */
 export type Target = 'CloudPool' | 'OrgRunner';
@@ -28,6 +29,8 @@ export interface Lane {
   readonly jobType: string;
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
+  /** Absent if the jobs ask for no more than the specification's pins. */
+  readonly needs?: { readonly requires: Requirements; readonly avoidRunners: readonly string[] };
 }
 
 /** A waiting job. A lower `seq` is older. */
@@ -48,29 +51,46 @@ export interface Taker {
   readonly hasRejected: (jobId: string) => boolean;
 }
 
-/** The first requirement that these capabilities do not meet, or undefined. A null or absent pin requires nothing. */
-export function unmet(
-  job: {
-    readonly jobType: string;
-    readonly requires: { readonly runtimeImageDigest?: unknown; readonly fontsetVersion?: unknown };
-    readonly maxOutputBytes: number;
-  },
-  capabilities: Pick<Capabilities, 'jobTypes' | 'runtimeImageDigest' | 'fontsetVersion' | 'maxOutputBytes'>,
-): string | undefined {
-  if (!capabilities.jobTypes.includes(job.jobType)) return 'jobType';
-  const { runtimeImageDigest: digest, fontsetVersion: fonts } = job.requires;
-  if (typeof digest === 'string' && digest !== capabilities.runtimeImageDigest) return 'runtimeImageDigest';
-  if (typeof fonts === 'string' && compareVersions(capabilities.fontsetVersion, fonts) < 0) return 'fontsetVersion';
-  return capabilities.maxOutputBytes < job.maxOutputBytes ? 'maxOutputBytes' : undefined;
+interface Demand {
+  readonly jobType: string;
+  readonly requires: { readonly [Name in keyof Requirements]?: unknown };
+  readonly maxOutputBytes: number;
+}
+
+type Offer = Pick<Capabilities, 'jobTypes' | 'runtimeImageDigest' | 'fontsetVersion' | 'maxOutputBytes'>;
+
+/** All that these capabilities lack for a job, each as `name: value`. A null or absent pin requires nothing. */
+export function allUnmet({ jobType, requires, maxOutputBytes }: Demand, capabilities: Offer): string[] {
+  if (!capabilities.jobTypes.includes(jobType)) return [`jobType: ${jobType}`];
+  const lacks = unmetRequirements(requires, capabilities);
+  return capabilities.maxOutputBytes < maxOutputBytes ? [...lacks, `maxOutputBytes: ${maxOutputBytes}`] : lacks;
+}
+
+/** The name of the first requirement that these capabilities do not meet, or undefined. */
+export function unmet(job: Demand, capabilities: Offer): string | undefined {
+  return allUnmet(job, capabilities)[0]?.split(':', 1)[0];
 }
 
 /** Whether a runner may take jobs of this lane. */
 export function fitsLane(lane: Lane, { identity, capabilities }: Pick<Taker, 'identity' | 'capabilities'>): boolean {
-  const isItsTarget =
-    identity.kind === 'CloudPool'
-      ? lane.target === 'CloudPool'
-      : lane.target === 'OrgRunner' && lane.orgId === identity.orgId;
-  return isItsTarget && unmet({ jobType: lane.jobType, requires: lane, maxOutputBytes: 0 }, capabilities) === undefined;
+  if (!isOfTarget(lane, identity) || isAvoided(lane, identity)) return false;
+  return allUnmet({ jobType: lane.jobType, requires: requiresOf(lane), maxOutputBytes: 0 }, capabilities).length === 0;
+}
+
+export function isOfTarget({ target, orgId }: Lane, identity: RunnerIdentity): boolean {
+  return identity.kind === 'CloudPool' ? target === 'CloudPool' : target === 'OrgRunner' && orgId === identity.orgId;
+}
+
+export function isAvoided({ needs }: Lane, { runnerId }: RunnerIdentity): boolean {
+  return needs?.avoidRunners.includes(runnerId) === true;
+}
+
+export function requiresOf(lane: Lane): Requirements {
+  return lane.needs?.requires ?? lane;
+}
+
+export function runnerIdOf(runnerKey: string): string {
+  return runnerKey.replace(/^(?:device|pool):/, '');
 }
 
 /** Sorts waiting jobs in the order of their claims. */

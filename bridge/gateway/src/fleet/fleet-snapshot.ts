@@ -1,5 +1,6 @@
 /** Puts together what the database and the gateways know about the fleet. */
 import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reelbolt-protocol';
+import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import {
   type Failure,
   type Machine,
@@ -9,16 +10,20 @@ import {
   short,
   type Work,
 } from '../core/fleet.js';
-import { fitsLane, type RunnerIdentity } from '../core/routing.js';
+import { type Quarantine, slotLimitOf } from '../core/quarantine.js';
+import { fitsLane, runnerIdOf as idOf } from '../core/routing.js';
+import { type Candidate, whyWaiting } from '../core/waiting.js';
 import type { FailedRow, FleetTable, HeldRow, LaneRow, MachineRow, NamedRow } from '../store/fleet.js';
 import type { FailedOp } from './failed-ops.js';
-import type { JobNow, RunnerView } from './views.js';
+import { classOf } from './failure-text.js';
+import { type JobNow, quarantineView, type RunnerView, time } from './views.js';
 
 /** A gateway that is silent for this long has lost its runners. */
 export const GATEWAY_SILENT_MS = 30_000;
 /** Texts of strangers are cut to what a row can show. */
 const NAME_LENGTH = 80;
 const TEXT_LENGTH = 300;
+const MOST_LABELS = 16;
 /** Lanes that are compared with the machines. */
 const MOST_LANES = 500;
 
@@ -26,7 +31,8 @@ const MOST_LANES = 500;
 export interface Sources {
   readonly rows: Awaited<ReturnType<FleetTable['read']>>;
   readonly live: readonly RunnerView[];
-  readonly failedOps: readonly FailedOp[];
+  readonly failedOps: readonly (FailedOp & { readonly fault?: Fault })[];
+  readonly quarantines?: ReadonlyMap<string, Quarantine>;
   readonly minAgentVersion: string | undefined;
   readonly now: number;
 }
@@ -34,14 +40,12 @@ export interface Sources {
 /** A machine with what the queue must know of it. */
 interface Known {
   readonly machine: Machine;
-  readonly identity: RunnerIdentity;
-  readonly capabilities: Capabilities | undefined;
+  /** Undefined while it is not connected. */
+  readonly candidate: Candidate | undefined;
 }
 
-const time = (at: number | null): string | null => (at === null ? null : new Date(at).toISOString());
-const idOf = (runnerKey: string): string => runnerKey.replace(/^(?:device|pool):/, '');
-
-export function snapshotOf({ rows, live, failedOps, minAgentVersion, now }: Sources): Snapshot {
+export function snapshotOf(sources: Sources): Snapshot {
+  const { rows, live, failedOps, now } = sources;
   const runners = new Map(live.map((one) => [`${one.kind === 'Desktop' ? 'device' : 'pool'}:${one.runnerId}`, one]));
   const jobs = new Map(live.flatMap((one) => one.jobs.map((job) => [job.jobId, job])));
   const names = new Map(rows.machines.map(({ runnerKey, name }) => [runnerKey, name ?? idOf(runnerKey)]));
@@ -59,15 +63,20 @@ export function snapshotOf({ rows, live, failedOps, minAgentVersion, now }: Sour
     byMachine.set(runnerKey, [...(byMachine.get(runnerKey) ?? []), work[at] as Work]);
   }
   const machines = rows.machines.map((row) =>
-    machineOf(row, runners.get(row.runnerKey), byMachine.get(row.runnerKey) ?? [], here, minAgentVersion),
+    machineOf(row, runners.get(row.runnerKey), byMachine.get(row.runnerKey) ?? [], here, sources),
   );
+  const candidates = machines.flatMap(({ candidate }) => candidate ?? []);
+  const failedJobs = rows.failed.map((row) => failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey)));
+  const endedItsJob = ({ jobId, op, code }: FailedOp): boolean =>
+    failedJobs.some((job) => job.jobId === jobId && job.op === op && job.code === code);
   return {
-    queue: queueOf(rows.lanes, machines),
+    candidates,
+    queue: queueOf(rows.lanes, candidates),
     machines: machines.map(({ machine }) => machine),
     work,
     failures: [
-      ...rows.failed.map((row) => failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey))),
-      ...failedOps.flatMap((op) => failedOpOf(op, rows.named, nameOf(op.runnerKey))),
+      ...failedJobs,
+      ...failedOps.filter((op) => !endedItsJob(op)).flatMap((op) => failedOpOf(op, rows.named, nameOf(op.runnerKey))),
     ].sort((a, b) => Date.parse(b.at) - Date.parse(a.at)),
   };
 }
@@ -77,51 +86,68 @@ function machineOf(
   live: RunnerView | undefined,
   work: readonly Work[],
   here: ReadonlySet<string>,
-  minAgentVersion: string | undefined,
+  { minAgentVersion, quarantines, now }: Sources,
 ): Known {
   const { runnerKey: key, orgId, connectedAt, seenAt, pausedAt } = row;
   const capabilities =
     live?.capabilities ?? (row.capabilities === null ? undefined : (JSON.parse(row.capabilities) as Capabilities));
   const isHere = here.has(key);
-  const resting: MachineState = pausedAt !== null ? 'paused' : live?.draining === true ? 'draining' : 'online';
+  const quarantine = quarantines?.get(key);
+  const health = quarantine !== undefined && slotLimitOf(quarantine, now) === 0 ? 'quarantined' : 'online';
+  const resting: MachineState = pausedAt !== null ? 'paused' : live?.draining === true ? 'draining' : health;
   const kind = key.startsWith('pool:') ? 'CloudPool' : 'Desktop';
   const version = capabilities?.agentVersion;
   const [first] = work;
-  return {
-    machine: {
-      key,
-      name: short(row.name ?? idOf(key), NAME_LENGTH),
-      kind,
-      orgId,
-      state: isHere ? resting : 'away',
-      isPaused: pausedAt !== null,
-      since: time(isHere ? (pausedAt ?? connectedAt) : seenAt),
-      slots: capabilities?.slots ?? 0,
-      version: version === undefined ? null : short(version, NAME_LENGTH),
-      isOutdated:
-        version !== undefined && minAgentVersion !== undefined && compareVersions(version, minAgentVersion) < 0,
-      jobs: work.length,
-      doing:
-        first === undefined ? null : { state: first.state, op: first.op, stage: first.stage, percent: first.percent },
-    },
+  const machine: Machine = {
+    key,
+    name: short(row.name ?? idOf(key), NAME_LENGTH),
+    kind,
+    orgId,
+    state: isHere ? resting : 'away',
+    isPaused: pausedAt !== null,
+    since: time(isHere ? (pausedAt ?? quarantine?.since ?? connectedAt) : seenAt),
+    slots: capabilities?.slots ?? 0,
+    version: version === undefined ? null : short(version, NAME_LENGTH),
+    isOutdated: version !== undefined && minAgentVersion !== undefined && compareVersions(version, minAgentVersion) < 0,
+    quarantine: quarantineView(quarantine),
+    offersNothing: isHere && capabilities?.jobTypes.length === 0,
+    sharedKeyAt: time(row.sharedKeyAt ?? null),
+    ffmpegVersion: capabilities === undefined ? null : short(capabilities.ffmpegVersion, NAME_LENGTH),
+    labels: (capabilities?.labels ?? []).slice(0, MOST_LABELS).map((label) => short(label, NAME_LENGTH)),
+    jobs: work.length,
+    doing:
+      first === undefined ? null : { state: first.state, op: first.op, stage: first.stage, percent: first.percent },
+  };
+  if (!isHere || capabilities === undefined) return { machine, candidate: undefined };
+  const candidate: Candidate = {
     identity: { key, runnerId: idOf(key), kind, orgId },
     capabilities,
+    obstacle: obstacleOf(machine),
+    freeSlots: live?.freeSlots ?? 0,
+    startedAt:
+      work
+        .flatMap(({ startedAt }) => startedAt ?? [])
+        .sort()
+        .at(-1) ?? null,
   };
+  return { machine, candidate };
 }
 
-function queueOf(rows: readonly LaneRow[], machines: readonly Known[]): QueueRow[] {
-  // Machines of one kind can do the same. There are few kinds, also in a large fleet.
-  const kinds = new Map<string, { identity: RunnerIdentity; capabilities: Capabilities }>();
-  for (const { machine, identity, capabilities } of machines) {
-    if (machine.state !== 'online' || machine.isOutdated || capabilities === undefined) continue;
-    kinds.set(JSON.stringify([identity.kind, identity.orgId, capabilities]), { identity, capabilities });
-  }
+function obstacleOf({ state, quarantine, isOutdated, slots }: Machine): string | undefined {
+  if (state === 'quarantined') return `quarantined (${quarantine?.code})`;
+  if (state !== 'online') return state;
+  if (isOutdated) return 'outdated';
+  return slots === 0 ? 'without slots' : undefined;
+}
+
+function queueOf(rows: readonly LaneRow[], candidates: readonly Candidate[]): QueueRow[] {
+  const ready = candidates.filter(({ obstacle }) => obstacle === undefined);
   const queue = new Map<string, QueueRow>();
   for (const [at, row] of [...rows].sort((a, b) => b.waiting - a.waiting).entries()) {
     const { jobType, target, orgId } = row;
     const id = `${target} ${jobType}`;
     const before = queue.get(id);
-    const isServed = at >= MOST_LANES || row.waiting === 0 || [...kinds.values()].some((kind) => fitsLane(row, kind));
+    const isServed = at >= MOST_LANES || row.waiting === 0 || ready.some((one) => fitsLane(row, one));
     const oldestAt = time(row.oldest);
     queue.set(id, {
       jobType,
@@ -131,6 +157,7 @@ function queueOf(rows: readonly LaneRow[], machines: readonly Known[]): QueueRow
       oldestAt: [before?.oldestAt, oldestAt].filter((one) => typeof one === 'string').sort()[0] ?? null,
       unserved: (before?.unserved ?? 0) + (isServed ? 0 : row.waiting),
       unservedOrg: before?.unservedOrg ?? (isServed ? null : orgId),
+      unservedWhy: before?.unservedWhy ?? (isServed ? null : whyWaiting(row, 0, candidates).message),
     });
   }
   return [...queue.values()];
@@ -143,6 +170,7 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
   const { stage, percent, detail } = progress as { stage?: unknown; percent?: unknown; detail?: unknown };
   return {
     jobId,
+    name: row.name ?? null,
     jobType,
     orgId,
     executionId,
@@ -164,13 +192,14 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
 
 function failureOf(row: FailedRow, machine: string | null): Failure {
   const { id: jobId, jobType, orgId, executionId, finishedAt } = row;
-  const { class: reason, code, message } = objectOf(row.failure);
+  const { class: reason, code, message, op } = objectOf(row.failure);
   return {
     jobId,
+    name: row.name ?? null,
     jobType,
     orgId,
     executionId,
-    op: null,
+    op: typeof op === 'string' ? short(op, NAME_LENGTH) : null,
     machine,
     at: new Date(finishedAt ?? 0).toISOString(),
     reason: reason === 'input' || reason === 'runner' ? reason : 'platform',
@@ -179,21 +208,19 @@ function failureOf(row: FailedRow, machine: string | null): Failure {
   };
 }
 
-/** What the order itself causes: a program that refuses its input, and a request that no machine may obey. */
-const BAD_ORDER = /^(?:exit_|invalid_|unsupported_)|_(?:not_allowed|too_large)$/;
-
 function failedOpOf(
-  { jobId, op, at, code, message }: FailedOp,
+  { jobId, op, at, code, message, fault = faultOf({ code }) }: Sources['failedOps'][number],
   named: readonly NamedRow[],
   machine: string,
 ): Failure[] {
   const job = named.find(({ id }) => id === jobId);
   if (job === undefined) return [];
   const { jobType, orgId, executionId } = job;
-  const reason = BAD_ORDER.test(code) ? 'input' : 'runner';
+  const reason = classOf(fault);
   return [
     {
       jobId,
+      name: job.name ?? null,
       jobType,
       orgId,
       executionId,
@@ -202,7 +229,7 @@ function failedOpOf(
       at,
       reason,
       code: short(code, NAME_LENGTH),
-      message,
+      message: short(message, TEXT_LENGTH),
     },
   ];
 }

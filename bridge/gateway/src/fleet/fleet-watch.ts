@@ -6,11 +6,12 @@
 
 import type { Context } from '../context.js';
 import type { Snapshot } from '../core/fleet.js';
+import type { Candidate } from '../core/waiting.js';
 import type { Peer, Peers } from '../http/peers.js';
 import type { Ops } from '../jobs/ops.js';
 import type { Runners } from '../runners/runners.js';
-import type { FailedOp, FailedOps } from './failed-ops.js';
 import { GATEWAY_SILENT_MS, snapshotOf } from './fleet-snapshot.js';
+import type { Health } from './health.js';
 import { type RunnerView, runnersView } from './views.js';
 
 const KEPT_MS = 1_000;
@@ -22,7 +23,7 @@ interface FleetWatchParts extends Context {
   readonly runners: Runners;
   readonly ops: Ops;
   readonly peers: Peers;
-  readonly failedOps: FailedOps;
+  readonly health: Health;
 }
 
 export class FleetWatch {
@@ -48,38 +49,45 @@ export class FleetWatch {
     return this.#latest;
   }
 
+  /** The runners of all replicas. @throws {DatabaseAway} */
+  async candidates(): Promise<readonly Candidate[]> {
+    return (await this.now()).candidates ?? [];
+  }
+
   /** Somebody has changed something and wants to see it. */
   changed(): void {
     this.#latest = undefined;
   }
 
   async #make(): Promise<Snapshot> {
-    const { store, clock, limits } = this.parts;
+    const { store, clock, limits, health } = this.parts;
     const now = clock.now();
     const peers = await store.fleet.others(store.instance, now - GATEWAY_SILENT_MS);
     const others = await Promise.all(peers.map((peer) => this.#ask(peer)));
-    const live = [...others.flatMap(({ runners }) => runners), ...runnersView(this.parts, undefined, [])];
-    const failedOps = [...others.flatMap((other) => other.failedOps), ...this.parts.failedOps.latest];
+    const live = [...others.flat(), ...runnersView(this.parts, undefined, [])];
+    const failedOps = (await store.failures.latestOps()).map((op) => ({
+      ...op,
+      runnerKey: op.runnerKey ?? '',
+      at: new Date(op.failedAt).toISOString(),
+    }));
     // A runner that has just moved may be in two lists. The later connection counts.
     live.sort((a, b) => Date.parse(a.connectedAt ?? '') - Date.parse(b.connectedAt ?? ''));
     const jobs = failedOps.map(({ jobId }) => jobId);
     const rows = await store.fleet.read(now, jobs);
-    return snapshotOf({ rows, live, failedOps, minAgentVersion: limits.minAgentVersion, now });
+    const { quarantines } = health;
+    return snapshotOf({ rows, live, failedOps, quarantines, minAgentVersion: limits.minAgentVersion, now });
   }
 
-  async #ask(peer: Peer): Promise<{ runners: RunnerView[]; failedOps: readonly FailedOp[] }> {
+  async #ask(peer: Peer): Promise<RunnerView[]> {
     try {
       const response = await this.parts.peers.call(peer, '/runners', {
         signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
       });
-      const { runners = [], failedOps = [] } = (await response.json()) as {
-        runners?: RunnerView[];
-        failedOps?: FailedOp[];
-      };
+      const { runners = [] } = (await response.json()) as { runners?: RunnerView[] };
       // A gateway of an earlier version does not list the jobs.
-      return { runners: runners.filter((runner) => Array.isArray(runner.jobs)), failedOps };
+      return runners.filter((runner) => Array.isArray(runner.jobs));
     } catch {
-      return { runners: [], failedOps: [] };
+      return [];
     }
   }
 }

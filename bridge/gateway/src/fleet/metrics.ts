@@ -74,7 +74,7 @@ export async function metricsText(
 ): Promise<string> {
   const snapshot = await fleet.now();
   const queue = queueSamples(snapshot, clock.now());
-  const { online, paused, draining, away } = viewOf(snapshot, { find: '', most: 0 }).counts;
+  const { online, paused, draining, quarantined, away } = viewOf(snapshot, { find: '', most: 0 }).counts;
   const own = (kind: string) => runners.all.filter(({ welcomed }) => welcomed?.identity.kind === kind);
   const free = (kind: string): number => own(kind).reduce((sum, { freeSlots }) => sum + freeSlots, 0);
   const sessions = runners.held.filter(({ held }) => held.sessionId !== undefined).length;
@@ -100,6 +100,7 @@ export async function metricsText(
       [{ state: 'online' }, online],
       [{ state: 'paused' }, paused],
       [{ state: 'draining' }, draining],
+      [{ state: 'quarantined' }, quarantined],
       [{ state: 'away' }, away],
     ]),
     series('reelhost_gateway_sessions', 'gauge', 'Open sessions of the runners connected here.', [[{}, sessions]]),

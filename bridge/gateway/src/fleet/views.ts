@@ -3,7 +3,9 @@
  * from the job record; a runner's own figures are marked as claims.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
-import { type Lane, type RunnerIdentity, unmet } from '../core/routing.js';
+import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
+import type { Quarantine } from '../core/quarantine.js';
+import { type Lane, type RunnerIdentity, runnerIdOf, unmet } from '../core/routing.js';
 import type { Ops } from '../jobs/ops.js';
 import type { Connection } from '../runners/connection.js';
 import type { Held, Runners } from '../runners/runners.js';
@@ -13,11 +15,19 @@ import type { Job } from '../store/rows.js';
 export const time = (at: number | null): string | null => (at === null ? null : new Date(at).toISOString());
 const parsed = (text: string | null | undefined): unknown => (text == null ? null : JSON.parse(text));
 
+export function quarantineView(quarantine: Quarantine | undefined): Quarantine<string> | null {
+  if (quarantine === undefined) return null;
+  const { since, until } = quarantine;
+  return { ...quarantine, since: new Date(since).toISOString(), until: new Date(until).toISOString() };
+}
+
 /** One job for the engine. `sessionId` appears when the job has one. */
 export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   const held = runners.ofJob(job.id)?.held;
+  const requires = parsed(job.requires) as object;
   return {
     id: job.id,
+    name: job.name ?? null,
     state: job.state,
     sessionId: job.sessionId ?? undefined,
     jobType: job.jobType,
@@ -29,12 +39,16 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
     purpose: job.purpose,
     idempotencyKey: job.idempotencyKey,
     priority: job.priority,
+    requires,
+    uncheckedRequires: uncheckedRequirements(requires),
+    avoidRunners: parsed(job.avoidRunners) ?? [],
+    abandonAfterSec: job.abandonAfterSec ?? null,
     attempt: job.attempt,
     maxAttempts: job.maxAttempts,
     leaseEpoch: job.leaseEpoch,
     leaseExpiresAt: time(job.leaseExpiresAt),
     timeoutSec: job.timeoutSec,
-    runnerId: job.runnerKey?.replace(/^(device|pool):/, '') ?? null,
+    runnerId: job.runnerKey === null ? null : runnerIdOf(job.runnerKey),
     runnerConnected: job.runnerKey !== null && runners.ofKey(job.runnerKey) !== undefined,
     createdAt: time(job.createdAt),
     startedAt: time(job.startedAt),
@@ -66,21 +80,23 @@ export interface RunnerView {
   readonly freeSlots: number;
   readonly draining: boolean;
   readonly paused: boolean;
+  readonly quarantined: boolean;
   readonly connectedAt: string | null;
   readonly capabilities: Capabilities;
   readonly jobs: readonly JobNow[];
 }
 
-function jobNow({ hold, sessionId, progress }: Held, ops: Ops): JobNow {
+function jobNow({ hold, sessionId, progress, answered }: Held, ops: Ops): JobNow {
   const running = sessionId === undefined ? undefined : ops.running(sessionId);
   const latest = parsed(progress) as (JobNow['progress'] & { opId?: string }) | null;
   const isOfOp = running === undefined || latest?.opId === undefined || latest.opId === running.opId;
+  const isStale = answered !== undefined && (progress === answered.progress || latest?.opId === answered.opId);
   return {
     jobId: hold.jobId,
     sessionId: sessionId ?? null,
     op: running?.op ?? null,
     opId: running?.opId ?? null,
-    progress: isOfOp ? latest : null,
+    progress: isOfOp && !isStale ? latest : null,
   };
 }
 
@@ -107,7 +123,7 @@ export function runnersView(
     return [
       {
         ...{ runnerId, kind, orgId, slots, freeSlots, draining: isDraining, paused: isPaused },
-        ...{ connectedAt: time(since), capabilities, jobs },
+        ...{ quarantined: connection.slotLimit === 0, connectedAt: time(since), capabilities, jobs },
       },
     ];
   });
@@ -146,7 +162,7 @@ export function scalingView(depths: readonly LaneDepth[], runners: Runners, buff
     running,
     buffer,
     connectedCloudPool: workers.length,
-    availableCloudPool: workers.filter((one) => !isResting(one) && !without(one)).length,
+    availableCloudPool: workers.filter((one) => !isResting(one) && !without(one) && one.slotLimit !== 0).length,
     freeSlotsCloudPool: sum(workers, ({ freeSlots }) => freeSlots),
     freeSlotsOrgRunner: sum(all.filter(isKind('Desktop')), ({ freeSlots }) => freeSlots),
     runnersWithoutJobTypes: all.filter(without).length,

@@ -8,6 +8,7 @@ import { MOST_ROWS, type Question, USUAL_ROWS, viewOf } from '../core/fleet.js';
 import { isTerminal } from '../core/transitions.js';
 import type { FailedOps } from '../fleet/failed-ops.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
+import type { Health } from '../fleet/health.js';
 import { jobView, runnersView, scalingView } from '../fleet/views.js';
 import type { Assigner } from '../jobs/assigner.js';
 import { jobRequestOf, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
@@ -17,8 +18,10 @@ import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
 import type { OpAsk, OpOutcome } from '../jobs/ops.js';
 import { listDevices, revokeDevice } from '../pairing/devices-api.js';
 import { type InviteParts, invite } from '../pairing/pairing.js';
+import type { NewFailure } from '../store/failures.js';
 import type { Job } from '../store/rows.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from './http-answer.js';
+import { jobDetail, keepAlive, listJobs, previewRouting, reportOf } from './jobs-api.js';
 
 const LONGEST_WAIT_MS = 60_000;
 
@@ -28,6 +31,7 @@ export interface ApiParts extends ForwardingParts, InviteParts {
   readonly jobsInHand: JobsInHand;
   readonly fleet: FleetWatch;
   readonly failedOps: FailedOps;
+  readonly health: Health;
 }
 
 /** Handles a request under `/internal/v1` whose token was checked. @throws {HttpError} */
@@ -36,7 +40,11 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
   const job = /^\/jobs\/([^/]+)$/.exec(path)?.[1];
   const session = /^\/sessions\/([^/]+)\/ops$/.exec(path)?.[1];
   const device = /^\/devices\/([^/]+)$/.exec(path)?.[1];
-  if (path === '/jobs') return method === 'POST' ? await create(parts, request) : notAllowed('POST');
+  if (path === '/jobs') {
+    if (method === 'GET') return await listJobs(parts, request.query);
+    return method === 'POST' ? await create(parts, request) : notAllowed('GET, POST');
+  }
+  if (path === '/jobs/keepalive') return method === 'POST' ? await keepAlive(parts, request) : notAllowed('POST');
   if (job !== undefined) {
     if (method === 'GET') return await read(parts, job, request);
     return method === 'DELETE' ? await cancel(parts, job) : notAllowed('GET, DELETE');
@@ -52,6 +60,12 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
     if (method !== 'PUT' && method !== 'DELETE') return notAllowed('PUT, DELETE');
     return await pause(parts, paused, method === 'PUT');
   }
+  const released = /^\/runners\/([^/]+)\/quarantine$/.exec(path)?.[1];
+  if (released !== undefined) return method === 'DELETE' ? await release(parts, released) : notAllowed('DELETE');
+  const failed = /^\/jobs\/([^/]+)\/fail$/.exec(path)?.[1];
+  if (failed !== undefined)
+    return method === 'POST' ? await cancel(parts, failed, reportOf(request)) : notAllowed('POST');
+  if (path === '/routing') return method === 'POST' ? await previewRouting(parts, request) : notAllowed('POST');
   if (path === '/fleet') return method === 'GET' ? await fleet(parts, request.query) : notAllowed('GET');
   if (path === '/runners') return method === 'GET' ? runners(parts, request.query) : notAllowed('GET');
   if (path === '/scaling') return method === 'GET' ? await scaling(parts) : notAllowed('GET');
@@ -71,7 +85,7 @@ async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer
     log('info', 'job.created', { jobId: job.id });
     assigner.waits(job.lane);
     void assigner.assign();
-  }
+  } else if (job.abandonAfterSec != null) await store.jobs.keepAlive([job.id], clock.now());
   return json(created ? 201 : 200, jobView(job, runners));
 }
 
@@ -84,26 +98,30 @@ function waitMsOf(text: string | null): number {
 }
 
 async function read(parts: ApiParts, jobId: string, { query, signal }: HttpRequest): Promise<HttpAnswer> {
-  const { store, clock, watch, runners } = parts;
+  const { store, clock, watch } = parts;
+  const goal = query.get('until') ?? 'finished';
+  if (goal !== 'started' && goal !== 'finished')
+    throw new HttpError(400, 'bad_request', 'until must be started or finished');
   const until = clock.now() + waitMsOf(query.get('wait'));
   for (;;) {
     // Listen first: the job may end between the look and the wait.
-    const change = clock.now() < until ? watch.change(jobId, until) : undefined;
-    const job = known(await store.jobs.read(jobId));
-    if (change === undefined || isTerminal(job.state)) return json(200, jobView(job, runners));
+    const change = clock.now() < until ? watch.change(jobId, until, goal === 'started') : undefined;
+    const job = known(await store.jobs.readDetailed(jobId));
+    const isReached = isTerminal(job.state) || (goal === 'started' && job.state === 'Running');
+    if (change === undefined || isReached) return await jobDetail(parts, job);
     await change;
     if (clock.isStopped) throw new HttpError(503, 'gateway_stopping', 'the gateway is going away');
     if (signal.aborted) return json(200, {});
   }
 }
 
-function known(job: Job | undefined): Job {
+function known<T extends Job>(job: T | undefined): T {
   if (job === undefined) throw new HttpError(404, 'job_not_found', 'there is no such job');
   return job;
 }
 
-async function cancel({ jobsInHand, runners }: ApiParts, jobId: string): Promise<HttpAnswer> {
-  const job = known(await jobsInHand.cancel(jobId, 'user', 'cancelled'));
+async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?: NewFailure): Promise<HttpAnswer> {
+  const job = known(await jobsInHand.cancel(jobId, 'user', failure === undefined ? 'cancelled' : 'failed', failure));
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 
@@ -118,13 +136,23 @@ async function endExecution({ store, clock }: ApiParts, name: string): Promise<H
 async function pause(parts: ApiParts, name: string, isPaused: boolean): Promise<HttpAnswer> {
   const { store, clock, runners, assigner, fleet: watch } = parts;
   const runner = textOfPath(name);
-  if (!(await store.fleet.pause(runner, isPaused ? clock.now() : null))) {
-    throw new HttpError(404, 'runner_not_found', 'no runner of this name; it begins with device: or pool:');
-  }
+  if (!(await store.fleet.pause(runner, isPaused ? clock.now() : null))) throw noSuchRunner();
   runners.pause(await store.fleet.paused());
   watch.changed();
   if (!isPaused) void assigner.assign();
   return json(200, { runner, paused: isPaused });
+}
+
+async function release({ health, assigner, fleet: watch }: ApiParts, name: string): Promise<HttpAnswer> {
+  const runner = textOfPath(name);
+  if (!(await health.release(runner))) throw noSuchRunner();
+  watch.changed();
+  void assigner.assign();
+  return json(200, { runner, quarantined: false });
+}
+
+function noSuchRunner(): HttpError {
+  return new HttpError(404, 'runner_not_found', 'no runner of this name; it begins with device: or pool:');
 }
 
 async function fleet(parts: ApiParts, query: URLSearchParams): Promise<HttpAnswer> {

@@ -12,6 +12,7 @@ import {
   MAX_SESSION_SEC,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
+import { malformedRequirement, REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';
 import type { GatewayLimits } from '../core/limits.js';
 import type { Lane, Target } from '../core/routing.js';
 import { HttpError, type HttpRequest } from '../http/http-answer.js';
@@ -30,6 +31,8 @@ const OUTPUT_CAPS: Readonly<Record<string, number>> = {
 
 export { UNSTORABLE };
 
+const MAX_AVOIDED = 32;
+const MAX_ABANDON_SEC = 86_400;
 const SMALL_SPEC = 100_000;
 /** As long as the longest token: its claims hold an organisation of 256 characters. */
 const LONGEST_TOKEN = 'x'.repeat(2_048);
@@ -56,8 +59,9 @@ export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: n
   if (timeoutSec === 0) throw bad('timeoutSec must be at least 1');
   const isGiven = Object.keys(objectOf(body, 'spec')).length > 0;
   const spec = (isGiven ? request.memberText('spec') : undefined) ?? defaultSpec(jobType, executionId, stepId);
-  const requires = objectOf(body, 'requires');
-  const lane = laneOf(targetOf(body), textOf(body, 'orgId'), jobType, requires);
+  const { lane, requires, maxOutputBytes } = demandOf(body, targetOf(body));
+  const abandonAfterSec = body['abandonAfterSec'] == null ? null : wholeOf(body, 'abandonAfterSec', 0, MAX_ABANDON_SEC);
+  if (abandonAfterSec === 0) throw bad('abandonAfterSec must be at least 1');
   const job: NewJob = {
     id: randomUUID(),
     idempotencyKey,
@@ -71,13 +75,16 @@ export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: n
     orgId: lane.orgId,
     priority: priorityOf(body),
     timeoutSec,
-    maxOutputBytes: wholeOf(own, 'maxOutputBytes', OUTPUT_CAPS[jobType] ?? 4 * GIB, Number.MAX_SAFE_INTEGER),
+    maxOutputBytes,
     idleTimeoutSec: Math.max(1, wholeOf(own, 'idleTimeoutSec', DEFAULT_IDLE_TIMEOUT_SEC, MAX_SESSION_SEC)),
     isOneShot: limits.oneShotJobTypes.includes(jobType) ? 1 : 0,
     maxAttempts: limits.maxAttempts,
     createdAt: now,
     requires: JSON.stringify(requires),
     spec,
+    name: body['name'] == null ? null : textOf(body, 'name'),
+    avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
+    abandonAfterSec,
   };
   // All other fields were checked above, so nothing else can keep the assign from being sent.
   const isPlain = job.requires === '{}' && spec.length < SMALL_SPEC;
@@ -94,7 +101,25 @@ export function requireSendable(draft: Draft): void {
   throw new HttpError(413, 'body_too_large', remedy);
 }
 
-function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject): Lane {
+/** The part of a request that decides which runners match. @throws {HttpError} 400 */
+export function demandOf(
+  body: JsonObject,
+  target: Target,
+): { lane: Lane; requires: JsonObject; maxOutputBytes: number } {
+  const jobType = textOf(body, 'jobType');
+  const requires = objectOf(body, 'requires');
+  const flaw = malformedRequirement(requires);
+  if (flaw !== undefined) throw bad(flaw);
+  const avoided = body['avoidRunners'] == null ? [] : textsOf(body, 'avoidRunners', MAX_AVOIDED);
+  const cap = OUTPUT_CAPS[jobType] ?? 4 * GIB;
+  return {
+    lane: laneOf(target, textOf(body, 'orgId'), jobType, requires, avoided),
+    requires,
+    maxOutputBytes: wholeOf(objectOf(body, 'limits'), 'maxOutputBytes', cap, Number.MAX_SAFE_INTEGER),
+  };
+}
+
+function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {
   const pinned = (name: string): string | null => (typeof requires[name] === 'string' ? requires[name] : null);
   const lane = {
     target,
@@ -103,8 +128,19 @@ function laneOf(target: Target, orgId: string, jobType: string, requires: JsonOb
     runtimeImageDigest: pinned('runtimeImageDigest'),
     fontsetVersion: pinned('fontsetVersion'),
   };
-  const id = hash('sha256', JSON.stringify(lane), 'base64url').slice(0, 22);
-  return { id, ...lane };
+  const checked = REQUIREMENT_NAMES.filter((name) => requires[name] != null);
+  const sorted = (list: readonly string[]): string[] => [...new Set(list)].sort();
+  const entries = checked.map((name) => [
+    name,
+    Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
+  ]);
+  // Lanes with pins alone keep the ids under which they are stored.
+  const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
+  const whole = isPlain
+    ? lane
+    : { ...lane, needs: { requires: Object.fromEntries(entries), avoidRunners: sorted(avoided) } };
+  const id = hash('sha256', JSON.stringify(whole), 'base64url').slice(0, 22);
+  return { id, ...whole };
 }
 
 function defaultSpec(jobType: string, executionId: string, stepId: string): string {
@@ -125,6 +161,14 @@ export function textOf(body: JsonObject, name: string): string {
   if (typeof value !== 'string' || value === '' || value.length > 256 || UNSTORABLE.test(value))
     throw bad(`${name} must be a text of 1 to 256 characters`);
   return value;
+}
+
+/** A member that is a list of texts. @throws {HttpError} 400 */
+export function textsOf(body: JsonObject, name: string, most: number): string[] {
+  const list = body[name];
+  if (!Array.isArray(list) || list.length > most) throw bad(`${name} must be a list of at most ${most} texts`);
+  const each = `each of ${name}`;
+  return list.map((value: unknown) => textOf({ [each]: value }, each));
 }
 
 function wholeOf(body: JsonObject, name: string, otherwise: number, most: number): number {

@@ -1,9 +1,12 @@
 /**
- * Requests that wait for the end of a job. They hear at once what happens here. Jobs that end through another gateway
+ * Requests that wait for the start or the end of a job. They hear at once what happens here. Jobs that end through another gateway
  * are looked up together, once a second.
  */
 import type { GatewayClock } from '../clock.js';
 import type { Store } from '../store/store.js';
+
+/** Marks the keys of requests that also wait for the start. */
+const START = 'start/';
 
 export class JobWatch {
   readonly #waiting = new Map<string, Set<() => void>>();
@@ -14,14 +17,15 @@ export class JobWatch {
   ) {}
 
   /** Resolves at the next change of a job, at `until`, or when the gateway stops. */
-  async change(jobId: string, until: number): Promise<void> {
+  async change(jobId: string, until: number, orStart = false): Promise<void> {
+    const key = orStart ? START + jobId : jobId;
     await new Promise<void>((resolve) => {
-      const waiting = this.#waiting.get(jobId) ?? new Set();
-      this.#waiting.set(jobId, waiting);
+      const waiting = this.#waiting.get(key) ?? new Set();
+      this.#waiting.set(key, waiting);
       const done = (): void => {
         stopTimer();
         waiting.delete(done);
-        if (waiting.size === 0 && this.#waiting.get(jobId) === waiting) this.#waiting.delete(jobId);
+        if (waiting.size === 0 && this.#waiting.get(key) === waiting) this.#waiting.delete(key);
         resolve();
       };
       const stopTimer = this.clock.at(until, done);
@@ -30,16 +34,28 @@ export class JobWatch {
   }
 
   changed(jobId: string): void {
-    for (const done of [...(this.#waiting.get(jobId) ?? [])]) done();
+    this.#wake(jobId);
+    this.started(jobId);
   }
 
-  /** Looks for jobs that ended elsewhere. */
+  started(jobId: string): void {
+    this.#wake(START + jobId);
+  }
+
+  /** Looks for jobs that started or ended elsewhere. */
   async look(): Promise<void> {
-    if (this.#waiting.size === 0) return;
-    for (const jobId of await this.store.jobs.ended([...this.#waiting.keys()])) this.changed(jobId);
+    const keys = [...this.#waiting.keys()];
+    const ends = keys.filter((key) => !key.startsWith(START));
+    const starts = keys.filter((key) => key.startsWith(START)).map((key) => key.slice(START.length));
+    if (ends.length > 0) for (const jobId of await this.store.jobs.ended(ends)) this.changed(jobId);
+    if (starts.length > 0) for (const jobId of await this.store.jobs.ended(starts, true)) this.started(jobId);
   }
 
   stop(): void {
-    for (const jobId of [...this.#waiting.keys()]) this.changed(jobId);
+    for (const key of [...this.#waiting.keys()]) this.#wake(key);
+  }
+
+  #wake(key: string): void {
+    for (const done of [...(this.#waiting.get(key) ?? [])]) done();
   }
 }

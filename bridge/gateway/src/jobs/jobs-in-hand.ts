@@ -6,10 +6,12 @@ import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
 import type { JobTokens } from '../auth/tokens.js';
 import type { Context } from '../context.js';
 import { isTerminal } from '../core/transitions.js';
+import type { Health } from '../fleet/health.js';
 import type { EndReason, Tally } from '../fleet/tally.js';
 import type { Connection } from '../runners/connection.js';
 import type { Held, Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
+import type { NewFailure } from '../store/failures.js';
 import type { Listed, Resumed } from '../store/links.js';
 import type { CancelReason, Job, Moved, Offered } from '../store/rows.js';
 import type { Assigner } from './assigner.js';
@@ -27,6 +29,7 @@ interface JobsInHandParts extends Context {
   readonly watch: JobWatch;
   readonly tokens: JobTokens;
   readonly tally: Tally;
+  readonly health: Health;
 }
 
 export class JobsInHand {
@@ -103,14 +106,14 @@ export class JobsInHand {
     if (isOverdue(job, clock.now())) this.left(await store.jobs.expire(jobId, clock.now()));
   }
 
-  /** Cancels a job, wherever its runner is connected. */
-  async cancel(jobId: string, reason: CancelReason, why: string): Promise<Job | undefined> {
+  /** Cancels a job, wherever its runner is connected. With `failure` it ends as Failed. */
+  async cancel(jobId: string, reason: CancelReason, why: string, failure?: NewFailure): Promise<Job | undefined> {
     const { store, clock, limits, tally, watch } = this.parts;
     const now = clock.now();
-    const job = await store.jobs.cancel(jobId, { reason, why, deadline: now + limits.cancelGraceMs }, now);
+    const job = await store.jobs.cancel(jobId, { reason, why, deadline: now + limits.cancelGraceMs }, now, failure);
     if (job === undefined) return undefined;
     if (isTerminal(job.state)) {
-      if (job.finishedAt === now) tally.moved(job.state);
+      if (job.finishedAt === now) tally.moved(job.state, failureClassOf(job));
       watch.changed(jobId);
     } else this.tellCancelled(jobId, job.cancelReason ?? reason, job.cancelDeadline);
     return job;
@@ -135,14 +138,18 @@ export class JobsInHand {
   }
 
   /**
-   * These jobs have left their runners' hands. With `tell`, connected runners are told to stop. `reason` is the class of
-   * the failure, if the runner named one.
+   * These jobs have left their runners' hands. With `tell`, connected runners are told to stop. `reason` overrides the
+   * class of the stored failure.
    */
   left(moved: readonly Moved[], tell?: CancelReason, reason?: EndReason): void {
-    const { runners, ops, watch, assigner, clock, limits, log, tally } = this.parts;
-    for (const { id, state, lane } of moved) {
+    const { runners, ops, watch, assigner, clock, limits, log, tally, health, availability } = this.parts;
+    for (const job of moved) {
+      const { id, state, lane } = job;
       log('info', 'job.moved', { jobId: id, to: state });
-      tally.moved(state, reason);
+      tally.moved(state, reason ?? failureClassOf(job));
+      if (state === 'Succeeded' && health.isAffectedBy(job)) {
+        availability.inBackground('health', () => health.jobSucceeded(job).then(() => assigner.assign()));
+      }
       const inHand = runners.drop(id);
       if (inHand !== undefined) {
         const { connection, held } = inHand;
@@ -183,6 +190,10 @@ export class JobsInHand {
   #atDeadline(at: number): void {
     this.parts.clock.at(at, () => this.passDeadlines());
   }
+}
+
+function failureClassOf({ failure }: Moved): EndReason | undefined {
+  return failure == null ? undefined : (JSON.parse(failure) as { class: EndReason }).class;
 }
 
 /** Whether a lease is over, but the job has not ended yet. */

@@ -9,6 +9,8 @@ import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
 import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
 import type { FailedOps } from '../fleet/failed-ops.js';
+import { failureOfOp } from '../fleet/failure-text.js';
+import type { Health } from '../fleet/health.js';
 import type { Held, Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { UNSTORABLE } from '../store/database.js';
@@ -49,6 +51,7 @@ interface OpsParts extends Context {
   readonly runners: Runners;
   readonly availability: Availability;
   readonly failedOps: FailedOps;
+  readonly health: Health;
   readonly jobsInHand: { completeIsDue(at: number): void };
 }
 
@@ -92,7 +95,7 @@ export class Ops {
     held: Held,
     { sessionId, payload, resultText }: RunnerMessage & { type: 'op.response' },
   ): Promise<boolean> {
-    const { store, clock, limits, jobsInHand, runners, failedOps } = this.parts;
+    const { store, clock, limits, jobsInHand, runners, failedOps, health } = this.parts;
     if (held.sessionId !== sessionId || held.state !== 'running') return true;
     // No op has such an id. PostgreSQL would refuse it, and whatever is written together with it.
     if (UNSTORABLE.test(payload.opId)) return true;
@@ -100,7 +103,11 @@ export class Ops {
     const isAwaited = pending?.opId === payload.opId;
     const now = clock.now();
     if (!(await store.sessions.endOp(held.hold, sessionId, payload.opId, now))) return !isAwaited || held.isCancelled;
+    held.answered = { opId: payload.opId, progress: held.progress };
     if (pending === undefined || !isAwaited) return true;
+    const failure = failureOfOp(pending.op, payload);
+    if (failure !== undefined) await health.failed(held.hold, failure);
+    if (payload.ok) await health.opSucceeded(held.hold.jobId, pending.op);
     const runnerKey = runners.ofSession(sessionId)?.connection.welcomed?.identity.key ?? '';
     failedOps.note({ jobId: held.hold.jobId, runnerKey, op: pending.op }, payload, now);
     if (pending.op === 'close' && payload.ok) {

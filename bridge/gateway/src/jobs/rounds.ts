@@ -6,6 +6,8 @@
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
+import { DAY_MS } from '../core/limits.js';
+import type { Health } from '../fleet/health.js';
 import type { Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
@@ -16,6 +18,8 @@ import type { JobsInHand } from './jobs-in-hand.js';
 import type { Ops } from './ops.js';
 
 const LOOK_EVERY_MS = 1_000;
+/** A gap this long between two rounds means that the process was stalled or suspended. */
+const STALL_MS = 5_000;
 /** The removal of old jobs rests three times as long as it works, so that others have their turn. */
 const REST = 3;
 const SHORTEST_REST_MS = 5;
@@ -28,10 +32,14 @@ interface RoundsParts extends Context {
   readonly watch: JobWatch;
   readonly jobsInHand: JobsInHand;
   readonly pool: PoolCredentials;
+  readonly health: Health;
 }
 
 export class Rounds {
   #isRemoving = false;
+  #lastRoundAt = Number.NEGATIVE_INFINITY;
+  /** Since then this gateway could record keepalives without a break. */
+  #reachableSince = 0;
 
   constructor(
     private readonly parts: RoundsParts,
@@ -58,10 +66,18 @@ export class Rounds {
     });
   }
 
+  #noteOutage(): void {
+    const now = this.parts.clock.now();
+    if (this.parts.availability.isCalm || now - this.#lastRoundAt > STALL_MS) this.#reachableSince = now;
+    this.#lastRoundAt = now;
+  }
+
   async #look(): Promise<void> {
-    const { assigner, ops, watch, store, jobsInHand, runners } = this.parts;
+    const { assigner, ops, watch, store, jobsInHand, runners, health } = this.parts;
+    this.#noteOutage();
     await this.#unlessAway(async () => {
       runners.pause(await store.fleet.paused());
+      await health.look();
       await assigner.look();
       await ops.lookForRunners();
       await watch.look();
@@ -74,6 +90,7 @@ export class Rounds {
 
   async #reap(): Promise<void> {
     const { store, clock, limits, jobsInHand, availability, runners } = this.parts;
+    this.#noteOutage();
     this.tidy();
     this.#readPoolCredentials();
     await this.#unlessAway(async () => {
@@ -94,6 +111,8 @@ export class Rounds {
       } else if (unguardedMs !== undefined) {
         jobsInHand.left(await store.jobs.reap(now, limits.cancelGraceMs), 'lease_lost');
         jobsInHand.left(await store.jobs.passDeadlines(now));
+        jobsInHand.left(await store.jobs.abandon(now, this.#reachableSince, limits.cancelGraceMs));
+        await store.failures.expireStrikes(now - DAY_MS);
         await store.duties.tidy(now, NONCE_KEPT_MS);
         void this.#removeEnded();
       }

@@ -27,7 +27,9 @@ const HEADERS = {
   'Cross-Origin-Opener-Policy': 'same-origin',
 };
 /** What the page may do, as method and path of the internal API. */
-const ALLOWED = /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/pause|DELETE \/devices\/[^/]+)$/;
+const ALLOWED =
+  /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/(?:pause|quarantine)|DELETE \/devices\/[^/]+)$/;
+const READABLE = /^\/page\/api\/jobs(?:\/[^/]+)?$/;
 const API = '/page/api';
 const MOST_VIEWERS = 100;
 const LOGIN_BYTES = 4_096;
@@ -96,6 +98,11 @@ export function pageOf(parts: PageParts, token: string): Mount {
     const [path = '', query] = (request.url ?? '/').split(/\?(.*)/s);
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       return writeAnswer(response, await change(request, response, path));
+    }
+    if (READABLE.test(path)) {
+      await requireSession(request);
+      const read = await readRequest(request, response, LOGIN_BYTES);
+      return writeAnswer(response, await internalRoute(parts, read, path.slice(API.length)));
     }
     request.resume();
     if (Object.hasOwn(TYPES, path)) return file(path, response);

@@ -4,18 +4,20 @@
  */
 
 import type { Context } from '../context.js';
-import { time } from '../fleet/views.js';
+import type { Health } from '../fleet/health.js';
+import { quarantineView, time } from '../fleet/views.js';
 import { type HttpAnswer, HttpError, json, textOfPath } from '../http/http-answer.js';
 import type { JobsInHand } from '../jobs/jobs-in-hand.js';
 import type { PairedDevice } from '../store/devices.js';
 
 interface DevicesParts extends Context {
   readonly jobsInHand: JobsInHand;
+  readonly health: Health;
 }
 
 /** `GET /devices` */
-export async function listDevices({ store, clock }: DevicesParts): Promise<HttpAnswer> {
-  return json(200, { devices: (await store.devices.list(clock.now())).map(deviceView) });
+export async function listDevices({ store, clock, health }: DevicesParts): Promise<HttpAnswer> {
+  return json(200, { devices: (await store.devices.list(clock.now())).map((device) => deviceView(device, health)) });
 }
 
 /** `DELETE /devices/{id}`. The device stays in the list, and its key opens nothing any more. */
@@ -23,7 +25,7 @@ export async function revokeDevice(parts: DevicesParts, encodedId: string): Prom
   const id = textOfPath(encodedId);
   if (!(await revoke(parts, id))) throw new HttpError(404, 'device_not_found', 'there is no such device');
   const [device] = await parts.store.devices.list(parts.clock.now(), id);
-  return json(200, device === undefined ? {} : deviceView(device));
+  return json(200, device === undefined ? {} : deviceView(device, parts.health));
 }
 
 /** Revokes a device: cancels, bye, 4401. Other gateways do the same within seconds. False if it is unknown. */
@@ -33,7 +35,8 @@ export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: str
   return isKnown;
 }
 
-function deviceView({ deviceId, name, orgId, pairedAt, revokedAt, isConnected, lastSeenAt }: PairedDevice): object {
+function deviceView(device: PairedDevice, { quarantines }: Health): object {
+  const { deviceId, name, orgId, pairedAt, revokedAt, isConnected, lastSeenAt, sharedKeyAt } = device;
   return {
     deviceId,
     name,
@@ -42,5 +45,7 @@ function deviceView({ deviceId, name, orgId, pairedAt, revokedAt, isConnected, l
     revokedAt: time(revokedAt),
     connected: isConnected && revokedAt === null,
     lastSeenAt: time(lastSeenAt),
+    sharedKeyAt: time(sharedKeyAt),
+    quarantine: quarantineView(quarantines.get(`device:${deviceId}`)),
   };
 }

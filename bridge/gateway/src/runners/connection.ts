@@ -81,6 +81,8 @@ export interface Held {
   isCancelled: boolean;
   /** The latest progress as JSON text. The next renewal takes it along. */
   progress: string | undefined;
+  /** The op that ended last, and the progress at that moment. */
+  answered?: { readonly opId: string; readonly progress: string | undefined };
 }
 
 /** Frames that wait for their turn. At the first number the gateway stops reading, at the second it goes on. */
@@ -111,6 +113,8 @@ export class Connection implements ChannelListener, Speaker {
   isDraining = false;
   /** Somebody paused this runner. It is not told, because a drain would end a pool worker for good. */
   isPaused = false;
+  /** 0 in quarantine, 1 on trial. */
+  slotLimit: number | undefined;
   saidBye = false;
   /** Ends when all heartbeats so far have their answer. */
   answers = NOTHING;
@@ -190,7 +194,8 @@ export class Connection implements ChannelListener, Speaker {
     if (welcomed === undefined || this.isOver || this.saidBye) return 0;
     if (this.isDraining || this.isPaused) return 0;
     if (welcomed.capabilities.jobTypes.length === 0) return 0;
-    const unused = welcomed.capabilities.slots - this.held.size;
+    const { slots } = welcomed.capabilities;
+    const unused = Math.min(slots, this.slotLimit ?? slots) - this.held.size;
     return Math.max(0, Math.min(this.declaredFreeSlots, unused) - this.reservedSlots);
   }
 

@@ -5,12 +5,15 @@
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
+import { faultOf } from '@reelhost/reelbolt-protocol/faults';
 import type { JobTokens } from '../auth/tokens.js';
 import type { Context } from '../context.js';
 import { short } from '../core/fleet.js';
 import { isTerminal, type JobEvent } from '../core/transitions.js';
-import type { EndReason } from '../fleet/tally.js';
+import { redacted, storable } from '../fleet/failure-text.js';
+import type { Health } from '../fleet/health.js';
 import type { Assigner } from '../jobs/assigner.js';
+import type { JobWatch } from '../jobs/job-watch.js';
 import { isOverdue, type JobsInHand } from '../jobs/jobs-in-hand.js';
 import type { Ops } from '../jobs/ops.js';
 import type { Renewals } from '../jobs/renewals.js';
@@ -44,6 +47,8 @@ interface ConversationParts extends Context {
   readonly jobsInHand: JobsInHand;
   readonly renewals: Renewals;
   readonly tokens: JobTokens;
+  readonly health: Health;
+  readonly watch: JobWatch;
 }
 
 export class Conversation {
@@ -208,12 +213,13 @@ export class Conversation {
 
   /** Returns false if the database does not know this runner as the holder any more. */
   async #obey(connection: Connection, held: Held, message: Fenced): Promise<boolean> {
-    const { store, clock, ops, jobsInHand } = this.parts;
+    const { store, clock, ops, jobsInHand, health, watch } = this.parts;
     switch (message.type) {
       case 'accept': {
         if (held.state === 'running') return true;
         if (!(await store.jobs.accept(held.hold, clock.now()))) return false;
         held.state = 'running';
+        watch.started(message.jobId);
         if (held.sessionId !== undefined) ops.runnerIsReady(held.sessionId);
         return true;
       }
@@ -240,9 +246,14 @@ export class Conversation {
       }
       case 'complete':
       case 'fail': {
-        const { event, ending, reason } = endOf(message);
+        if (message.type === 'fail' && held.state === 'running' && !held.isCancelled) {
+          const { payload } = message;
+          const fault = payload.class === 'input' ? 'input' : faultOf(payload);
+          await health.failed(held.hold, storable({ ...payload, op: '', fault, log: null }));
+        }
+        const { event, ending } = endOf(message);
         const moved: Moved | undefined = await store.jobs.settle(held.hold, event, clock.now(), ending);
-        if (moved !== undefined) jobsInHand.left([moved], undefined, reason);
+        if (moved !== undefined) jobsInHand.left([moved]);
         // A runner that ends a job before it accepts the job is not believed, but it keeps the offer.
         return moved !== undefined || (held.state === 'offered' && connection.held.get(message.jobId) === held);
       }
@@ -277,7 +288,6 @@ function claimText(claim: object | undefined): string | undefined {
 function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
   event: JobEvent;
   ending: Ending;
-  reason?: EndReason;
 } {
   if (message.type === 'complete') {
     const { outcome, result, metrics } = message.payload;
@@ -291,7 +301,7 @@ function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
       message: `the runner ended the job as ${outcome}, which this gateway does not know`,
       retryable: false,
     });
-    return { event: 'failed', ending: { ...ending, failure }, reason: 'runner' };
+    return { event: 'failed', ending: { ...ending, failure } };
   }
   const { class: claimed, code, message: text, retryable } = message.payload;
   const isInput = claimed === 'input';
@@ -301,8 +311,8 @@ function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
     claimedClass: claimed,
     code,
     // It goes into the database and to people. A runner may name the URL of a file that it could not fetch.
-    message: short(safeLine(text), LONGEST_REASON),
+    message: short(redacted(text), LONGEST_REASON),
     retryable: retryable && !isInput,
   });
-  return { event: 'failed', ending: { failure }, reason };
+  return { event: 'failed', ending: { failure } };
 }

@@ -30,8 +30,8 @@ const MINUTE_MS = 60_000;
 /** A runner offers at most this many slots. */
 const MOST_SLOTS = 1_000;
 const MOST_OFFERS = 256;
-/** Who looks at the fleet reads the capabilities of thousands of runners. Usual ones have 500 characters. */
-const LONGEST_CAPABILITIES = 8_192;
+/** Who looks at the fleet reads the capabilities of thousands of runners. Usual ones have up to 10,000 characters. */
+const LONGEST_CAPABILITIES = 32_768;
 
 interface GreeterParts extends Context {
   readonly runners: Runners;
@@ -91,7 +91,7 @@ export class Greeter {
     for (const [key, times] of this.#dials) if ((times.at(-1) ?? 0) <= since) this.#dials.delete(key);
   }
 
-  async #admit(connection: Connection, { auth, capabilities, running = [] }: Hello): Promise<void> {
+  async #admit(connection: Connection, { auth, capabilities, running = [], superseded = 0 }: Hello): Promise<void> {
     const { store, clock, log, limits } = this.parts;
     const dialled = { ...this.dialled, now: clock.now(), host: connection.stranger?.host ?? '' };
     const verdict = await checkCredential(auth, store.links, dialled);
@@ -105,6 +105,10 @@ export class Greeter {
     if (this.#tooOften(identity.key)) {
       connection.close(CLOSE_CODES.rateLimited, 'rate limited');
       return;
+    }
+    if (superseded > 0) {
+      log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
+      await store.links.noteSharedKey(identity.key, clock.now());
     }
     await this.beforeWelcome();
     if (connection.isOver) return;

@@ -22,6 +22,7 @@ export class Runners {
   readonly free = new Set<Connection>();
   /** Runners that get no work, wherever they are. */
   #paused: ReadonlySet<string> = new Set();
+  #slotLimits: ReadonlyMap<string, number> = new Map();
 
   /** The welcomed connections. */
   get all(): Connection[] {
@@ -47,6 +48,19 @@ export class Runners {
   add(runnerKey: string, connection: Connection): void {
     this.#byKey.set(runnerKey, connection);
     connection.isPaused = this.#paused.has(runnerKey);
+    connection.slotLimit = this.#slotLimits.get(runnerKey);
+  }
+
+  /** These runners may hold only so many jobs from now on, and all others as many as they have slots. */
+  limitSlots(limits: ReadonlyMap<string, number>): void {
+    const affected = [...this.#slotLimits.keys(), ...limits.keys()];
+    this.#slotLimits = limits;
+    for (const key of affected) {
+      const connection = this.#byKey.get(key);
+      if (connection === undefined) continue;
+      connection.slotLimit = limits.get(key);
+      if (connection.freeSlots > 0) this.free.add(connection);
+    }
   }
 
   /** These runners get no work from now on, and all others do. */

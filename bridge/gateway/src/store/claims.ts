@@ -6,7 +6,7 @@
 import type { Lane, WaitingJob } from '../core/routing.js';
 import { moveOf } from '../core/transitions.js';
 import type { Database, Row, Statement } from './database.js';
-import { fromRow, HELD, type Offered } from './rows.js';
+import { fromRow, HELD, laneFromRow, type Offered } from './rows.js';
 
 /** A job for a runner. `sessionId` is the id of its new session. */
 export interface Share {
@@ -43,12 +43,17 @@ export class Queue {
     await this.database.run(
       ['INSERT INTO organisations (id) VALUES (:orgId) ON CONFLICT (id) DO NOTHING', { orgId: lane.orgId }],
       [
-        `INSERT INTO lanes VALUES (:id, :target, :orgId, :jobType, :runtimeImageDigest, :fontsetVersion)
+        `INSERT INTO lanes VALUES (:id, :target, :orgId, :jobType, :runtimeImageDigest, :fontsetVersion, :needs)
          ON CONFLICT (id) DO NOTHING`,
-        { ...lane },
+        { ...lane, needs: lane.needs === undefined ? null : JSON.stringify(lane.needs) },
       ],
     );
     this.#lanes.set(lane.id, lane);
+  }
+
+  async lane(id: string): Promise<Lane | undefined> {
+    await this.#known([{ lane: id }]);
+    return this.#lanes.get(id);
   }
 
   /** The lanes in which jobs wait. Reads one entry of the index for each. */
@@ -71,7 +76,7 @@ export class Queue {
         `SELECT * FROM lanes WHERE id ${this.database.dialect.oneOf(':ids', 'id')}`,
         { ids: JSON.stringify(unknown) },
       ]);
-      for (const row of found) this.#lanes.set(String(row['id']), fromRow(row));
+      for (const row of found) this.#lanes.set(String(row['id']), laneFromRow(row));
     }
     const lanes = new Map<Lane, T>();
     for (const row of rows) {

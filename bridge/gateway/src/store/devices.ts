@@ -12,6 +12,7 @@ export interface PairedDevice {
   readonly revokedAt: number | null;
   readonly isConnected: boolean;
   readonly lastSeenAt: number | null;
+  readonly sharedKeyAt: number | null;
 }
 
 /** A gateway that was not seen for this long has no connections. It shows itself every ten seconds. */
@@ -24,7 +25,7 @@ export class DeviceTable {
   async list(now: number, id: string | null = null): Promise<PairedDevice[]> {
     const [rows = []] = await this.database.run([
       `SELECT d.device_id, d.name, d.org_id, d.created_at, d.revoked_at, d.seen_at, l.connected_at,
-         l.gateway_instance, i.seen_at AS gateway_seen_at
+         l.shared_key_at, l.gateway_instance, i.seen_at AS gateway_seen_at
        FROM runner_devices d LEFT JOIN runner_links l ON l.runner_key = 'device:' || d.device_id
          LEFT JOIN gateway_instances i ON i.id = l.gateway_instance
        ${id === null ? '' : 'WHERE d.device_id = :id'} ORDER BY d.created_at, d.device_id`,
@@ -109,5 +110,6 @@ function pairedDevice(row: Row, now: number): PairedDevice {
     revokedAt,
     isConnected,
     lastSeenAt: isConnected ? now : endedAt,
+    sharedKeyAt: row['shared_key_at'] as number | null,
   };
 }

@@ -17,6 +17,7 @@ export class DutyTable {
       `INSERT INTO gateway_instances VALUES (:instance, :address, :now)
        ON CONFLICT (id) DO UPDATE SET address = excluded.address, seen_at = excluded.seen_at`,
       { instance: this.instance, address, now },
+      'unflushed',
     ]);
   }
 
@@ -61,6 +62,7 @@ export class DutyTable {
       ['DELETE FROM hello_nonces WHERE seen_at < :oldest', { oldest: now - nonceKeptMs }],
       ['DELETE FROM gateway_instances WHERE seen_at < :day', { day }],
       ['DELETE FROM ended_executions WHERE ended_at < :day', { day }],
+      ['UPDATE runner_links SET shared_key_at = NULL WHERE shared_key_at < :day', { day }],
       ['DELETE FROM invitations WHERE expires_at < :day', { day }],
       [
         `DELETE FROM runner_links WHERE runner_key LIKE 'pool:%' AND connected_at < :day

@@ -5,7 +5,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, type Job } from './rows.js';
+import { fromRow, HELD, type Job, laneFromRow } from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest`: creation of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -28,19 +28,20 @@ export interface MachineRow {
   /** The last sign of life of the gateway to which it is connected. */
   readonly gatewaySeenAt: number | null;
   readonly pausedAt: number | null;
+  readonly sharedKeyAt?: number | null;
 }
 
 export type HeldRow = Pick<
   Job,
-  'id' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
+  'id' | 'name' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
 > & { readonly runnerKey: string };
 
 export type FailedRow = Pick<
   Job,
-  'id' | 'jobType' | 'orgId' | 'executionId' | 'runnerKey' | 'finishedAt' | 'state' | 'failure'
+  'id' | 'name' | 'jobType' | 'orgId' | 'executionId' | 'runnerKey' | 'finishedAt' | 'state' | 'failure'
 >;
 
-export type NamedRow = Pick<Job, 'id' | 'jobType' | 'orgId' | 'executionId'>;
+export type NamedRow = Pick<Job, 'id' | 'name' | 'jobType' | 'orgId' | 'executionId'>;
 
 const MOST_MACHINES = 5_000;
 const MOST_HELD = 5_000;
@@ -74,7 +75,7 @@ export class FleetTable {
       ],
       [
         `SELECT known.runner_key, d.name, d.org_id, l.capabilities, l.connected_at, d.seen_at, i.seen_at AS gateway_seen_at,
-           p.paused_at
+           p.paused_at, l.shared_key_at
          FROM (SELECT runner_key, CASE WHEN runner_key LIKE 'device:%' THEN substr(runner_key, 8) END AS device
              FROM runner_links WHERE gateway_instance IS NOT NULL OR connected_at > :day
            UNION SELECT 'device:' || device_id, device_id FROM runner_devices WHERE revoked_at IS NULL) AS known
@@ -87,22 +88,22 @@ export class FleetTable {
       ],
       // A sum is in no index. So the database finds the few held jobs first, and does not read all jobs in their order.
       [
-        `SELECT id, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress
+        `SELECT id, name, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
       ],
       [
-        `SELECT id, job_type, org_id, execution_id, runner_key, finished_at, state, failure FROM runner_jobs
+        `SELECT id, name, job_type, org_id, execution_id, runner_key, finished_at, state, failure FROM runner_jobs
          WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
       ],
       [
-        `SELECT id, job_type, org_id, execution_id FROM runner_jobs
+        `SELECT id, name, job_type, org_id, execution_id FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,
         { jobs: JSON.stringify(jobs.map((id) => ({ id }))) },
       ],
     );
     return {
       lanes: lanes.map((row) => {
-        const lane: LaneRow = fromRow(row);
+        const lane: LaneRow = laneFromRow(row);
         return { ...lane, waiting: Number(lane.waiting), held: Number(lane.held) };
       }),
       machines: machines.map((row) => fromRow(row)),

@@ -4,9 +4,11 @@
  */
 import type { JobEvent } from '../core/transitions.js';
 import type { Database, Row, Statement, Value } from './database.js';
+import { type NewFailure, reportedFailure } from './failures.js';
 import {
   type CancelReason,
   closeOrphans,
+  type DetailedJob,
   fromRow,
   GUARD,
   HELD,
@@ -25,15 +27,18 @@ export interface Ending {
   readonly metrics?: string | undefined;
 }
 
-const ENDING = ', failure = :failure, result = :result, metrics = :metrics';
+const ENDING = ', failure = coalesce(failure, :failure), result = :result, metrics = :metrics';
 /** Texts that each job needs are made once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
-    spec, state, attempt, lease_epoch)
+    spec, name, avoid_runners, abandon_after_sec, state, attempt, lease_epoch)
   VALUES (:id, :idempotencyKey, :lane, :executionId, :stepId, :iteration, :purpose, :jobType, :target,
     :orgId, :priority, :timeoutSec, :idleTimeoutSec, :maxOutputBytes, :isOneShot, :maxAttempts, :createdAt, :requires,
-    :spec, 'Queued', 0, 0)
+    :spec, :name, :avoidRunners, :abandonAfterSec, 'Queued', 0, 0)
   ON CONFLICT (idempotency_key) DO NOTHING RETURNING seq`;
+const READ_DETAILED = `SELECT runner_jobs.*, (SELECT count(*) FROM job_failures WHERE job_id = :id) AS failure_count,
+    (SELECT name FROM runner_devices WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name
+  FROM runner_jobs WHERE id = :id`;
 const ACCEPT = moveText('accepted', GUARD, ', attempt = attempt + 1, started_at = :now');
 const IS_ACCEPTED = `SELECT id FROM runner_jobs WHERE state = 'Running' AND ${GUARD}`;
 const END_CANCELLED = moveText('cancelAcknowledged', `${GUARD} AND cancel_deadline IS NOT NULL`, ENDING);
@@ -74,6 +79,9 @@ function created(job: NewJob, seq: number): Job {
     createdAt: job.createdAt,
     requires: job.requires,
     spec: job.spec,
+    name: job.name ?? null,
+    avoidRunners: job.avoidRunners ?? null,
+    abandonAfterSec: job.abandonAfterSec ?? null,
     seq,
     state: 'Queued',
     attempt: 0,
@@ -94,6 +102,7 @@ function created(job: NewJob, seq: number): Job {
     result: null,
     metrics: null,
     progress: null,
+    wantedAt: null,
   };
 }
 
@@ -112,7 +121,8 @@ export class JobTable {
 
   /** Creates a job, or finds the one with the same key (Idempotency, jobs). */
   async create(job: NewJob): Promise<{ job: Job; created: boolean }> {
-    const [rows] = await this.database.run([CREATE, { ...job }]);
+    const { name = null, avoidRunners = null, abandonAfterSec = null } = job;
+    const [rows] = await this.database.run([CREATE, { ...job, name, avoidRunners, abandonAfterSec }]);
     if (rows?.[0] !== undefined) return { job: created(job, Number(rows[0]['seq'])), created: true };
     const key = job.idempotencyKey;
     const [known] = await this.database.run(['SELECT * FROM runner_jobs WHERE idempotency_key = :key', { key }]);
@@ -124,10 +134,35 @@ export class JobTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** Those of the listed jobs that have ended. */
-  async ended(ids: readonly string[]): Promise<string[]> {
+  async readDetailed(id: string): Promise<DetailedJob | undefined> {
+    const [rows] = await this.database.run([READ_DETAILED, { id }]);
+    return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
+  }
+
+  /** Notes that these jobs are still wanted. Returns those that have not ended. */
+  async keepAlive(ids: readonly string[], now: number): Promise<Set<string>> {
     const [rows = []] = await this.database.run([
-      `SELECT id FROM runner_jobs WHERE finished_at IS NOT NULL
+      `UPDATE runner_jobs SET wanted_at = :now
+       WHERE id ${this.database.dialect.oneOf(':ids', 'id')} AND finished_at IS NULL RETURNING id`,
+      { ids: JSON.stringify(ids.map((id) => ({ id }))), now },
+      'unflushed',
+    ]);
+    return new Set(rows.map((row) => String(row['id'])));
+  }
+
+  /** Cancels jobs whose keepalives have stopped. Silence before `reachableSince` does not count. */
+  async abandon(now: number, reachableSince: number, graceMs: number): Promise<Moved[]> {
+    const isAbandoned = `abandon_after_sec > 0 AND abandon_after_sec * 1000 <= :reachableMs
+      AND coalesce(wanted_at, created_at) + abandon_after_sec * 1000 <= :now`;
+    const cause: CancelCause = { reason: 'execution_ended', why: 'abandoned', deadline: now + graceMs };
+    const values = { now, reachableMs: Math.floor(now - reachableSince) };
+    return moved(await this.database.run(...this.#cancelling(isAbandoned, cause, values)));
+  }
+
+  /** Those of the listed jobs that have ended, or with `orStarted` at least started. */
+  async ended(ids: readonly string[], orStarted = false): Promise<string[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT id FROM runner_jobs WHERE ${orStarted ? 'coalesce(started_at, finished_at)' : 'finished_at'} IS NOT NULL
          AND id ${this.database.dialect.oneOf(':ids', 'id')}`,
       { ids: JSON.stringify(ids.map((id) => ({ id }))) },
     ]);
@@ -161,10 +196,14 @@ export class JobTable {
     return row === undefined ? undefined : fromRow(row);
   }
 
-  /** Cancels a job. A queued one ends at once, a held one at the runner's answer or at `deadline`. */
-  async cancel(id: string, cause: CancelCause, now: number): Promise<Job | undefined> {
+  /** Cancels a job. A queued one ends at once, a held one at the runner's answer or at `deadline`. With `failure` it ends as Failed. */
+  async cancel(id: string, cause: CancelCause, now: number, failure?: NewFailure): Promise<Job | undefined> {
     const read: Statement = ['SELECT * FROM runner_jobs WHERE id = :job', { job: id }];
-    const results = await this.database.run(...this.#cancelling('id = :job', cause, { now, job: id }), read);
+    const results = await this.database.run(
+      ...(failure === undefined ? [] : failing(id, failure, now)),
+      ...this.#cancelling('id = :job', cause, { now, job: id }),
+      read,
+    );
     const row = results.at(-1)?.[0];
     return row === undefined ? undefined : fromRow(row);
   }
@@ -254,6 +293,24 @@ export class JobTable {
       ],
     ];
   }
+}
+
+/** Stores an engine client's report, unless the job has ended or is being cancelled. */
+function failing(job: string, failure: NewFailure, now: number): Statement[] {
+  const { op, code, message, fault } = failure;
+  const retryable = fault !== 'input';
+  const error = JSON.stringify({
+    class: retryable ? 'runner' : 'input',
+    code,
+    message,
+    retryable,
+    op: op || undefined,
+  });
+  const isOpen = 'id = :job AND finished_at IS NULL AND cancel_deadline IS NULL';
+  return [
+    [`UPDATE runner_jobs SET failure = :error WHERE ${isOpen}`, { job, error }],
+    reportedFailure(isOpen, job, failure, now),
+  ];
 }
 
 /** The statements for lost leases: a session ends, a one-shot job is tried again while it may. */

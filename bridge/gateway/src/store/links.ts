@@ -113,7 +113,8 @@ export class LinkTable {
     );
     const [links, resumed = []] = await this.database.run(
       [
-        `INSERT INTO runner_links VALUES (:runner, :now, :instance, :capabilities, :now) ON CONFLICT (runner_key) DO UPDATE SET
+        `INSERT INTO runner_links (runner_key, link, gateway_instance, capabilities, connected_at)
+         VALUES (:runner, :now, :instance, :capabilities, :now) ON CONFLICT (runner_key) DO UPDATE SET
            link = runner_links.link + 1, gateway_instance = excluded.gateway_instance,
            capabilities = excluded.capabilities, connected_at = excluded.connected_at RETURNING link`,
         { ...values, capabilities },
@@ -131,6 +132,14 @@ export class LinkTable {
           ]),
     );
     return { link: Number(links?.[0]?.['link']), resumed: resumed.map((row) => fromRow(row)) };
+  }
+
+  /** The runner reports that another host connected with its identity. */
+  async noteSharedKey(runner: string, now: number): Promise<void> {
+    await this.database.run([
+      'UPDATE runner_links SET shared_key_at = :now WHERE runner_key = :runner',
+      { runner, now },
+    ]);
   }
 
   /** A connection is over. A newer one of the same runner is left alone. */
@@ -173,6 +182,7 @@ export class LinkTable {
          AND link = CAST(value->>'link' AS BIGINT) AND gateway_instance = :instance
          AND state IN ('Assigned', 'Running') AND lease_expires_at > :notBefore RETURNING id`,
       { renewals: JSON.stringify(renewals), ends: leaseEndsAt, instance: this.instance, notBefore },
+      'unflushed',
     ]);
     return new Set(renewed.map((row: Row) => String(row['id'])));
   }

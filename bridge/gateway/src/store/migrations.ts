@@ -65,6 +65,29 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     'CREATE INDEX closed_sessions ON runner_sessions (closed_at) WHERE closed_at IS NOT NULL',
   ],
   () => ['CREATE INDEX old_executions ON ended_executions (ended_at)'],
+  () => [
+    'ALTER TABLE lanes ADD COLUMN needs TEXT',
+    'ALTER TABLE runner_links ADD COLUMN shared_key_at BIGINT',
+    'ALTER TABLE runner_jobs ADD COLUMN name TEXT',
+    'ALTER TABLE runner_jobs ADD COLUMN avoid_runners TEXT',
+    'ALTER TABLE runner_jobs ADD COLUMN abandon_after_sec BIGINT',
+    // The latest keepalive. Like the lease, it is in no index.
+    'ALTER TABLE runner_jobs ADD COLUMN wanted_at BIGINT',
+    `CREATE INDEX abandonable_jobs ON runner_jobs (abandon_after_sec) WHERE abandon_after_sec > 0 AND finished_at IS NULL`,
+    `CREATE INDEX history_waiting ON runner_jobs ((-seq)) WHERE state = 'Queued'`,
+    'CREATE INDEX history_by_state ON runner_jobs (state, (-seq)) WHERE finished_at IS NOT NULL',
+    ...['execution_id', 'name', 'runner_key'].map(
+      (column) => `CREATE INDEX history_by_${column} ON runner_jobs (${column}, state, (-seq))
+        WHERE finished_at IS NOT NULL AND ${column} IS NOT NULL`,
+    ),
+    `CREATE TABLE job_failures (
+       job_id TEXT NOT NULL REFERENCES runner_jobs (id) ON DELETE CASCADE, op TEXT NOT NULL, code TEXT NOT NULL,
+       execution_id TEXT NOT NULL, work_id TEXT NOT NULL, runner_key TEXT, fault TEXT NOT NULL,
+       failed_at BIGINT NOT NULL, strike BIGINT NOT NULL, message TEXT NOT NULL, log TEXT, PRIMARY KEY (job_id, op, code))`,
+    'CREATE INDEX failures_of_work ON job_failures (work_id)',
+    `CREATE INDEX failed_ops ON job_failures (failed_at) WHERE op <> ''`,
+    'CREATE INDEX strikes ON job_failures (runner_key, failed_at, strike) WHERE strike > 0',
+  ],
 ];
 
 /** Brings the tables to this version. @throws {Error} when a newer gateway made them */

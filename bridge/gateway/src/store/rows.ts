@@ -1,5 +1,5 @@
 /** The rows of the tables as objects, and the pieces of SQL that several statements share. */
-import type { Target } from '../core/routing.js';
+import type { Lane, Target } from '../core/routing.js';
 import { isTerminal, type JobEvent, type JobState, moveOf } from '../core/transitions.js';
 import type { Row, Statement, Value } from './database.js';
 
@@ -29,6 +29,11 @@ export interface NewJob {
   readonly createdAt: number;
   readonly requires: string;
   readonly spec: string;
+  readonly name?: string | null;
+  /** JSON text. */
+  readonly avoidRunners?: string | null;
+  /** The job is cancelled after this long without a keepalive. */
+  readonly abandonAfterSec?: number | null;
 }
 
 /** One job. Times are milliseconds since 1970. `failure`, `result`, `metrics` and `progress` are JSON texts. */
@@ -53,6 +58,13 @@ export interface Job extends NewJob {
   readonly result: string | null;
   readonly metrics: string | null;
   readonly progress: string | null;
+  /** The latest keepalive. */
+  readonly wantedAt?: number | null;
+}
+
+export interface DetailedJob extends Job {
+  readonly runnerName: string | null;
+  readonly failureCount: number;
 }
 
 /** What a runner is told of its new job, and when the offer ends. */
@@ -91,6 +103,10 @@ export function fromRow<T>(row: Row): T {
   return made as T;
 }
 
+export function laneFromRow<T extends Lane>({ needs, ...row }: Row): T {
+  return fromRow(typeof needs === 'string' ? { ...row, needs: JSON.parse(needs) } : row);
+}
+
 /** The states of a job that a runner has. */
 export const HELD = "('Assigned', 'Running')";
 
@@ -122,13 +138,16 @@ export function moveText(event: JobEvent, where: string, set = ''): string {
   const states = from.map((state) => `'${state}'`).join(', ');
   // SQLite uses a partial index only if a statement repeats its condition word for word.
   const index = from.includes('Queued') ? 'finished_at IS NULL' : `state IN ${HELD}`;
-  return `UPDATE runner_jobs SET state = '${to}', answer_by = NULL${more}${set}
+  // Only its engine client's report gives an unfinished job a failure.
+  const state = to === 'Cancelled' ? "CASE WHEN failure IS NULL THEN 'Cancelled' ELSE 'Failed' END" : `'${to}'`;
+  return `UPDATE runner_jobs SET state = ${state}, answer_by = NULL${more}${set}
     WHERE ${index} AND state IN (${states}) AND ${where}
-    RETURNING id, state, lane, execution_id, runner_key, session_id`;
+    RETURNING id, state, lane, execution_id, runner_key, session_id, failure`;
 }
 
 /** A job that {@link moveText} has changed. */
-export type Moved = Pick<Job, 'id' | 'state' | 'lane' | 'executionId' | 'runnerKey' | 'sessionId'>;
+export type Moved = Pick<Job, 'id' | 'state' | 'lane' | 'executionId' | 'runnerKey' | 'sessionId'> &
+  Partial<Pick<Job, 'failure'>>;
 
 /**
  * Closes the sessions whose job is in nobody's hands any more. It belongs at the end of each transaction that may end

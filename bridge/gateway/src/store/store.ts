@@ -6,7 +6,9 @@ import { Queue } from './claims.js';
 import type { Database } from './database.js';
 import { DeviceTable } from './devices.js';
 import { DutyTable } from './duties.js';
+import { FailureTable } from './failures.js';
 import { FleetTable } from './fleet.js';
+import { HistoryTable } from './history.js';
 import { JobTable } from './jobs.js';
 import { LinkTable } from './links.js';
 import { migrate } from './migrations.js';
@@ -23,6 +25,8 @@ export class Store {
   readonly devices: DeviceTable;
   readonly duties: DutyTable;
   readonly fleet: FleetTable;
+  readonly failures: FailureTable;
+  readonly history: HistoryTable;
   readonly pageSessions: PageSessionTable;
 
   private constructor(
@@ -39,6 +43,8 @@ export class Store {
     this.devices = new DeviceTable(database);
     this.duties = new DutyTable(database, instance);
     this.fleet = new FleetTable(database);
+    this.failures = new FailureTable(database, instance);
+    this.history = new HistoryTable(database);
     this.pageSessions = new PageSessionTable(database);
   }
 

@@ -1,0 +1,49 @@
+/** Jobs as the job list and the dashboard show them. */
+import type { JobState } from './transitions.js';
+import type { Waiting } from './waiting.js';
+
+/** The values of the `state` filter. */
+export const STATE_FILTERS: ReadonlyMap<string, readonly JobState[]> = new Map<string, readonly JobState[]>([
+  ['waiting', ['Queued']],
+  ['running', ['Assigned', 'Running']],
+  ['finished', ['Succeeded', 'Failed', 'Expired', 'Cancelled']],
+  ['succeeded', ['Succeeded']],
+  ['failed', ['Failed', 'Expired']],
+  ['cancelled', ['Cancelled']],
+]);
+
+export interface JobSummary {
+  readonly id: string;
+  readonly name: string | null;
+  readonly state: JobState;
+  readonly jobType: string;
+  readonly target: string;
+  readonly orgId: string;
+  readonly executionId: string;
+  readonly runnerId: string | null;
+  readonly runnerName: string | null;
+  readonly createdAt: string | null;
+  readonly startedAt: string | null;
+  readonly finishedAt: string | null;
+  readonly cancel: { readonly reason: string; readonly why: string | null } | null;
+  readonly error: { readonly code: string; readonly message: string; readonly op?: string } | null;
+  readonly waiting: Waiting | null;
+}
+
+/** `next` is the cursor of the following page. A search may return a short or empty page before its end. */
+export interface JobPage {
+  readonly jobs: readonly JobSummary[];
+  readonly next: string | null;
+}
+
+/** A failed op, or with `op` null the failure of a whole job. */
+export interface FailureDetail {
+  readonly at: string;
+  readonly op: string | null;
+  readonly runnerId: string | null;
+  readonly runnerName: string | null;
+  readonly class: 'input' | 'runner';
+  readonly code: string;
+  readonly message: string;
+  readonly log: string | null;
+}

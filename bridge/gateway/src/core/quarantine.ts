@@ -1,0 +1,49 @@
+/**
+ * When a runner that keeps failing gets no work. A quarantine is never stored: it follows from the runner's strikes, so
+ * all replicas agree on it, also after a restart. A strike is a failure of the host since its last successful job.
+ */
+import type { GatewayLimits } from './limits.js';
+
+export interface Strike {
+  /** The execution and step. All attempts at one piece of work share it. */
+  readonly workId: string;
+  readonly failedAt: number;
+  readonly code: string;
+  readonly message: string;
+}
+
+/** The runner gets no job before `until`, then one at a time until one succeeds. The reason is the latest strike's. */
+export interface Quarantine<Time = number> {
+  readonly since: Time;
+  readonly until: Time;
+  /** Different pieces of work that failed. */
+  readonly failures: number;
+  readonly code: string;
+  readonly message: string;
+}
+
+type Rules = Pick<GatewayLimits, 'quarantineAfter' | 'quarantineMs' | 'longestQuarantineMs'>;
+
+/** `strikes` are those of one runner, oldest first. */
+export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quarantine | undefined {
+  const works = new Set<string>();
+  let quarantine: Quarantine | undefined;
+  let nextMs = rules.quarantineMs;
+  let until = 0;
+  for (const { workId, failedAt, code, message } of strikes) {
+    works.add(workId);
+    if (works.size < rules.quarantineAfter) continue;
+    // Jobs that were running already fail too. Only a failed trial extends the quarantine.
+    if (failedAt >= until) {
+      until = failedAt + Math.min(nextMs, rules.longestQuarantineMs);
+      nextMs *= 2;
+    }
+    quarantine = { since: quarantine?.since ?? failedAt, until, failures: works.size, code, message };
+  }
+  return quarantine;
+}
+
+/** How many jobs a quarantined runner may hold. */
+export function slotLimitOf({ until }: Quarantine, now: number): number {
+  return now < until ? 0 : 1;
+}

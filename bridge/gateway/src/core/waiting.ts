@@ -1,0 +1,79 @@
+/** Why a job waits. It applies the rules of routing one after the other, and names the first that leaves no runner. */
+import type { Capabilities } from '@reelhost/reelbolt-protocol';
+import { allUnmet, isAvoided, isOfTarget, type Lane, type RunnerIdentity, requiresOf } from './routing.js';
+
+/** A runner that is connected to any replica. */
+export interface Candidate {
+  readonly identity: RunnerIdentity;
+  readonly capabilities: Capabilities;
+  /** Why it gets no work now, for example `paused`. */
+  readonly obstacle: string | undefined;
+  readonly freeSlots: number;
+  /** The start of the newest job that it holds. */
+  readonly startedAt: string | null;
+}
+
+export interface Waiting {
+  readonly reason: 'busy' | 'unavailable' | 'avoided' | 'unmet' | 'no_runner';
+  readonly message: string;
+  /** What the closest runner lacks. */
+  readonly unmet: string | null;
+  /** Runners that could take the job. */
+  readonly runners: number;
+  readonly freeSlots: number;
+  /** The latest start of a job that those runners hold. */
+  readonly movedAt: string | null;
+}
+
+export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: readonly Candidate[]): Waiting {
+  const { jobType, target, orgId } = lane;
+  const offering = candidates.filter(
+    ({ identity, capabilities }) => isOfTarget(lane, identity) && capabilities.jobTypes.includes(jobType),
+  );
+  if (offering.length === 0) {
+    const owner = target === 'CloudPool' ? 'the pool' : `organisation ${orgId}`;
+    return blocked('no_runner', `no connected runner of ${owner} offers ${jobType}`);
+  }
+
+  const job = { jobType, requires: requiresOf(lane), maxOutputBytes };
+  const lacks = offering.map(({ capabilities }) => allUnmet(job, capabilities));
+  const matching = offering.filter((_one, at) => lacks[at]?.length === 0);
+  if (matching.length === 0) return unmetBy(lacks);
+
+  const allowed = matching.filter(({ identity }) => !isAvoided(lane, identity));
+  if (allowed.length === 0) return blocked('avoided', 'every matching runner has already failed this work');
+
+  const ready = allowed.filter(({ obstacle }) => obstacle === undefined);
+  if (ready.length === 0) {
+    const obstacles = [...new Set(allowed.map(({ obstacle }) => obstacle))].slice(0, 4);
+    return blocked('unavailable', `every matching runner is ${obstacles.join(' or ')}`);
+  }
+  return {
+    reason: 'busy',
+    message: ready.length === 1 ? 'the matching runner is busy' : `${ready.length} matching runners are busy`,
+    unmet: null,
+    runners: ready.length,
+    freeSlots: ready.reduce((sum, { freeSlots }) => sum + freeSlots, 0),
+    movedAt:
+      ready
+        .flatMap(({ startedAt }) => startedAt ?? [])
+        .sort()
+        .at(-1) ?? null,
+  };
+}
+
+/** `lacks` has the unmet requirements of each runner. */
+function unmetBy(lacks: readonly (readonly string[])[]): Waiting {
+  const closest = lacks.reduce((best, one) => (one.length < best.length ? one : best));
+  const nowhere = closest.filter((requirement) => lacks.every((one) => one.includes(requirement)));
+  const unmet = (nowhere.length > 0 ? nowhere : closest).join(', ');
+  const message =
+    nowhere.length > 0
+      ? `no connected runner has ${unmet}`
+      : `no connected runner meets all requirements together; the closest lacks ${unmet}`;
+  return { ...blocked('unmet', message), unmet };
+}
+
+function blocked(reason: Waiting['reason'], message: string): Waiting {
+  return { reason, message, unmet: null, runners: 0, freeSlots: 0, movedAt: null };
+}

@@ -1,0 +1,153 @@
+/** What the API offers about jobs beyond the specification: the list, details, keepalive, failing, and a routing preview. */
+import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
+import type { Context } from '../context.js';
+import { type FailureDetail, type JobPage, type JobSummary, STATE_FILTERS } from '../core/history.js';
+import { runnerIdOf, type Target } from '../core/routing.js';
+import { JOB_STATES, type JobState } from '../core/transitions.js';
+import { type Waiting, whyWaiting } from '../core/waiting.js';
+import { classOf, storable } from '../fleet/failure-text.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
+import { jobView, time } from '../fleet/views.js';
+import { demandOf, textOf, textsOf } from '../jobs/job-requests.js';
+import type { Runners } from '../runners/runners.js';
+import type { NewFailure } from '../store/failures.js';
+import type { JobFilter, ListedJob } from '../store/history.js';
+import type { DetailedJob, Job } from '../store/rows.js';
+import { type HttpAnswer, HttpError, type HttpRequest, json } from './http-answer.js';
+
+interface JobsParts extends Context {
+  readonly fleet: FleetWatch;
+  readonly runners: Runners;
+}
+
+const DEFAULT_PAGE_SIZE = 50;
+const MAX_PAGE_SIZE = 500;
+const MAX_KEEPALIVE_IDS = 1_000;
+const LIST_PARAMETERS = ['state', 'name', 'executionId', 'runner', 'orgId', 'jobType', 'find', 'limit', 'cursor'];
+
+/** `GET /jobs` */
+export async function listJobs(parts: JobsParts, query: URLSearchParams): Promise<HttpAnswer> {
+  const limit = Number(query.get('limit') ?? DEFAULT_PAGE_SIZE);
+  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE_SIZE) {
+    throw bad(`limit must be a whole number from 1 to ${MAX_PAGE_SIZE}`);
+  }
+  const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
+  if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
+  const { jobs, next } = await parts.store.history.page(filterOf(query), before, limit);
+  const reasons = new Map<string, Waiting | null>();
+  const summaries: JobSummary[] = [];
+  for (const job of jobs) {
+    const alike = `${job.state} ${job.lane} ${job.maxOutputBytes}`;
+    if (!reasons.has(alike)) reasons.set(alike, await waitingOf(parts, job));
+    summaries.push(summaryOf(job, reasons.get(alike) ?? null));
+  }
+  return json(200, { jobs: summaries, next: next === undefined ? null : String(next) } satisfies JobPage);
+}
+
+function filterOf(query: URLSearchParams): JobFilter {
+  // A misspelt filter would select every job, and the caller may go on to cancel them.
+  if ([...query.keys()].some((name) => !LIST_PARAMETERS.includes(name))) {
+    throw bad(`the job list takes only these parameters: ${LIST_PARAMETERS.join(', ')}`);
+  }
+  const text = (name: string): string | undefined =>
+    query.get(name) ? textOf({ [name]: query.get(name) }, name) : undefined;
+  const runnerKey = text('runner');
+  if (runnerKey !== undefined && runnerIdOf(runnerKey) === runnerKey)
+    throw bad('runner must be device:ID or pool:NAME');
+  const states = query.getAll('state').join(',').split(',').filter(Boolean).flatMap(statesOf);
+  return {
+    states: states.length === 0 ? JOB_STATES : [...new Set(states)],
+    name: text('name'),
+    executionId: text('executionId'),
+    runnerKey,
+    orgId: text('orgId'),
+    jobType: text('jobType'),
+    find: text('find'),
+  };
+}
+
+function statesOf(word: string): readonly JobState[] {
+  const states = STATE_FILTERS.get(word) ?? JOB_STATES.filter((state) => state === word);
+  if (states.length === 0) throw bad(`state must be one or more of ${[...STATE_FILTERS.keys()].join(', ')}`);
+  return states;
+}
+
+function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
+  const runnerId = job.runnerKey === null ? null : runnerIdOf(job.runnerKey);
+  return {
+    id: job.id,
+    name: job.name ?? null,
+    state: job.state,
+    jobType: job.jobType,
+    target: job.target,
+    orgId: job.orgId,
+    executionId: job.executionId,
+    runnerId,
+    runnerName: job.runnerName ?? runnerId,
+    createdAt: time(job.createdAt),
+    startedAt: time(job.startedAt),
+    finishedAt: time(job.finishedAt),
+    cancel: job.cancelReason === null ? null : { reason: job.cancelReason, why: job.cancelWhy },
+    error: JSON.parse(job.failure ?? 'null'),
+    waiting,
+  };
+}
+
+async function waitingOf(
+  { store, fleet }: JobsParts,
+  job: Pick<Job, 'state' | 'lane' | 'maxOutputBytes'>,
+): Promise<Waiting | null> {
+  const lane = job.state === 'Queued' ? await store.queue.lane(job.lane) : undefined;
+  return lane === undefined ? null : whyWaiting(lane, job.maxOutputBytes, await fleet.candidates());
+}
+
+/** The answer to `GET /jobs/{id}`. */
+export async function jobDetail(parts: JobsParts, job: DetailedJob): Promise<HttpAnswer> {
+  const nameOf = (key: string | null): string | null =>
+    key === null ? null : ((key === job.runnerKey ? job.runnerName : null) ?? runnerIdOf(key));
+  const stored = job.failureCount === 0 ? [] : await parts.store.failures.ofJob(job.id);
+  const failures = stored.map(
+    ({ failedAt, op, runnerKey, fault, code, message, log }): FailureDetail => ({
+      at: new Date(failedAt).toISOString(),
+      op: op || null,
+      runnerId: runnerKey === null ? null : runnerIdOf(runnerKey),
+      runnerName: nameOf(runnerKey),
+      class: classOf(fault),
+      code,
+      message,
+      log,
+    }),
+  );
+  const details = { runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job) };
+  return json(200, Object.assign(jobView(job, parts.runners), details));
+}
+
+/** `POST /jobs/keepalive` */
+export async function keepAlive({ store, clock }: JobsParts, { body = {} }: HttpRequest): Promise<HttpAnswer> {
+  const ids = textsOf(body, 'ids', MAX_KEEPALIVE_IDS);
+  const open = await store.jobs.keepAlive(ids, clock.now());
+  return json(200, { ended: ids.filter((id) => !open.has(id)) });
+}
+
+/** `POST /routing` */
+export async function previewRouting({ fleet }: JobsParts, { body = {} }: HttpRequest): Promise<HttpAnswer> {
+  const { lane, maxOutputBytes, requires } = demandOf(body, 'CloudPool');
+  const candidates = await fleet.candidates();
+  const at = (target: Target): Waiting => whyWaiting({ ...lane, target }, maxOutputBytes, candidates);
+  const uncheckedRequires = uncheckedRequirements(requires);
+  return json(200, { CloudPool: at('CloudPool'), OrgRunner: at('OrgRunner'), uncheckedRequires });
+}
+
+/** The body of `POST /jobs/{id}/fail`. @throws {HttpError} 400 */
+export function reportOf({ body = {} }: HttpRequest): NewFailure {
+  const { message, log = null, class: whose = 'input' } = body;
+  if (typeof message !== 'string' || (log !== null && typeof log !== 'string'))
+    throw bad('message and log must be texts');
+  if (whose !== 'input' && whose !== 'runner') throw bad('class must be input or runner');
+  const op = body['op'] == null ? '' : textOf(body, 'op');
+  return storable({ op, code: textOf(body, 'code'), fault: whose === 'input' ? 'input' : 'unsuited', message, log });
+}
+
+function bad(message: string): HttpError {
+  return new HttpError(400, 'bad_request', message);
+}

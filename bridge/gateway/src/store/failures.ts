@@ -1,0 +1,148 @@
+/** Stored failures, and which of them count against their runner. A job keeps the latest failure of each op and code. */
+import type { Fault } from '@reelhost/reelbolt-protocol/faults';
+import type { Strike } from '../core/quarantine.js';
+import type { Database, Statement } from './database.js';
+import { fromRow, GUARD, type Hold } from './rows.js';
+
+/** Its texts are redacted and bounded. `op` is empty if the whole job failed. */
+export interface NewFailure {
+  readonly op: string;
+  readonly code: string;
+  readonly fault: Fault;
+  readonly message: string;
+  readonly log: string | null;
+}
+
+export interface StoredFailure extends NewFailure {
+  readonly jobId: string;
+  readonly runnerKey: string | null;
+  readonly failedAt: number;
+}
+
+export interface StrikeRow extends Strike {
+  readonly jobId: string;
+  readonly executionId: string;
+  readonly runnerKey: string;
+  readonly op: string;
+  readonly strike: number;
+}
+
+/** Values of the column `strike`. `excused`: another runner failed the same work alike, which points to the input. */
+export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
+
+const MAX_STRIKES_PER_RUNNER = 32;
+const MAX_LISTED = 50;
+const WORK = "execution_id || '|' || step_id";
+const WORK_OF_JOB = `(SELECT ${WORK} FROM runner_jobs WHERE id = :job)`;
+const CLEAR = `UPDATE job_failures SET strike = ${STRIKE.none} WHERE strike > 0`;
+
+function insertText(where: string, onConflict: string): string {
+  return `INSERT INTO job_failures (job_id, execution_id, work_id, runner_key, op, code, fault, message, log, failed_at, strike)
+    SELECT id, execution_id, ${WORK}, runner_key, :op, :code, :fault, :message, :log, :now, :strike
+    FROM runner_jobs WHERE ${where} ON CONFLICT (job_id, op, code) DO UPDATE SET ${onConflict}`;
+}
+
+/** Stores what an engine client reports. It is never a strike, and the runner's own account of that op stays. */
+export function reportedFailure(where: string, job: string, failure: NewFailure, now: number): Statement {
+  const text = insertText(where, 'log = coalesce(job_failures.log, excluded.log)');
+  return [text, { ...failure, job, now, strike: STRIKE.none }];
+}
+
+export class FailureTable {
+  constructor(
+    private readonly database: Database,
+    private readonly instance: string,
+  ) {}
+
+  /** Stores a failure, if this runner still holds the job. Returns whether such a failure is a strike. */
+  async add({ jobId, epoch, link }: Hold, failure: NewFailure, now: number): Promise<boolean> {
+    const isStrike = failure.fault === 'host' || failure.fault === 'suspect';
+    const strike = isStrike ? STRIKE.counts : STRIKE.none;
+    const values = { ...failure, job: jobId, epoch, link, instance: this.instance, now, strike };
+    const replace = ['runner_key', 'fault', 'message', 'log', 'failed_at', 'strike'];
+    const insert = insertText(GUARD, replace.map((column) => `${column} = excluded.${column}`).join(', '));
+    const alike = `work_id = ${WORK_OF_JOB} AND code = :code AND fault = 'suspect'`;
+    const excuse = `UPDATE job_failures SET strike = ${STRIKE.excused} WHERE strike = ${STRIKE.counts} AND ${alike}
+      AND (SELECT count(DISTINCT runner_key) FROM job_failures WHERE ${alike}) > 1`;
+    const ofRunner = 'runner_key = (SELECT runner_key FROM runner_jobs WHERE id = :job)';
+    const trim = `${CLEAR} AND ${ofRunner} AND failed_at < (SELECT failed_at FROM job_failures
+      WHERE strike > 0 AND ${ofRunner} ORDER BY failed_at DESC LIMIT 1 OFFSET ${MAX_STRIKES_PER_RUNNER - 1})`;
+    await this.database.run(...(isStrike ? [insert, excuse, trim] : [insert]).map((text): Statement => [text, values]));
+    return isStrike;
+  }
+
+  /** The op succeeded when it was retried on the same runner. */
+  async withdraw(job: string, op: string): Promise<void> {
+    await this.database.run([`${CLEAR} AND job_id = :job AND op = :op`, { job, op }]);
+  }
+
+  /**
+   * A success clears the runner's strikes from before the job began. It also shows that the input was good, so others
+   * lose their excuse. A session that was closed normally after a strike proves neither.
+   */
+  async succeeded(job: string, runner: string): Promise<void> {
+    const isClean = 'NOT EXISTS (SELECT 1 FROM job_failures WHERE job_id = :job AND strike > 0)';
+    await this.database.run(
+      [
+        `${CLEAR} AND runner_key = :runner AND ${isClean}
+           AND failed_at <= (SELECT started_at FROM runner_jobs WHERE id = :job)`,
+        { job, runner },
+      ],
+      [
+        `UPDATE job_failures SET strike = ${STRIKE.counts}
+         WHERE work_id = ${WORK_OF_JOB} AND strike = ${STRIKE.excused} AND ${isClean}`,
+        { job },
+      ],
+    );
+  }
+
+  /** Clears a runner's strikes. Returns false if no such runner has connected. */
+  async pardon(runner: string): Promise<boolean> {
+    const [known = []] = await this.database.run(
+      ['SELECT runner_key FROM runner_links WHERE runner_key = :runner', { runner }],
+      [`${CLEAR} AND runner_key = :runner`, { runner }],
+    );
+    return known.length > 0;
+  }
+
+  async expireStrikes(before: number): Promise<void> {
+    await this.database.run([`${CLEAR} AND failed_at < :before`, { before }]);
+  }
+
+  /** All strikes, oldest first. */
+  async strikes(): Promise<StrikeRow[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT job_id, execution_id, work_id, runner_key, op, code, message, failed_at, strike
+       FROM job_failures WHERE strike > 0`,
+    ]);
+    return rows.map((row) => fromRow<StrikeRow>(row)).sort((a, b) => a.failedAt - b.failedAt);
+  }
+
+  /** A checksum of {@link strikes} that is cheap enough to poll. */
+  async strikesChecksum(): Promise<string> {
+    const [rows] = await this.database.run([
+      'SELECT count(*) AS strikes, sum(strike * (1 + failed_at % 1000000007)) AS total FROM job_failures WHERE strike > 0',
+    ]);
+    return JSON.stringify(rows);
+  }
+
+  /** Newest first. */
+  async ofJob(job: string): Promise<StoredFailure[]> {
+    // The sum keeps the planner off the index of all failures.
+    const [rows = []] = await this.database.run([
+      `SELECT job_id, runner_key, op, code, fault, message, log, failed_at FROM job_failures
+       WHERE job_id = :job ORDER BY failed_at + 0 DESC, op LIMIT ${MAX_LISTED}`,
+      { job },
+    ]);
+    return rows.map((row) => fromRow(row));
+  }
+
+  /** The latest failed ops of all jobs. */
+  async latestOps(): Promise<Omit<StoredFailure, 'log'>[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT job_id, runner_key, op, code, fault, message, failed_at FROM job_failures
+       WHERE op <> '' ORDER BY failed_at DESC LIMIT ${MAX_LISTED}`,
+    ]);
+    return rows.map((row) => fromRow(row));
+  }
+}

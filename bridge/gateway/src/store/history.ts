@@ -1,0 +1,124 @@
+/**
+ * Pages of jobs, newest first. The cost of a page does not depend on the number of finished jobs: it reads a bounded
+ * stretch of the indexes that fit the filter best, and applies the rest of the filter to those rows.
+ *
+ * These indexes are on `-seq`. So no other statement picks them by mistake, and no planner serves a rare state by
+ * walking the primary key.
+ */
+import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
+import type { Database } from './database.js';
+import { fromRow, HELD, type Job } from './rows.js';
+
+const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType'] as const;
+
+export interface JobFilter extends Readonly<Record<(typeof EXACT)[number], string | undefined>> {
+  readonly states: readonly JobState[];
+  /** Part of a name, id, job type, runner or error, in any case. */
+  readonly find: string | undefined;
+}
+
+export type ListedJob = Pick<
+  Job,
+  | 'seq'
+  | 'id'
+  | 'name'
+  | 'state'
+  | 'lane'
+  | 'jobType'
+  | 'target'
+  | 'orgId'
+  | 'executionId'
+  | 'runnerKey'
+  | 'maxOutputBytes'
+  | 'createdAt'
+  | 'startedAt'
+  | 'finishedAt'
+  | 'cancelReason'
+  | 'cancelWhy'
+  | 'failure'
+> & { readonly runnerName: string | null };
+
+const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
+  created_at, started_at, finished_at, cancel_reason, cancel_why, failure`;
+/** Filters with an index, the most selective first. */
+const INDEXED = [
+  ['executionId', 'execution_id'],
+  ['name', 'name'],
+  ['runnerKey', 'runner_key'],
+] as const;
+/** Rows that one page examines for a filter without an index. */
+const MAX_SCANNED = 1_000;
+
+export class HistoryTable {
+  constructor(private readonly database: Database) {}
+
+  /** At most `limit` jobs with a `seq` below `before`. `next` is the `before` of the following page. */
+  async page(
+    filter: JobFilter,
+    before: number,
+    limit: number,
+  ): Promise<{ jobs: ListedJob[]; next: number | undefined }> {
+    const { conditions, key, isComplete } = planOf(filter);
+    const count = isComplete ? limit + 1 : MAX_SCANNED;
+    const stretches = conditions.map(
+      (condition, at) => `SELECT seq FROM (SELECT seq FROM runner_jobs
+        WHERE ${condition} AND -seq > :after ORDER BY -seq LIMIT :count) AS stretch_${at}`,
+    );
+    const newest =
+      key === undefined && filter.states.length === JOB_STATES.length
+        ? `SELECT ${COLUMNS} FROM runner_jobs WHERE seq < :before ORDER BY seq DESC LIMIT :count`
+        : `SELECT ${COLUMNS} FROM runner_jobs
+           WHERE seq IN (${stretches.join(' UNION ALL ')} ORDER BY seq DESC LIMIT :count)`;
+    const [found = []] = await this.database.run([
+      `SELECT newest.*, (SELECT name FROM runner_devices
+         WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name FROM (${newest}) AS newest`,
+      { before, after: -before, count, key: key ?? null },
+    ]);
+    const rows = found.map((row) => fromRow<ListedJob>(row)).sort((a, b) => b.seq - a.seq);
+    const matching = rows.filter((row) => matches(row, filter));
+    const jobs = matching.slice(0, limit);
+    if (matching.length > limit) return { jobs, next: jobs.at(-1)?.seq };
+    return { jobs, next: rows.length === count ? rows.at(-1)?.seq : undefined };
+  }
+}
+
+/** One condition for each index to read. `isComplete`: every row that they select matches the filter. */
+function planOf(filter: JobFilter): { conditions: string[]; key: string | undefined; isComplete: boolean } {
+  const { states } = filter;
+  const [field, column] = INDEXED.find(([name]) => filter[name] !== undefined) ?? [];
+  const keyed = column === undefined ? '' : ` AND ${column} = :key`;
+  const conditions = JOB_STATES.filter((state) => states.includes(state)).map((state) => {
+    // SQLite uses a partial index only if the statement repeats its condition.
+    const index = isTerminal(state)
+      ? 'finished_at IS NOT NULL AND '
+      : state === 'Queued'
+        ? ''
+        : `state IN ${HELD} AND `;
+    return `${index}state = '${state}'${keyed}`;
+  });
+  const isComplete = filter.find === undefined && EXACT.every((name) => name === field || filter[name] === undefined);
+  return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
+}
+
+function matches(job: ListedJob, filter: JobFilter): boolean {
+  if (EXACT.some((name) => filter[name] !== undefined && filter[name] !== job[name])) return false;
+  if (filter.find === undefined) return true;
+  const { code, message } = JSON.parse(job.failure ?? '{}') as { code?: string; message?: string };
+  const texts = [
+    job.name,
+    job.id,
+    job.executionId,
+    job.jobType,
+    job.runnerName,
+    job.runnerKey,
+    job.cancelWhy,
+    code,
+    message,
+  ];
+  return folded(texts.join('\n')).includes(folded(filter.find));
+}
+
+/** Names are often file names, which macOS decomposes. */
+function folded(text: string): string {
+  return text.normalize().toLowerCase();
+}
