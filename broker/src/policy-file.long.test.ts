@@ -93,6 +93,6 @@ test('an executor may be silent as long as it has declared; the failure of anoth
   await RawPeer.worker(home.socket, ['b'], { runtime_id: 'stt' });
   await expect
     .poll(async () => (await job(client, lost)).failure ?? '', { timeout: 25_000 })
-    .toMatch(/^executor stt was silent for \d+ s.*max_silence_ms/);
+    .toMatch(/^executor stt was silent for \d+ s.*max_silence_sec/);
   expect((await job(client, kept)).state).toBe('executing');
 });

@@ -73,6 +73,16 @@ it('a chain can end and be revived within one turn, before and after its first c
   }
 });
 
+it('a failure reaches a job once, over however many paths', () => {
+  const h = new SharedHost();
+  const root = h.submit('t');
+  const parts = [h.submit('t', { after: [root] }), h.submit('t', { after: [root] })];
+  const join = h.submit('t', { after: parts });
+  h.ask('cancel', { job_id: root });
+  expect(h.stats.counters.discarded).toBe(3);
+  expect(h.ask('retry', { job_id: root }).revived).toEqual([...parts, join]);
+});
+
 it('retention keeps a dependency until its dependent has succeeded', () => {
   const h = new SharedHost();
   const maintenance = new Maintenance(h.journal.database, { maxAgeMs: 1, maxJobs: 0, maxBytes: 1e9 }, h.journal.census);

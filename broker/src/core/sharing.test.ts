@@ -209,6 +209,15 @@ describe('a job that kills its executor', () => {
     expect(h.started()).toEqual([good, bad]);
   });
 
+  it('costs the jobs nothing that were prefetched behind it', () => {
+    const h = host({ executors: { t: {} } });
+    const connection = h.executor('t', { max_concurrency: 1, prefetch: 8 });
+    const [quick, bad, good] = [h.submit('t'), h.submit('t'), h.submit('t')];
+    expect([h.started(), h.finish(quick)]).toEqual([[quick], [bad, good]]);
+    kill(h, connection);
+    expect([bad, good].map((id) => h.job(id).interruptions)).toEqual([1, 0]);
+  });
+
   it.each([false, true])('names the signal and spares its neighbour (report first: %s)', (isReportFirst) => {
     const h = host({ executors: { t: {} } });
     const [bad, good] = [h.submit('t'), h.submit('t')];

@@ -116,6 +116,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   moveJob(job, 'executing');
   job.attempt++;
   job.isClaiming = false;
+  // A crash in a prefetched job could lose the report of this one, which would be charged again.
+  if (job.interruptions > 0) peer.quickTasks.clear();
   job.dueAt = null;
   core.counters.executed++;
   const declaration = peer.tasks.get(task) ?? PLAIN_DECLARATION;

@@ -58,6 +58,8 @@ function settleDependents(core: Core, first: Job): void {
   const ended = [first];
   for (const parent of ended) {
     for (const job of parent.dependents ?? []) {
+      // Another of its dependencies has ended it in this loop.
+      if (isFinal(job.state)) continue;
       if (hasFailed(parent)) {
         move(core, job, afterDependency(parent));
         ended.push(job);

@@ -41,7 +41,7 @@ export interface ExecutionTerms {
   readonly name: string | null;
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
-  /** An orderly stop is under way, so an interruption does not count. */
+  /** An interruption does not count, for example during an orderly stop. */
   readonly excused: boolean;
   readonly needs: Needs | null;
   /** Tells the executor's process from a later one with the same id. */

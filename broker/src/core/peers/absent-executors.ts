@@ -32,6 +32,7 @@ export function peerClosed(core: Core, peer: Peer): void {
   forgetWatches(core, peer);
   core.registrySubscribers.delete(peer);
   for (const task of [...peer.tasks.keys()]) withdraw(core, peer, task);
+  excusePrefetched(core, peer);
   if (peer.name !== null && peer.inFlight > 0 && !peer.hasExited) core.jobsAtExit.set(peer.name, peer.inFlight);
   for (const hold of core.holds.values()) if (hold.connection === peer) awaitEnd(core, hold);
   for (const execution of [...core.executions.values()]) {
@@ -47,6 +48,15 @@ export function peerClosed(core: Core, peer: Peer): void {
   if (peer.mode === 'worker' || peer.mode === 'embedded') {
     registryChanged(core);
     watchPinnedSessions(core, peer);
+  }
+}
+
+/** Jobs that only waited beyond the slots of an executor are not the cause of its end. */
+function excusePrefetched(core: Core, peer: Peer): void {
+  if (peer.inFlight <= peer.maxConcurrency) return;
+  const own = [...core.executions.values()].filter(({ connection }) => connection === peer);
+  for (const execution of own.slice(peer.maxConcurrency)) {
+    if (!execution.started) execution.terms = { ...execution.terms, excused: true };
   }
 }
 
@@ -116,6 +126,7 @@ export function endForgotten(core: Core, peer: Peer): void {
 export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
   if (peer.silentSince !== null) return;
   peer.silentSince = core.now.mono - silentMs;
+  excusePrefetched(core, peer);
   core.dispatchWanted = true;
   log(core, 'warn', 'executor.silent', {
     name: loggedName(peer),
@@ -125,7 +136,7 @@ export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
   });
   for (const execution of [...core.executions.values()]) {
     if (execution.connection !== peer || execution.phase === 'detached') continue;
-    execution.cause = `was silent for ${Math.round(silentMs / 1000)} s; if its jobs block it that long, raise its max_silence_ms`;
+    execution.cause = `was silent for ${Math.round(silentMs / 1000)} s; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK`;
     conclude(core, execution.job, interruptedFate(core, execution));
     stopExecution(core, execution, 'cancel');
   }

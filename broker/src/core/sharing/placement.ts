@@ -30,7 +30,7 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
     const needs = needsOn(core, job, peer);
-    const mayPrefetch = needs === null && !route.large && !budget.awaited.has(peer);
+    const mayPrefetch = needs === null && job.interruptions === 0 && !route.large && !budget.awaited.has(peer);
     let obstacle = ruleAgainst(core, job, peer, needs);
     obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
     obstacle ??= endsSession(job) ? null : budget.lack(needs);
