@@ -150,16 +150,13 @@ async function serve<Own extends object, Table extends OptionTable>(
   const hold = new WorkHold();
   const gate = watchGate(
     () => options['state-dir'],
-    (now) => {
-      hold.apply(now);
-      if (opened !== undefined) offer(...offered);
-    },
+    (now) => hold.apply(now),
   );
-  let offered: Parameters<ExecutorHost['offer']> = [undefined];
+  let hasFault = false;
   const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
-    if (offered[1] !== undefined) executor?.removeTask(EXECUTOR_FAULT_TASK);
+    if (hasFault) executor?.removeTask(EXECUTOR_FAULT_TASK);
     if (fault !== undefined) executor?.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
-    offered = [attributes, fault];
+    hasFault = fault !== undefined;
     // What is offered first comes from the answer of `open`.
     if (executor === undefined) return;
     const tasks = attributes === undefined ? {} : defineAll(attributes);
@@ -190,13 +187,12 @@ async function serve<Own extends object, Table extends OptionTable>(
       return taskDefinition(definition, services, facts, log);
     };
     const { local } = definition;
-    // While the host may not work, local jobs wait at the broker. The bridge itself takes no job of a gateway.
     defineAll = (attributes) => ({
       ...Object.fromEntries(definition.tasks.map((task) => [task, define(attributes)])),
-      ...(local && gate.current().isOpen && { [local.task]: localDefinition(local, services, log) }),
+      ...(local && { [local.task]: localDefinition(local, services, log) }),
     });
     const attributes = opened?.attributes ?? {};
-    offered = [attributes];
+    hasFault = false;
     executor = createExecutor({
       socketPath: options.socket,
       runtimeId: options['runtime-id'],
