@@ -1,4 +1,5 @@
 /** Turns events of `reelhost up` and its parts into sentences for a person who watches. */
+import { ExitCode } from '@reelhost/daemon/exit-codes';
 
 /** One line of a log: the name of an event, its level, and whatever belongs to it. */
 export type LoggedEvent = Readonly<Record<string, unknown>> & { readonly event: string; readonly level: number };
@@ -21,7 +22,10 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     return `reloaded: ${kinds.map((kind) => `${kind} ${list(event[kind])}`).join('; ') || 'nothing has changed'}`;
   },
   'job.log': ({ jobId, msg }) => `job ${short(jobId)}: ${msg}`,
-  'up.part_died': ({ part, signal, code }) => `${part} ended unexpectedly (${signal ?? `exit code ${code}`})`,
+  'up.part_died': ({ part, signal, code, inJob }) =>
+    inJob === true && code === ExitCode.tryAgain
+      ? `${part} asks for a restart, to end a job that does not stop`
+      : `${part} ended unexpectedly (${signal ?? `exit code ${code}`})`,
   'up.part_restarts': ({ part, pauseMs }) => `${part} starts again in ${seconds(pauseMs)}`,
   'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}: it is started again`,
   'up.part_given_up': ({ part, reason }) => `${part} is given up: ${reason}`,

@@ -1,5 +1,6 @@
 /** Tells whether a configuration file has changed since a host read it, without loading its parser. */
 import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { readOwnedFile } from '@reelhost/daemon/owned-file';
 
 /** The file behind a configuration. */
@@ -17,7 +18,8 @@ export function digestOf(text: string): string {
 /** Whether the file has been edited, created or removed. */
 export function hasChanged({ file, digest }: ConfigSource): boolean {
   try {
-    return digestOf(readOwnedFile(file)) !== digest;
+    // Reading a pipe or a terminal would block.
+    return statSync(file).isFile() && digestOf(readOwnedFile(file)) !== digest;
   } catch {
     return digest !== null;
   }

@@ -3,6 +3,7 @@
  * wrong key and the expected value. Relative paths are relative to the file. The file names secrets, but never contains
  * them.
  */
+import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { nearest } from '@reelhost/daemon/nearest';
 import { readOwnedFile } from '@reelhost/daemon/owned-file';
@@ -20,7 +21,7 @@ import type { ProcessConfig } from './work-tables.js';
 /** The file, checked, with absolute paths and all defaults filled in. */
 export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
   readonly file: string;
-  /** Missing if a command has made up the text. */
+  /** Missing if the text cannot be read again: it came from a pipe, or a command made it. */
   readonly source?: ConfigSource;
   readonly stateDir: string;
   readonly socket: string;
@@ -41,7 +42,8 @@ export async function readConfig(places: HostPaths): Promise<UpConfig> {
       cause: error,
     });
   }
-  return { ...checkConfig(text, places), source: { file, digest: digestOf(text) } };
+  const config = checkConfig(text, places);
+  return statSync(file).isFile() ? { ...config, source: { file, digest: digestOf(text) } } : config;
 }
 
 function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {

@@ -105,7 +105,8 @@ export async function runHost(first: HostPlan, output: UpOutput, replan?: () => 
   }
 
   async function reload(): Promise<UpChanges> {
-    if (replan === undefined) throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
+    if (replan === undefined || host.plan.config.source === undefined)
+      throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
     const next = await replan();
     const changes = await checkReload(host.plan, next);
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');

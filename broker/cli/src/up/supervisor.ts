@@ -177,11 +177,12 @@ export class Supervisor {
   async #exited(part: Part, pid: number | undefined, exit: Omit<PartExit, 'at'>): Promise<void> {
     const { name, executor } = part.plan;
     const { log, clock, onExecutorExit } = this.#around;
-    if (part.state.phase !== 'stopping') log('warn', 'up.part_died', { part: name, pid, ...exit });
+    const wasAsked = part.state.phase === 'stopping';
     clearTimeout(part.timer);
     // Its children must be gone before the broker hands its resources on.
     if (executor !== undefined && pid !== undefined) signal(-pid, 'SIGKILL');
     const inJob = executor !== undefined && (await onExecutorExit(executor, exit));
+    if (!wasAsked) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob });
     this.#input(part, { type: 'exited', ...exit, inJob });
     // By then its last words have been read.
     setImmediate(() => this.#changed());
