@@ -176,7 +176,7 @@ async function start(places: HostPaths, config: string, say: (text: string) => v
   const { stateDir } = await readConfig(places);
   const { up: running } = await readHostStatus({ stateDir });
   if (running?.alive === true && running.config !== LOCAL_HOST) {
-    say('The host runs already. Start it anew: reelhost stop --wait, then reelhost up');
+    say('The host runs already. Apply the change: reelhost reload');
     return ExitCode.done;
   }
   say('It starts now. Ctrl-C stops it; "reelhost service install" keeps it running.');
