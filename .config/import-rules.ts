@@ -40,6 +40,7 @@ const EXECUTORS = [
 export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/protocol', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/media', ours: [], onlyExternal: [] },
+  { dir: 'sdk/chunked', ours: ['@reelhost/media'], onlyExternal: [] },
   { dir: 'sdk/conformance', ours: [], onlyExternal: [] },
   { dir: 'bridge/protocols/bencher', ours: [], onlyExternal: ['zod'] },
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
@@ -54,7 +55,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/daemon', '@reelhost/sdk'] },
   {
     dir: 'sdk/executors/ffmpeg',
-    ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
+    ours: ['@reelhost/chunked', '@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
   },
   { dir: 'sdk/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
   {
@@ -91,6 +92,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
     dir: 'fixtures',
     ours: [
       '@reelhost/media',
+      '@reelhost/chunked',
       '@reelhost/conformance',
       '@reelhost/daemon',
       '@reelhost/engine',

@@ -1,13 +1,15 @@
 /** Pure functions about media files and ffmpeg. Nothing here starts a process or reads a file. */
 
-export type { Capabilities } from './capabilities.js';
+export { type Capabilities, frameSyncOption } from './capabilities.js';
 export { failureReason } from './failure-reason.js';
 export { fileArgument } from './file-argument.js';
 export { MediaError, type MediaErrorCode } from './media-error.js';
 export type { Notice } from './notice.js';
-export { type Plan, type PlanRequest, planPreset } from './plan/plan.js';
+export { TEXT_SUBTITLES } from './plan/extras.js';
+export { DISPOSITIONS, LOGGING, type Plan, type PlanRequest, planPreset } from './plan/plan.js';
 export { planVideo, type VideoPlan, type VideoTarget } from './plan/video.js';
 export { PRESETS, type Preset } from './presets.js';
 export { probeCopiedAudio } from './probe/copied-audio.js';
 export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
+export { isCover, numberOf, type Stream, tracksOf } from './probe/streams.js';
 export { inputFault, verifyOutput } from './verify/verify.js';

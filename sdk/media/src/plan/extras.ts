@@ -6,7 +6,7 @@ import { describe, isCover, isDecodable, printable, type Stream, tagOf, tracksOf
 import { type Container, converted, copied, type Track } from './step.js';
 
 const MATROSKA_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|hdmv_pgs_subtitle|dvd_subtitle|dvb_subtitle)$/;
-const TEXT_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|mov_text|text|microdvd|sami|subviewer)$/;
+export const TEXT_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|mov_text|text|microdvd|sami|subviewer)$/;
 const IMAGES: ReadonlyMap<string | undefined, { extension: string; type: string }> = new Map([
   ['mjpeg', { extension: 'jpg', type: 'image/jpeg' }],
   ['png', { extension: 'png', type: 'image/png' }],

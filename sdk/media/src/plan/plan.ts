@@ -44,9 +44,9 @@ export interface Plan {
 }
 
 /** Verification counts errors by their level. Progress needs the `info` lines. */
-const LOGGING: readonly string[] = ['-loglevel', 'repeat+level+info', '-nostats'];
+export const LOGGING: readonly string[] = ['-loglevel', 'repeat+level+info', '-nostats'];
 /** Flags of a track that all supported releases can set. */
-const FLAGS: readonly string[] =
+export const DISPOSITIONS: readonly string[] =
   'default dub original comment lyrics karaoke forced hearing_impaired visual_impaired attached_pic captions descriptions'.split(
     ' ',
   );
@@ -145,7 +145,7 @@ function videoTrack(
 }
 
 function trackOptions({ source, options }: Track, at: number, { audio }: Preset): string[] {
-  const flags = FLAGS.filter((flag) => source.disposition?.[flag] === 1).join('+') || '0';
+  const flags = DISPOSITIONS.filter((flag) => source.disposition?.[flag] === 1).join('+') || '0';
   // Unless told, ffmpeg marks the first of several subtitles as default, and players then show it.
   const setsFlags = source.codec_type === 'subtitle' || flags.includes('attached_pic');
   const isOnlyAudio = source.codec_type === 'audio' && audio.mode === 'aac';

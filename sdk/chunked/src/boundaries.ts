@@ -1,0 +1,127 @@
+/** Divides a stream into chunks: the frames that each one owns, and the packets that it needs to decode them. */
+import { NotChunkable } from './not-chunkable.js';
+import type { Packets } from './packets.js';
+
+/** Timestamps are in ticks of the input. */
+export interface Chunk {
+  readonly index: number;
+  /** The timestamp of its first frame. */
+  readonly pts: number;
+  /** From each of its frames to the next. The last frame of the video repeats the gap before it. */
+  readonly gaps: readonly number[];
+  readonly part: Part;
+}
+
+/** A run of packets that starts with a keyframe. */
+export interface Part {
+  readonly pts: number;
+  /** Null for the stream's first keyframe. */
+  readonly dts: number | null;
+  /** The keyframe before, as a target for inexact seeks. Null if reading should start at the beginning. */
+  readonly previousKeyPts: number | null;
+  readonly packets: number;
+  readonly bytes: number;
+  readonly checksum: number;
+}
+
+/** A decoder may hold back so many frames. */
+const TAIL_PACKETS = 16;
+
+/** The first index whose value is at least `wanted`, or `length`. */
+function lowerBound(length: number, valueAt: (index: number) => number, wanted: number): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (valueAt(middle) < wanted) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The frames and keyframes of a stream. */
+export class Timeline {
+  readonly frames: Float64Array;
+  /** Indexes of packets. */
+  readonly #keys: Int32Array;
+
+  /** @throws NotChunkable unless the timestamps identify the frames */
+  constructor(readonly packets: Packets) {
+    this.frames = packets.frames();
+    if (this.frames.some(Number.isNaN)) throw new NotChunkable('some frames of the input have no timestamp');
+    if (this.frames.some((pts, at) => pts === this.frames[at - 1]))
+      throw new NotChunkable('timestamps of the input repeat');
+    const keys = new Int32Array(packets.length);
+    let count = 0;
+    for (let at = 0; at < packets.length; at += 1) {
+      const isKeyEarly =
+        packets.isKey.at(at) && count > 0 && packets.pts.at(at) <= packets.pts.at(keys[count - 1] ?? 0);
+      if (isKeyEarly || packets.dts.at(at) < packets.dts.at(at - 1))
+        throw new NotChunkable('timestamps of the input jump back');
+      keys[count] = at;
+      count += packets.isKey.at(at);
+    }
+    this.#keys = keys.subarray(0, count);
+  }
+
+  /** The timestamp of a frame, or of the nearest one that exists. */
+  readonly frame = (index: number): number => this.frames[Math.max(0, Math.min(index, this.frames.length - 1))] ?? 0;
+
+  readonly #keyPts = (key: number): number => this.packets.pts.at(this.#keys[key] ?? -1);
+
+  #keyAtOrBefore(pts: number): number {
+    return Math.max(0, lowerBound(this.#keys.length, this.#keyPts, pts + 1) - 1);
+  }
+
+  gap(index: number): number {
+    const next = Math.min(index + 1, this.frames.length - 1);
+    return this.frame(next) - this.frame(next - 1);
+  }
+
+  /** The first frame of each chunk: the nearest keyframe within half a chunk, or else any frame. */
+  starts(chunkTicks: number): number[] {
+    const { length } = this.frames;
+    const starts = [0];
+    for (;;) {
+      const wanted = this.frame(starts.at(-1) ?? 0) + chunkTicks;
+      const before = this.#keyAtOrBefore(Math.floor(wanted));
+      const [nearest = wanted] = [this.#keyPts(before), this.#keyPts(before + 1)]
+        .filter((pts) => Math.abs(pts - wanted) <= chunkTicks / 2)
+        .sort((a, b) => Math.abs(a - wanted) - Math.abs(b - wanted));
+      const start = lowerBound(length, this.frame, nearest);
+      // A short rest joins the last chunk.
+      if (this.frame(length) - this.frame(start) < chunkTicks / 2) return starts;
+      starts.push(start);
+    }
+  }
+
+  /** Each part also decodes `before` frames ahead of its chunk, and `after` frames behind it. */
+  chunks(starts: readonly number[], before: number, after: number): Chunk[] {
+    return starts.map((start, index) => {
+      const end = starts[index + 1] ?? this.frames.length;
+      const gaps = Array.from({ length: end - start }, (_, at) => this.gap(start + at));
+      const from = index === 0 ? Number.NEGATIVE_INFINITY : this.frame(start - before);
+      return { index, pts: this.frame(start), gaps, part: this.#part(from, this.frame(end - 1 + after)) };
+    });
+  }
+
+  #part(fromPts: number, toPts: number): Part {
+    const { packets } = this;
+    const key = this.#keyAtOrBefore(fromPts);
+    const first = this.#keys[key] ?? 0;
+    // In an open GOP, frames follow the next keyframe but are shown before it.
+    let last = (this.#keys[this.#keyAtOrBefore(toPts) + 2] ?? packets.length) - 1;
+    while (packets.pts.at(last) > toPts) last -= 1;
+    const count = Math.min(last + 1 + TAIL_PACKETS, packets.length) - first;
+    let bytes = 0;
+    for (let at = first; at < first + count; at += 1) bytes += packets.size.at(at);
+    const [pts, dts] = [packets.pts.at(first), packets.dts.at(first)];
+    return {
+      pts,
+      dts: key === 0 ? null : Number.isNaN(dts) ? pts : dts,
+      previousKeyPts: key < 2 ? null : this.#keyPts(key - 1),
+      packets: count,
+      bytes,
+      checksum: packets.checksum(first, count),
+    };
+  }
+}

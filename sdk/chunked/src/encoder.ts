@@ -1,0 +1,38 @@
+/** Decides whether an encoder's settings give each chunk the quality of one pass. */
+import type { Container } from './command.js';
+import { NotChunkable } from './not-chunkable.js';
+import type { Options } from './tracks.js';
+
+const ENCODERS = ['libx264', 'libx265', 'libsvtav1', 'libaom-av1', 'libvpx-vp9', 'prores', 'prores_ks', 'prores_aw'];
+const BY_CODEC = new Map([
+  ['h264', 'libx264'],
+  ['hevc', 'libx265'],
+  ['vp9', 'libvpx-vp9'],
+]);
+/** Encoder parameters that spread bits over time, count frames or use a file. */
+const SPANS_CHUNKS =
+  /(?:^|:)(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
+
+/** Returns the encoder's name. @throws NotChunkable */
+export function judgeEncoder(options: Options, container: Container): string {
+  const { c = container === 'webm' ? 'libvpx-vp9' : 'libx264', b = '0' } = options;
+  const encoder = BY_CODEC.get(c) ?? c;
+  if (encoder === 'copy') throw new NotChunkable('the video is copied, not encoded');
+  if (!ENCODERS.includes(encoder))
+    throw new NotChunkable(`chunks of the encoder ${encoder} are not known to join exactly`);
+  if (b !== '0') throw new NotChunkable('a target bitrate (-b:v) loses quality in chunks; -crf does not');
+  for (const [name, value] of Object.entries(options)) {
+    const found = name.endsWith('-params') && SPANS_CHUNKS.exec(value)?.[1];
+    if (found) throw new NotChunkable(`${found} in -${name} applies to the whole video`);
+  }
+  return encoder;
+}
+
+/** Adds the parameters that make the codec headers of all chunks equal. */
+export function withEqualHeaders(options: Options, encoder: string, frameRate: string): Options {
+  // Each part of a variable-rate video suggests another rate. x265's info text names the host's CPU and threads.
+  const added = { libx264: `fps=${frameRate}`, libx265: `fps=${frameRate}:info=0` }[encoder];
+  if (added === undefined) return { ...options, c: encoder };
+  const name = `${encoder.slice('lib'.length)}-params`;
+  return { ...options, c: encoder, [name]: [added, options[name] ?? []].flat().join(':') };
+}

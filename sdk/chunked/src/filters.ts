@@ -1,0 +1,78 @@
+/** Decides whether a filter chain gives the same frames in a chunk as in one pass. */
+import { NotChunkable } from './not-chunkable.js';
+
+export interface FilterChain {
+  readonly filters: readonly string[];
+  /** How many frames before and after a chunk its filters must see. */
+  readonly contextFrames: number;
+  /** A deinterlacer makes a frame of each field. */
+  readonly doublesFrames: boolean;
+  /** A filter opens a file of its own, which every host that encodes a chunk needs. */
+  readonly readsFiles: boolean;
+}
+
+/** Their result depends on one frame and its time. */
+const PER_FRAME = new Set(
+  `null scale zscale format crop pad transpose hflip vflip eq hue curves unsharp gblur boxblur negate lut lutrgb lutyuv lut3d
+  colorchannelmixer colorbalance colorlevels colorspace tonemap premultiply setsar setdar setparams setfield sidedata drawbox
+  drawtext subtitles ass fade`.split(/\s+/),
+);
+const DEINTERLACERS = ['yadif', 'bwdif'];
+const WINDOWED = ['tmix', 'atadenoise', 'deflicker'];
+/** The largest default window of those filters. */
+const DEFAULT_WINDOW = 9;
+/** Frame numbers, file positions, the wall clock, text that we do not see, and values kept from the frame before. */
+const HAS_STATE = /\b(?:n|frame_num|pos|rand\w{0,3}|localtime|gmtime|timecode|textfile|ld)\b/;
+
+/** Splits at the commas that are neither quoted nor escaped. */
+export function splitChain(chain: string): string[] {
+  const filters = [''];
+  let isQuoted = false;
+  for (let at = 0; at < chain.length; at += 1) {
+    const piece = chain.slice(at, at + (chain[at] === '\\' && !isQuoted ? 2 : 1));
+    at += piece.length - 1;
+    if (piece === "'") isQuoted = !isQuoted;
+    if (!isQuoted && (piece === ';' || piece === '[')) throw new NotChunkable('the filter graph is not a simple chain');
+    if (!isQuoted && piece === ',') filters.push('');
+    else filters[filters.length - 1] += piece;
+  }
+  return filters.map((filter) => filter.trim()).filter((filter) => filter !== '');
+}
+
+/** @throws NotChunkable */
+export function judgeFilters(filters: readonly string[]): FilterChain {
+  const chain = { filters, contextFrames: 0, doublesFrames: false, readsFiles: false };
+  for (const filter of filters) {
+    const [name = '', args = ''] = filter.split(/=(.*)/s);
+    if (DEINTERLACERS.includes(name)) {
+      if (chain.doublesFrames) throw new NotChunkable('there are two deinterlacers');
+      const mode = /(?:^|mode=)(\d|send_\w{5,15})(?::|$)/.exec(args)?.[1] ?? (name === 'bwdif' ? '1' : '0');
+      chain.doublesFrames = /^(?:1|3|send_field)/.test(mode);
+      chain.contextFrames += 2;
+    } else if (WINDOWED.includes(name)) {
+      // Whichever argument is the window, it is no larger than the largest number.
+      chain.contextFrames += args
+        .split(/[^\d.]/)
+        .reduce((most, text) => Math.max(most, Math.ceil(Number(text) || 0)), DEFAULT_WINDOW);
+    } else if (!PER_FRAME.has(name)) {
+      throw new NotChunkable(`the filter ${name} may give other frames in chunks`);
+    }
+    if (hasState(name, args)) throw new NotChunkable(`the filter ${name} depends on frame numbers or earlier frames`);
+    chain.readsFiles ||= ['subtitles', 'ass', 'lut3d'].includes(name) || /(?:file|plot)=/.test(args);
+  }
+  return chain;
+}
+
+function hasState(name: string, args: string): boolean {
+  // A table is computed once, before the first frame.
+  if (name.startsWith('lut') && !args.includes('enable')) return false;
+  if (name === 'fade') {
+    const [first = '', ...rest] = args.split(':');
+    const keys = [...(first.includes('=') ? [first] : []), ...rest].map((arg) => arg.split('=')[0] ?? '');
+    const isByTime = keys.every((key) => /^(?:t|type|st|start_time|d|duration|c|color|alpha)$/.test(key));
+    return !isByTime || !keys.some((key) => key.startsWith('d'));
+  }
+  // There `x` and `y` are the position in the frame before.
+  if ((name === 'crop' || name === 'drawtext') && /\b[xy]\b(?!=)/.test(args)) return true;
+  return HAS_STATE.test(args);
+}

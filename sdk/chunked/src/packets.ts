@@ -1,0 +1,120 @@
+/** Lists the packets of a video stream without decoding it. Ten hours have millions, so they are kept in typed arrays. */
+import { failureReason, fileArgument, numberOf } from '@reelhost/media';
+import { NotChunkable } from './not-chunkable.js';
+
+/** Runs ffprobe and passes its standard output on in pieces. */
+export type StreamingFfprobe = (
+  argv: readonly string[],
+  onStdout: (text: string) => void,
+) => Promise<{ readonly exitCode: number; readonly stderrTail: string }>;
+
+const BLOCK = 16_384;
+
+/** Grows without copying. */
+class Column {
+  readonly #blocks: (Float64Array | Int32Array | Uint8Array)[] = [];
+
+  constructor(private readonly kind: new (length: number) => Float64Array | Int32Array | Uint8Array) {}
+
+  set(at: number, value: number): void {
+    const index = Math.floor(at / BLOCK);
+    this.#blocks[index] ??= new this.kind(BLOCK);
+    this.#blocks[index][at % BLOCK] = value;
+  }
+
+  at(at: number): number {
+    return this.#blocks[Math.floor(at / BLOCK)]?.[at % BLOCK] ?? Number.NaN;
+  }
+}
+
+/** In decoding order. Timestamps are in ticks of the stream's time base, and NaN if missing. */
+export class Packets {
+  length = 0;
+  readonly pts = new Column(Float64Array);
+  readonly dts = new Column(Float64Array);
+  readonly size = new Column(Int32Array);
+  readonly isKey = new Column(Uint8Array);
+  readonly #isHidden = new Column(Uint8Array);
+  /** The length of a tick. */
+  tickSec = Number.NaN;
+  /** Equal for two streams that can be joined. */
+  header = '';
+
+  /** Takes a line of ffprobe's CSV. */
+  add(line: string): void {
+    const [section, pts, dts, size, flags = ''] = line.split(',');
+    if (section === 'stream') {
+      this.header = line;
+      this.tickSec = numberOf(line.split(',').find((field) => /^\d+\/\d+$/.test(field)));
+    } else if (section === 'packet') {
+      this.pts.set(this.length, Number(pts));
+      this.dts.set(this.length, Number(dts));
+      this.size.set(this.length, Number(size));
+      this.isKey.set(this.length, Number(flags.includes('K')));
+      this.#isHidden.set(this.length, Number(flags.includes('D')));
+      this.length += 1;
+    }
+  }
+
+  /** The first packet that can be decoded. */
+  get firstKey(): number {
+    let at = 0;
+    while (at < this.length && !this.isKey.at(at)) at += 1;
+    return at;
+  }
+
+  /** The sorted timestamps of what a player shows: nothing before the first keyframe or hidden by an edit list. */
+  frames(): Float64Array {
+    const frames = new Float64Array(this.length);
+    const { firstKey } = this;
+    let count = 0;
+    for (let at = firstKey; at < this.length; at += 1) {
+      if (this.#isHidden.at(at) || this.pts.at(at) < this.pts.at(firstKey)) continue;
+      frames[count] = this.pts.at(at);
+      count += 1;
+    }
+    return frames.subarray(0, count).sort();
+  }
+
+  /** A checksum (FNV-1a) of the sizes and relative times of a run of packets. */
+  checksum(first: number, count: number): number {
+    let sum = 0x811c9dc5;
+    for (let at = first; at < first + count; at += 1) {
+      const timeUs = Math.round((this.pts.at(at) - this.pts.at(first)) * this.tickSec * 1e6);
+      for (const value of [this.size.at(at), timeUs]) sum = Math.imul(sum ^ value, 0x01000193);
+    }
+    return sum >>> 0;
+  }
+}
+
+const HEADER = 'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,time_base,extradata_hash';
+
+/** @throws NotChunkable if ffprobe fails */
+export async function listPackets(ffprobe: StreamingFfprobe, file: string, stream = 0): Promise<Packets> {
+  const packets = new Packets();
+  const question = `-select_streams ${stream} -show_data_hash sha256 -show_entries packet=pts,dts,size,flags:stream=${HEADER} -of csv`;
+  let rest = '';
+  await ask(ffprobe, question, file, (text) => {
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) packets.add(line);
+  });
+  return packets;
+}
+
+/** @returns ffprobe's whole answer to a short question */
+export async function askFor(ffprobe: StreamingFfprobe, question: string, file: string): Promise<string> {
+  const pieces: string[] = [];
+  await ask(ffprobe, question, file, (text) => pieces.push(text));
+  return pieces.join('');
+}
+
+async function ask(
+  ffprobe: StreamingFfprobe,
+  question: string,
+  file: string,
+  onStdout: (text: string) => void,
+): Promise<void> {
+  const { exitCode, stderrTail } = await ffprobe(['-v', 'error', ...question.split(' '), fileArgument(file)], onStdout);
+  if (exitCode !== 0) throw new NotChunkable(`ffprobe failed: ${failureReason(stderrTail) ?? `exit code ${exitCode}`}`);
+}

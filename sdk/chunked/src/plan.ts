@@ -1,0 +1,180 @@
+/** Turns an ffmpeg command and its input into a plan of chunks, or says why it must run in one piece. */
+import { type Notice, numberOf, type Stream } from '@reelhost/media';
+import { type Chunk, Timeline } from './boundaries.js';
+import { type Command, type Container, MUXER_OPTIONS, readCommand } from './command.js';
+import { judgeEncoder, withEqualHeaders } from './encoder.js';
+import { type FilterChain, judgeFilters, splitChain } from './filters.js';
+import { NotChunkable } from './not-chunkable.js';
+import { askFor, listPackets, type StreamingFfprobe } from './packets.js';
+import { type Options, selectTracks, type Track } from './tracks.js';
+
+export const MIN_CHUNK_SEC = 1;
+/** Presets use chunks of this length for inputs that are longer than {@link PRESET_CHUNKS_FROM_SEC}. */
+export const DEFAULT_CHUNK_SEC = 60;
+export const PRESET_CHUNKS_FROM_SEC = 600;
+/** With rare keyframes every chunk decodes from far back. This bounds the total, in lengths of the input. */
+const MAX_DECODED = 8;
+/** In MPEG-TS and the like, ffmpeg closes a longer gap (`-dts_delta_threshold`). */
+const MAX_STREAM_GAP_SEC = 10;
+const SEEKABLE = ['mov', 'matroska', 'mpegts', 'mpeg', 'mxf', 'avi', 'flv', 'nut'];
+
+export interface ChunkRequest {
+  /** The words after `ffmpeg`: a user's command, or the `argv` of a preset's plan. */
+  readonly argv: readonly string[];
+  readonly chunkSec: number;
+  readonly isPreset?: boolean;
+}
+
+/** Plain JSON. It names no input or output, so the steps can run under other names and on other hosts. */
+export interface ChunkPlan extends FilterChain {
+  readonly chunks: readonly Chunk[];
+  readonly tracks: readonly Track[];
+  readonly encoder: string;
+  readonly videoOptions: Options;
+  readonly muxerOptions: readonly string[];
+  readonly container: Container;
+  /** The extensions, without a dot, that the files of parts, chunks and audio must have. */
+  readonly partExtension: string;
+  readonly chunkExtension: string;
+  readonly audioExtension: string;
+  readonly demuxer: string;
+  readonly videoIndex: number;
+  readonly timeBase: string;
+  /** The frame period, if the input's time base only approximates it. Frames are then moved onto its grid. */
+  readonly grid: string | null;
+  /** The input's start time, from which `-ss` counts. */
+  readonly startSec: number;
+  /** The time of the input that is zero in the output. */
+  readonly zeroSec: number;
+  readonly durationSec: number;
+  readonly notices: readonly Notice[];
+}
+
+interface Source {
+  readonly streams: readonly (Stream & { readonly time_base: string })[];
+  readonly format: { readonly format_name: string; readonly start_time?: string };
+}
+
+/** Reads the input's packet list once. @throws NotChunkable, and whatever `ffprobe` throws */
+export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprobe): Promise<ChunkPlan> {
+  const { chunkSec, isPreset = false } = request;
+  if (!(chunkSec >= MIN_CHUNK_SEC)) throw new RangeError(`a chunk must last at least ${MIN_CHUNK_SEC} s`);
+  const command = readCommand(request.argv);
+  const { input, container } = command;
+  const { streams, format } = JSON.parse(await askFor(ffprobe, '-show_streams -show_format -of json', input)) as Source;
+  const [demuxer = ''] = format.format_name.split(',');
+  if (!SEEKABLE.includes(demuxer)) throw new NotChunkable(`the input format ${demuxer} cannot be cut exactly`);
+  const tracks = selectTracks(command, streams);
+  const video = tracks.find(({ from }) => from === 'chunks') as Track;
+  const stream = streams[video.index] as Source['streams'][number];
+  const { filter = '', fps_mode, r, enc_time_base, ...options } = video.options;
+  if (!isPreset) refuseRetiming({ fps_mode, r, enc_time_base });
+  const encoder = judgeEncoder(options, container);
+  refuseSideData(stream, encoder, isPreset, `${filter} ${options['pix_fmt']}`);
+  // A preset's `fps` changes nothing if the input has that rate, which is checked below.
+  const chain = judgeFilters(splitChain(filter).filter((each) => !(isPreset && each.startsWith('fps='))));
+  const muxerOptions = muxerOptionsOf(command);
+
+  const timeline = new Timeline(await listPackets(ffprobe, input, video.index));
+  const { frames, frame } = timeline;
+  const tickSec = numberOf(stream.time_base);
+  const durationSec = (frame(frames.length) + timeline.gap(frames.length) - frame(0)) * tickSec;
+  const starts = timeline.starts(chunkSec / tickSec);
+  if (starts.length < 2 || durationSec + tickSec < 2 * chunkSec)
+    throw new NotChunkable('the video is shorter than two chunks');
+  const isStream = demuxer.startsWith('mpeg');
+  if (isStream && frames.some((_, at) => timeline.gap(at) * tickSec > MAX_STREAM_GAP_SEC)) {
+    throw new NotChunkable('timestamps of the input jump');
+  }
+  const [perSec = 0, divisor = 1] = (r ?? rateOf(stream)).split('/').map(Number);
+  if (!(perSec > 0)) throw new NotChunkable('the input has no frame rate');
+  const period = divisor / perSec / tickSec;
+  const slack = Math.min(1, 0.001 / tickSec);
+  const isConstant = frames.every((pts, at) => Math.abs(pts - frame(0) - at * period) < slack);
+  if (r !== undefined && !isConstant) throw new NotChunkable('the variable frame rate is converted to a constant one');
+
+  const { contextFrames } = chain;
+  let chunks = timeline.chunks(starts, contextFrames, contextFrames);
+  if (!(await hasCleanKeyframes(chunks, stream, input, ffprobe)))
+    chunks = timeline.chunks(starts, contextFrames + 1, contextFrames);
+  const leadInTicks = chunks.reduce((sum, { pts, part }) => sum + pts - part.pts, 0);
+  if (leadInTicks * tickSec > (MAX_DECODED - 1) * durationSec) {
+    throw new NotChunkable('keyframes of the input are much rarer than chunks; try longer chunks');
+  }
+  const rate = perSec * (chain.doublesFrames ? 2 : 1);
+  const startSec = numberOf(format.start_time);
+  // In these formats ffmpeg starts its clock with the earliest stream that it uses.
+  const usedStarts = tracks.flatMap(({ index }) => streams[index]?.start_time ?? []).map(Number);
+  const message = 'the frame rate varies; chunks keep every frame, where one pass may drop or repeat some';
+  return {
+    ...{ ...chain, chunks, tracks, encoder, muxerOptions, container, demuxer, startSec, durationSec },
+    videoOptions: withEqualHeaders(options, encoder, `${rate}/${divisor}`),
+    partExtension:
+      { matroska: 'mkv', mpegts: 'ts' }[demuxer] ?? (/^(?:vp9|av1)$/.test(stream.codec_name ?? '') ? 'mp4' : 'mov'),
+    chunkExtension: encoder.startsWith('prores') ? 'mov' : 'mp4',
+    audioExtension: audioExtensionOf(tracks, container),
+    videoIndex: video.index,
+    timeBase: stream.time_base,
+    grid: isConstant && Math.abs(period - Math.round(period)) > 1e-6 ? `${divisor}/${rate}` : null,
+    zeroSec: isStream ? Math.min(frame(0) * tickSec, ...usedStarts) : startSec,
+    notices: isConstant || isPreset ? [] : [{ code: 'frame_rate', message }],
+  };
+}
+
+function refuseRetiming(timing: Readonly<Record<string, string | undefined>>): void {
+  for (const [name, value] of Object.entries(timing)) {
+    if (value === undefined || (name === 'fps_mode' && /^(?:vfr|passthrough|0|2)$/.test(value))) continue;
+    throw new NotChunkable(`-${name} ${value} changes the frames or their times`);
+  }
+}
+
+/** What the files of chunks would lose. A preset drops Dolby Vision anyway, and says so. */
+function refuseSideData(stream: Stream, encoder: string, isPreset: boolean, formats: string): void {
+  const types = (stream.side_data_list ?? []).map((data) => data['side_data_type']).join();
+  if (!isPreset && types.includes('DOVI')) throw new NotChunkable('the input has Dolby Vision');
+  if (/Spherical|Stereo 3D/.test(types)) throw new NotChunkable('the input has 360° or 3D metadata');
+  if (encoder === 'libvpx-vp9' && /yuva|rgba|argb|bgra|gbrap/.test(`${stream.pix_fmt} ${formats}`)) {
+    throw new NotChunkable('VP9 chunks cannot keep an alpha channel');
+  }
+}
+
+/** The output's own container, except for Opus: ffmpeg 5 moves it by 7 ms each time it passes through Matroska. */
+function audioExtensionOf(tracks: readonly Track[], container: Container): string {
+  const encoded = tracks.filter(({ from }) => from === 'audio');
+  const opus = encoded.filter(({ options }) => options['c']?.includes('opus'));
+  if (opus.length === 0 || container === 'mp4') return container;
+  if (opus.length < encoded.length) throw new NotChunkable('Opus beside another audio encoder could lose sync');
+  return 'mp4';
+}
+
+function muxerOptionsOf({ options }: Command): string[] {
+  return options.flatMap(({ name, specifier, value }) => {
+    const word = specifier === '' ? `-${name}` : `-${name}:${specifier}`;
+    if (name.startsWith('map_') && (specifier !== '' || !['0', '-1'].includes(value))) {
+      throw new NotChunkable(`${word} ${value} cannot be applied to chunks`);
+    }
+    return MUXER_OPTIONS.has(name) || name === 'f' ? [word, value] : [];
+  });
+}
+
+/** The nominal rate, unless it counts fields or is a mere time base. ffmpeg guesses alike. */
+function rateOf({ r_frame_rate: nominal = '', avg_frame_rate: average = '' }: Stream): string {
+  const countsFields = Math.abs(numberOf(nominal) - 2 * numberOf(average)) < 0.01;
+  const isTimeBase = numberOf(nominal) > 210 && numberOf(average) > 0 && numberOf(average) < 70;
+  return countsFields || isTimeBase ? average : nominal;
+}
+
+/** With intra refresh, a keyframe is not a whole picture, and a chunk must start decoding one keyframe earlier. */
+async function hasCleanKeyframes(
+  chunks: readonly Chunk[],
+  stream: Source['streams'][number],
+  input: string,
+  ffprobe: StreamingFfprobe,
+): Promise<boolean> {
+  const part = chunks.find(({ part }) => part.dts !== null)?.part;
+  if (part === undefined || !/^(?:h264|hevc)$/.test(stream.codec_name ?? '')) return true;
+  const at = (pts: number | null): string => (pts === null ? '' : (pts * numberOf(stream.time_base)).toFixed(6));
+  const interval = `${at(part.previousKeyPts)}%${at(part.pts + 1 / numberOf(stream.time_base))}`;
+  const question = `-select_streams ${stream.index} -skip_frame nointra -read_intervals ${interval} -show_entries frame=pts,pkt_pts -of csv`;
+  return (await askFor(ffprobe, question, input)).split(/[,\n]/).includes(String(part.pts));
+}

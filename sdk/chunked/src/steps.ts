@@ -1,0 +1,176 @@
+/** The ffmpeg commands of a plan: cut a part, encode a chunk, encode the audio, join. */
+import { fileArgument, frameSyncOption, LOGGING, numberOf } from '@reelhost/media';
+import type { Chunk } from './boundaries.js';
+import { chunkDurationSec, elapsedSec, onGrid, videoStartSec } from './clock.js';
+import type { ChunkPlan } from './plan.js';
+import type { Options } from './tracks.js';
+
+export interface StepFiles {
+  readonly input: string;
+  readonly output: string;
+}
+
+export interface EncodeFiles extends StepFiles {
+  /** The word after "ffmpeg version" on the host that encodes. */
+  readonly version: string;
+  /** What `verifyPart` returned, if `input` is the chunk's part and not the whole video. */
+  readonly partShiftSec?: number | undefined;
+}
+
+export interface JoinFiles extends StepFiles {
+  /** A file with the text of {@link concatList}. */
+  readonly list: string;
+  /** The output of {@link audioArgv}. Unused if there is none. */
+  readonly audio: string;
+}
+
+/** A coarser track would round the video's offset audibly. */
+const MIN_TIMESCALE = 10_000;
+/** Matroska would shift audio that starts before zero. */
+const MATROSKA_OFFSET_SEC = 100;
+
+const seconds = (value: number): string => value.toFixed(6);
+const words = (text: string): string[] => text.split(' ');
+const isMatroska = ({ audioExtension }: ChunkPlan): boolean => ['mkv', 'webm'].includes(audioExtension);
+
+function optionsFor(stream: number | string, options: Options): string[] {
+  return Object.entries(options).flatMap(([name, value]) => [`-${name}:${stream}`, value]);
+}
+
+function seek({ timeBase, startSec }: ChunkPlan, pts: number | null): string[] {
+  const target = pts === null ? 0 : pts * numberOf(timeBase) - startSec;
+  return target > 0 ? ['-noaccurate_seek', '-ss', seconds(target)] : [];
+}
+
+/** Makes this time of an input zero. If that is exactly an MPEG stream's start time, ffmpeg 5 chooses another. */
+function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
+  return ['-itsoffset', seconds(-time - (demuxer.startsWith('mpeg') ? 2e-6 : 0))];
+}
+
+/** Copies the packets that a chunk needs into a file with `plan.partExtension`, for another host. */
+export function cutArgv(plan: ChunkPlan, { part }: Chunk, { input, output }: StepFiles): string[] {
+  const timescale = `-video_track_timescale ${plan.timeBase.split('/')[1]} -use_editlist 0`;
+  // The output's `-ss` cannot be negative, as timestamps before a wrap of the clock are.
+  const liftSec = Math.max(0, Math.ceil(1 - (plan.chunks[0]?.part.pts ?? 0) * numberOf(plan.timeBase)));
+  return [
+    ...[
+      ...LOGGING,
+      '-y',
+      '-copyts',
+      '-itsoffset',
+      String(liftSec),
+      ...seek(plan, part.previousKeyPts),
+      '-i',
+      fileArgument(input),
+    ],
+    ...words(`-map 0:${plan.videoIndex} -map_chapters -1 -map_metadata -1 -c copy`),
+    ...(part.dts === null ? [] : ['-ss', seconds((part.dts - 0.5) * numberOf(plan.timeBase) + liftSec - 1e-6)]),
+    ...words(`-frames:v ${part.packets} -avoid_negative_ts make_zero`),
+    ...(['mov', 'mp4'].includes(plan.partExtension) ? words(timescale) : []),
+    fileArgument(output),
+  ];
+}
+
+/** Encodes one chunk into a file with `plan.chunkExtension`. Filters see the time of the whole video. */
+export function encodeArgv(
+  plan: ChunkPlan,
+  chunk: Chunk,
+  { input, output, version, partShiftSec }: EncodeFiles,
+): string[] {
+  const tickSec = numberOf(plan.timeBase);
+  const firstSec = onGrid(plan, videoStartSec(plan));
+  const zeroSec = Math.round((plan.zeroSec + videoStartSec(plan) - firstSec) / tickSec) * tickSec;
+  const startSec = chunk.pts * tickSec - zeroSec;
+  // A limit lies a little before its frame, so that no rounding can move a frame across it.
+  const before = (time: number, gap = 1): string => seconds(time - (gap * tickSec) / 8);
+  const trim = (from: Chunk, gapBefore: number | undefined, to: Chunk): string => {
+    const endSec = to.pts * tickSec - zeroSec + chunkDurationSec(plan, to);
+    return `trim=start=${before(from.pts * tickSec - zeroSec, gapBefore)}:end=${before(endSec, to.gaps.at(-1))}`;
+  };
+  const [first = chunk, last = chunk] = [plan.chunks[0], plan.chunks.at(-1)];
+  const own = trim(chunk, plan.chunks[chunk.index - 1]?.gaps.at(-1) ?? chunk.gaps[0], chunk);
+  // Filters that need neighbours get them, except those that an edit list hides.
+  const filters =
+    plan.contextFrames > 0 ? [trim(first, first.gaps[0], last), ...plan.filters, own] : [own, ...plan.filters];
+  const [top, bottom = 1] = plan.timeBase.split('/').map(Number);
+  const timeBase = plan.grid ?? `${top}/${plan.doublesFrames ? 2 * bottom : bottom}`;
+  const perSec = Number(timeBase.split('/')[1]);
+  const { part } = chunk;
+  const hasIndex = ['mov', 'matroska'].includes(plan.demuxer) && part.dts !== null;
+  return [
+    ...[...LOGGING, '-y', '-copyts', ...zeroAt(plan, zeroSec + (partShiftSec ?? 0))],
+    ...(partShiftSec === undefined ? seek(plan, hasIndex ? part.pts : part.previousKeyPts) : []),
+    ...['-i', fileArgument(input), '-map', `0:${partShiftSec === undefined ? plan.videoIndex : 0}`],
+    ...['-map_chapters', '-1', '-map_metadata', '-1', '-vf', filters.join(',')],
+    ...[frameSyncOption({ version, encoders: [], filters: [] }), 'passthrough', '-enc_time_base', timeBase],
+    ...Object.entries(plan.videoOptions).flatMap(([name, value]) => [
+      name === 'sws_flags' ? `-${name}` : `-${name}:v`,
+      value,
+    ]),
+    ...words(`-output_ts_offset ${seconds(-onGrid(plan, startSec))} -use_editlist 0`),
+    ...['-video_track_timescale', String(perSec * Math.ceil(MIN_TIMESCALE / perSec)), fileArgument(output)],
+  ];
+}
+
+/** Encodes all audio in one piece into a file with `plan.audioExtension`. Undefined if none is encoded. */
+export function audioArgv(plan: ChunkPlan, { input, output }: StepFiles): string[] | undefined {
+  const tracks = plan.tracks.filter(({ from }) => from === 'audio');
+  if (tracks.length === 0) return undefined;
+  // The clock of an MPEG stream starts with the earliest stream in use, so all must be.
+  const others = plan.tracks.filter(({ from }) => from !== 'audio').flatMap(({ index }) => ['-map', `0:${index}`]);
+  return [
+    ...[...LOGGING, '-y', '-i', fileArgument(input)],
+    ...(plan.demuxer.startsWith('mpeg') ? [...others, ...words('-c copy -f null -')] : []),
+    ...tracks.flatMap(({ index, options }, at) => ['-map', `0:${index}`, ...optionsFor(at, options)]),
+    ...words('-map_chapters -1 -map_metadata -1'),
+    ...(isMatroska(plan) ? ['-output_ts_offset', String(MATROSKA_OFFSET_SEC)] : []),
+    fileArgument(output),
+  ];
+}
+
+/** An encoded chunk: its plain file name beside the list, and what `verifyChunk` returned. */
+export interface EncodedChunk {
+  readonly file: string;
+  readonly header: string;
+}
+
+/**
+ * The list for ffmpeg's concat demuxer. The plan sets the place of each chunk, not its own duration.
+ * @throws Error if a chunk is missing or the codec headers differ: ffmpeg would join them, ruin the video and exit with 0
+ */
+export function concatList(plan: ChunkPlan, encoded: readonly EncodedChunk[]): string {
+  if (encoded.length !== plan.chunks.length || new Set(encoded.map(({ header }) => header)).size !== 1) {
+    throw new Error('only a complete set of chunks with one codec header can be joined');
+  }
+  const startsUs = plan.chunks.map(({ pts }) => Math.round(elapsedSec(plan, pts) * 1e6));
+  const entries = encoded.map(({ file }, at) => {
+    const [start = 0, next] = startsUs.slice(at, at + 2);
+    return `file ${file}\n${next === undefined ? '' : `duration ${seconds((next - start) / 1e6)}\n`}`;
+  });
+  return entries.join('');
+}
+
+/** Writes the output. Subtitles, copied audio, attachments, chapters and tags come from the input, as in one pass. */
+export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFiles): string[] {
+  const { tracks, muxerOptions } = plan;
+  const encodedAudio = tracks.filter(({ from }) => from === 'audio');
+  const keepsTags = !muxerOptions.some((word, at) => word === '-map_metadata' && muxerOptions[at + 1] === '-1');
+  const trackOptions = tracks.flatMap((track, at) => {
+    const { from, index, options, disposition, isRotated } = track;
+    const source = { chunks: '1:0', audio: `2:${encodedAudio.indexOf(track)}`, input: `0:${index}` }[from];
+    // ffmpeg intercepts `rotate` in lower case, and would keep the tag.
+    const staleTags = from === 'input' ? [] : ['encoder=', ...(isRotated ? ['ROTATE='] : [])];
+    return [
+      ...['-map', source, ...optionsFor(at, { ...(from === 'input' ? options : { c: 'copy' }), disposition })],
+      ...(keepsTags ? [`-map_metadata:s:${at}`, `0:s:${index}`] : []),
+      ...staleTags.flatMap((tag) => [`-metadata:s:${at}`, tag]),
+    ];
+  });
+  const audioOffset = isMatroska(plan) ? -MATROSKA_OFFSET_SEC : 0;
+  return [
+    ...[...LOGGING, '-y', '-copyts', ...zeroAt(plan, plan.zeroSec), '-i', fileArgument(input)],
+    ...['-itsoffset', seconds(videoStartSec(plan)), '-f', 'concat', '-i', fileArgument(list)],
+    ...(encodedAudio.length > 0 ? ['-itsoffset', String(audioOffset), '-i', fileArgument(audio)] : []),
+    ...[...trackOptions, ...muxerOptions, fileArgument(output)],
+  ];
+}

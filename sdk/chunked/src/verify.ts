@@ -1,0 +1,67 @@
+/** Compares each file with the plan. ffmpeg exits with 0 when it loses frames. */
+import { numberOf } from '@reelhost/media';
+import type { Chunk } from './boundaries.js';
+import { elapsedSec, frameCount, frameTimes } from './clock.js';
+import { NotChunkable } from './not-chunkable.js';
+import { listPackets, type Packets, type StreamingFfprobe } from './packets.js';
+import type { ChunkPlan } from './plan.js';
+
+const CHUNK_TOLERANCE_SEC = 0.000_05;
+/** Matroska rounds the first frame and every other one to milliseconds. */
+const OUTPUT_TOLERANCE_SEC = 0.001_001;
+
+/** @returns the `partShiftSec` for `encodeArgv` @throws NotChunkable */
+export async function verifyPart(
+  plan: ChunkPlan,
+  { index, part }: Chunk,
+  file: string,
+  ffprobe: StreamingFfprobe,
+): Promise<number> {
+  const packets = await listPackets(ffprobe, file);
+  if (packets.length !== part.packets || packets.checksum(0, packets.length) !== part.checksum) {
+    throw new NotChunkable(`part ${index + 1} of the input cannot be cut exactly`);
+  }
+  return packets.pts.at(0) * packets.tickSec - part.pts * numberOf(plan.timeBase);
+}
+
+/** @returns its codec header, as a text to compare @throws NotChunkable */
+export async function verifyChunk(
+  plan: ChunkPlan,
+  chunk: Chunk,
+  file: string,
+  ffprobe: StreamingFfprobe,
+): Promise<string> {
+  const packets = await listPackets(ffprobe, file);
+  expectFrames(`chunk ${chunk.index + 1}`, packets, plan, [chunk], CHUNK_TOLERANCE_SEC);
+  return packets.header;
+}
+
+/** Checks the time of every frame in the output. @throws NotChunkable */
+export async function verifyJoined(plan: ChunkPlan, file: string, ffprobe: StreamingFfprobe): Promise<void> {
+  const packets = await listPackets(
+    ffprobe,
+    file,
+    plan.tracks.findIndex(({ from }) => from === 'chunks'),
+  );
+  expectFrames('the joined video', packets, plan, plan.chunks, OUTPUT_TOLERANCE_SEC);
+}
+
+function expectFrames(
+  what: string,
+  packets: Packets,
+  plan: ChunkPlan,
+  chunks: readonly Chunk[],
+  toleranceSec: number,
+): void {
+  const frames = packets.frames();
+  const planned = chunks.reduce((sum, chunk) => sum + frameCount(plan, chunk), 0);
+  if (frames.length !== planned) throw new NotChunkable(`${what} has ${frames.length} frames instead of ${planned}`);
+  const startSec = elapsedSec(plan, chunks[0]?.pts ?? 0);
+  let at = 0;
+  for (const time of frameTimes(plan, chunks)) {
+    const errorSec = Math.abs(((frames[at] ?? 0) - (frames[0] ?? 0)) * packets.tickSec - (time - startSec));
+    at += 1;
+    if (!(errorSec <= toleranceSec))
+      throw new NotChunkable(`frame ${at} of ${what} is ${(errorSec * 1_000).toFixed(2)} ms off`);
+  }
+}
