@@ -110,7 +110,12 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
 const FOREIGN = /^sdk\/(?:go|python)\//;
 
 /** What test files of every package may import besides. */
-const FOR_TESTS = ['@reelhost/conformance', '@reelhost/fixtures/bencher', '@reelhost/fixtures/harness'];
+const FOR_TESTS = [
+  '@reelhost/conformance',
+  '@reelhost/fixtures/bencher',
+  '@reelhost/fixtures/harness',
+  '@reelhost/fixtures/media',
+];
 
 /** Cores with a single entry: other folders may import only this file of them. Tests of single parts are exempt. */
 const DOORS: Readonly<Record<string, string>> = { 'broker/src/core/': 'index.js' };
