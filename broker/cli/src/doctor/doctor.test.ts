@@ -103,7 +103,9 @@ describe('a native module that cannot be loaded', () => {
       expect(journal).toMatchObject({ state: 'fail', message: expect.stringContaining('--ignore-scripts=false') });
       config('');
       const { code, err } = reelhost('up', '--config', 'up.toml');
-      expect({ code, starts: err.match(/up\.part_started/g)?.length }).toEqual({ code: 78, starts: 1 });
+      expect(code).toBe(78);
+      expect(err).toContain('better-sqlite3 cannot be loaded');
+      expect(err).not.toContain('up.part_started');
     } finally {
       delete process.env['NODE_OPTIONS'];
     }

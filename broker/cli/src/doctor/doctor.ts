@@ -91,7 +91,8 @@ function checkHost({ state, troubles }: HostStatus): CheckResult[] {
   return troubles.map(({ code, message, fix }) => fail(code, message, fix));
 }
 
-function nextStep(config: UpConfig | undefined, { state }: HostStatus): string | null {
+function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus): string | null {
+  if (bencher.alive) return null;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
   return 'encode a film: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
 }
