@@ -1,6 +1,7 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { withoutDashes } from '../jobs/job-ids.js';
 import { ProgressLine } from '../run/progress-line.js';
 import { readRemoteJobs } from '../status/bridge-status.js';
 import { readBrokerStatus } from '../status/broker-status.js';
@@ -30,7 +31,7 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
     throw new CommandError(ExitCode.unhealthy, `the broker does not tell what runs: ${reason}; see: reelhost status`);
   }
   const running = activity?.running ?? [];
-  const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)]);
+  const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
   // A job that was cancelled or timed out works on until its executor has stopped it.
   const stopping = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
   const [job] = running;

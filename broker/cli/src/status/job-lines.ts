@@ -23,7 +23,7 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
     if (!ending && !known.has(jobId)) lines.push(`${head(jobId, jobType)}between two ops`);
   }
   for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
-    if (!ending && !known.has(jobId)) lines.push(`${head(jobId, jobType)}${op ?? 'waiting'}`);
+    if (!ending && op !== 'running') lines.push(`${head(jobId, jobType)}${op ?? 'waiting'}`);
   }
   const jobs = fieldsOf(fieldsOf(broker.stats?.['journal'])['jobs']);
   const waiting = WAITING.reduce((sum, state) => sum + (numberOf(jobs[state]) ?? 0), 0);
