@@ -12,5 +12,7 @@ export {
   PRESET_CHUNKS_FROM_SEC,
   planChunks,
 } from './plan.js';
+export type { FinishedChunk } from './results.js';
+export { type Attempt, type ChunkRunner, encodeChunks, type ScheduleOptions } from './schedule.js';
 export { audioArgv, concatList, cutArgv, type EncodedChunk, encodeArgv, joinArgv } from './steps.js';
 export { verifyChunk, verifyJoined, verifyPart } from './verify.js';

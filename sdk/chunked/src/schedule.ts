@@ -1,0 +1,187 @@
+/** Gets every chunk of a plan encoded with one codec header, on one host or many. */
+import type { Chunk } from './boundaries.js';
+import type { ChunkPlan } from './plan.js';
+import { type FinishedChunk, Results } from './results.js';
+
+/** One encode of a chunk. A chunk may have several, so each needs a job and a file of its own. */
+export interface Attempt {
+  readonly chunk: Chunk;
+  /** Hosts that must not get it. */
+  readonly avoid: readonly string[];
+  readonly isSecondCopy: boolean;
+  readonly signal: AbortSignal;
+  /** Call it when a host takes the job. */
+  onStart(host: string): void;
+  /** From 0 to 1. */
+  onProgress(share: number): void;
+}
+
+/** Where chunks are encoded. */
+export interface ChunkRunner<Finished extends FinishedChunk> {
+  /** How many hosts besides these could encode a chunk, and their free slots. */
+  capacity(avoid: readonly string[]): Promise<{ readonly hosts: number; readonly freeSlots: number }>;
+  /** Resolves when the chunk is verified and durable. It outlasts faults of hosts; a rejection ends the whole video. */
+  encode(attempt: Attempt): Promise<Finished>;
+}
+
+export interface ScheduleOptions<Finished> {
+  /** The results of earlier runs of the same plan. */
+  readonly finished?: readonly Finished[];
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: (progress: { share: number; finished: number; chunks: number }) => void;
+}
+
+interface Running {
+  readonly chunk: Chunk;
+  readonly stop: AbortController;
+  readonly avoided: readonly string[];
+  host: string | undefined;
+  startedAt: number;
+  share: number;
+}
+
+const LOOK_EVERY_MS = 500;
+/** Jobs that wait beyond the free slots, so that no host idles while a part is cut. */
+const QUEUED_AHEAD = 2;
+/** A chunk that has taken this many times the usual time gets a second copy, whatever progress it reports. */
+const LATE_FACTOR = 2;
+
+/** @returns the chunks to join, in order. Every attempt has ended by then, also if it throws. @throws NotChunkable */
+export function encodeChunks<Finished extends FinishedChunk>(
+  plan: Pick<ChunkPlan, 'chunks'>,
+  runner: ChunkRunner<Finished>,
+  options: ScheduleOptions<Finished> = {},
+): Promise<Finished[]> {
+  return new Schedule(plan.chunks, runner, options).run();
+}
+
+class Schedule<Finished extends FinishedChunk> {
+  readonly #results = new Results<Finished>();
+  readonly #running = new Map<Running, Promise<void>>();
+  readonly #msPerFrame: number[] = [];
+  readonly #copied = new Set<Chunk>();
+  readonly #failures: unknown[] = [];
+  #wake = (): void => undefined;
+
+  constructor(
+    private readonly chunks: readonly Chunk[],
+    private readonly runner: ChunkRunner<Finished>,
+    private readonly options: ScheduleOptions<Finished>,
+  ) {
+    for (const chunk of options.finished ?? []) this.#results.add(chunk);
+  }
+
+  async run(): Promise<Finished[]> {
+    const wake = (): void => this.#wake();
+    const timer = setInterval(wake, LOOK_EVERY_MS);
+    this.options.signal?.addEventListener('abort', wake);
+    try {
+      for (;;) {
+        const changed = new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+        this.options.signal?.throwIfAborted();
+        const best = this.#results.with(this.#results.headers[0]);
+        this.#report(best);
+        if (best.size === this.chunks.length) return [...best.values()].sort((a, b) => a.index - b.index);
+        if (this.#failures.length > 0) throw this.#failures[0];
+        await this.#dispatch();
+        await changed;
+      }
+    } finally {
+      clearInterval(timer);
+      this.options.signal?.removeEventListener('abort', wake);
+      for (const { stop } of this.#running.keys()) stop.abort(this.options.signal?.reason);
+      await Promise.all(this.#running.values());
+    }
+  }
+
+  get #live(): Running[] {
+    return [...this.#running.keys()].filter(({ stop }) => !stop.signal.aborted);
+  }
+
+  /** The most common header that some host can still produce. */
+  async #target(): Promise<{ header: string | undefined; avoid: string[]; freeSlots: number }> {
+    for (const header of this.#results.headers) {
+      const avoid = this.#results.hostsUnfitFor(header);
+      const { hosts, freeSlots } = await this.runner.capacity(avoid);
+      if (hosts > 0) return { header, avoid, freeSlots };
+    }
+    const { freeSlots } = await this.runner.capacity([]);
+    return { header: this.#results.headers[0], avoid: [], freeSlots };
+  }
+
+  async #dispatch(): Promise<void> {
+    const { header, avoid, freeSlots } = await this.#target();
+    const done = this.#results.with(header);
+    for (const { chunk, stop, host, avoided } of this.#live) {
+      // The only hosts that could take it may have left.
+      const isStranded = avoided.some((other) => !avoid.includes(other));
+      if (done.has(chunk.index) || isStranded || avoid.includes(host ?? '')) stop.abort();
+    }
+    const live = this.#live;
+    const queued = live.filter(({ host }) => host === undefined).length;
+    const pending = this.chunks.filter((chunk) => !done.has(chunk.index) && !live.some((one) => one.chunk === chunk));
+    for (const chunk of pending.slice(0, Math.max(0, freeSlots + QUEUED_AHEAD - queued))) this.#start(chunk, avoid);
+    if (pending.length > 0 || queued >= freeSlots) return;
+    const slow = live.find((one) => !this.#copied.has(one.chunk) && this.#isSlow(one));
+    if (slow?.host === undefined || (await this.runner.capacity([...avoid, slow.host])).freeSlots <= queued) return;
+    this.#copied.add(slow.chunk);
+    this.#start(slow.chunk, avoid, slow.host);
+  }
+
+  /** Whether a copy that starts now would probably finish first. */
+  #isSlow({ chunk, host, startedAt, share }: Running): boolean {
+    const median = this.#msPerFrame.sort((a, b) => a - b)[(this.#msPerFrame.length - 1) >> 1] ?? 0;
+    const [usualMs, elapsedMs] = [median * chunk.gaps.length, performance.now() - startedAt];
+    if (host === undefined || usualMs === 0 || elapsedMs < usualMs) return false;
+    return elapsedMs > LATE_FACTOR * usualMs || (share > 0 && (elapsedMs * (1 - share)) / share > usualMs);
+  }
+
+  #start(chunk: Chunk, avoid: readonly string[], slowHost?: string): void {
+    const running: Running = {
+      chunk,
+      avoided: avoid,
+      stop: new AbortController(),
+      host: undefined,
+      startedAt: performance.now(),
+      share: 0,
+    };
+    const { signal } = running.stop;
+    const isSecondCopy = slowHost !== undefined;
+    const onStart = (host: string): void => {
+      Object.assign(running, { host, startedAt: performance.now(), share: 0 });
+      this.#wake();
+    };
+    const onProgress = (share: number): void => {
+      running.share = share;
+    };
+    const ended = this.runner
+      .encode({ chunk, avoid: isSecondCopy ? [...avoid, slowHost] : avoid, isSecondCopy, signal, onStart, onProgress })
+      .then((finished) => {
+        this.#results.add(finished);
+        this.#results.noteHost(finished);
+        this.#msPerFrame.push((performance.now() - running.startedAt) / chunk.gaps.length);
+      })
+      .catch((error: unknown) => {
+        const hasTwin = this.#live.some((other) => other !== running && other.chunk === chunk);
+        if (!signal.aborted && !hasTwin) this.#failures.push(error);
+      })
+      .finally(() => {
+        this.#running.delete(running);
+        this.#wake();
+      });
+    this.#running.set(running, ended);
+  }
+
+  #report(done: ReadonlyMap<number, Finished>): void {
+    const shares = new Map<Chunk, number>();
+    for (const { chunk, share } of this.#live) shares.set(chunk, Math.max(share, shares.get(chunk) ?? 0));
+    let [encoded, all] = [0, 0];
+    for (const chunk of this.chunks) {
+      encoded += chunk.gaps.length * (done.has(chunk.index) ? 1 : (shares.get(chunk) ?? 0));
+      all += chunk.gaps.length;
+    }
+    this.options.onProgress?.({ share: encoded / all, finished: done.size, chunks: this.chunks.length });
+  }
+}
