@@ -94,6 +94,12 @@ export class Timeline {
     }
   }
 
+  /** The first keyframe besides the stream's own first at which one of these chunks starts to decode. */
+  firstCut(starts: readonly number[]): Part | undefined {
+    const pts = starts.map(this.frame).find((each) => this.#keyAtOrBefore(each) > 0);
+    return pts === undefined ? undefined : this.#part(pts, pts);
+  }
+
   /** Each part also decodes `before` frames ahead of its chunk, and `after` frames behind it. */
   chunks(starts: readonly number[], before: number, after: number): Chunk[] {
     return starts.map((start, index) => {

@@ -89,10 +89,16 @@ export class Packets {
 
 const HEADER = 'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,time_base,extradata_hash';
 
-/** @throws NotChunkable if ffprobe fails */
-export async function listPackets(ffprobe: StreamingFfprobe, file: string, stream = 0): Promise<Packets> {
+/** `hashesHeader` makes ffprobe hash every packet too, which is slow. @throws NotChunkable if ffprobe fails */
+export async function listPackets(
+  ffprobe: StreamingFfprobe,
+  file: string,
+  stream = 0,
+  hashesHeader = false,
+): Promise<Packets> {
   const packets = new Packets();
-  const question = `-select_streams ${stream} -show_data_hash sha256 -show_entries packet=pts,dts,size,flags:stream=${HEADER} -of csv`;
+  const hash = hashesHeader ? ' -show_data_hash sha256' : '';
+  const question = `-select_streams ${stream}${hash} -show_entries packet=pts,dts,size,flags:stream=${HEADER} -of csv`;
   let rest = '';
   await ask(ffprobe, question, file, (text) => {
     const lines = (rest + text).split('\n');

@@ -1,6 +1,6 @@
 /** Turns an ffmpeg command and its input into a plan of chunks, or says why it must run in one piece. */
 import { type Notice, numberOf, type Stream } from '@reelhost/media';
-import { type Chunk, Timeline } from './boundaries.js';
+import { type Chunk, type Part, Timeline } from './boundaries.js';
 import { type Command, type Container, MUXER_OPTIONS, readCommand } from './command.js';
 import { judgeEncoder, withEqualHeaders } from './encoder.js';
 import { type FilterChain, judgeFilters, splitChain } from './filters.js';
@@ -94,9 +94,8 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   if (r !== undefined && !isConstant) throw new NotChunkable('the variable frame rate is converted to a constant one');
 
   const { contextFrames } = chain;
-  let chunks = timeline.chunks(starts, contextFrames, contextFrames);
-  if (!(await hasCleanKeyframes(chunks, stream, input, ffprobe)))
-    chunks = timeline.chunks(starts, contextFrames + 1, contextFrames);
+  const isClean = await hasCleanKeyframes(timeline.firstCut(starts), stream, input, ffprobe);
+  const chunks = timeline.chunks(starts, contextFrames + (isClean ? 0 : 1), contextFrames);
   const leadInTicks = chunks.reduce((sum, { pts, part }) => sum + pts - part.pts, 0);
   if (leadInTicks * tickSec > (MAX_DECODED - 1) * durationSec) {
     throw new NotChunkable('keyframes of the input are much rarer than chunks; try longer chunks');
@@ -166,12 +165,11 @@ function rateOf({ r_frame_rate: nominal = '', avg_frame_rate: average = '' }: St
 
 /** With intra refresh, a keyframe is not a whole picture, and a chunk must start decoding one keyframe earlier. */
 async function hasCleanKeyframes(
-  chunks: readonly Chunk[],
+  part: Part | undefined,
   stream: Source['streams'][number],
   input: string,
   ffprobe: StreamingFfprobe,
 ): Promise<boolean> {
-  const part = chunks.find(({ part }) => part.dts !== null)?.part;
   if (part === undefined || !/^(?:h264|hevc)$/.test(stream.codec_name ?? '')) return true;
   const at = (pts: number | null): string => (pts === null ? '' : (pts * numberOf(stream.time_base)).toFixed(6));
   const interval = `${at(part.previousKeyPts)}%${at(part.pts + 1 / numberOf(stream.time_base))}`;

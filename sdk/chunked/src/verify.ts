@@ -31,7 +31,7 @@ export async function verifyChunk(
   file: string,
   ffprobe: StreamingFfprobe,
 ): Promise<string> {
-  const packets = await listPackets(ffprobe, file);
+  const packets = await listPackets(ffprobe, file, 0, true);
   expectFrames(`chunk ${chunk.index + 1}`, packets, plan, [chunk], CHUNK_TOLERANCE_SEC);
   return packets.header;
 }
