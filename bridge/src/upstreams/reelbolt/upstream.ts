@@ -20,11 +20,13 @@ type Raw = {
   poolCredentialFile?: string;
   slots: number;
   jobType: string[];
+  label: string[];
   drainLimitSec: number;
   drainIdleSec: number;
 };
 
 const MAX_SLOTS = 64;
+const MAX_LABELS = 64;
 
 export const reelbolt: UpstreamDefinition = {
   protocol: 'reelbolt',
@@ -44,6 +46,7 @@ function declare(command: Command): void {
     .option('--pool-credential-file <file>', 'file with the pool credential (mode 0600)')
     .option('--slots <n>', 'jobs at the same time', wholeNumber(1, MAX_SLOTS), DEFAULT_SETTINGS.slots)
     .option('--job-type <name>', 'offer this job type too; the gateway must know it (repeatable)', addJobType, [])
+    .option('--label <text>', 'a label that jobs can require, such as site=berlin (repeatable)', addLabel, [])
     .option('--drain-limit-sec <sec>', 'longest drain', wholeNumber(1, 3_600), DEFAULT_SETTINGS.drainLimitMs / 1_000)
     .option(
       '--drain-idle-sec <sec>',
@@ -58,6 +61,13 @@ function addJobType(name: string, others: readonly string[]): string[] {
   return [...others, name];
 }
 
+function addLabel(label: string, others: readonly string[]): string[] {
+  if (!/^\P{C}+$/u.test(label) || Buffer.byteLength(label) > 100)
+    throw new InvalidArgumentError('1 to 100 bytes of printable text');
+  if (others.length >= MAX_LABELS) throw new InvalidArgumentError(`at most ${MAX_LABELS} labels`);
+  return [...others, label];
+}
+
 function configure(command: Command): ConfiguredUpstream {
   const raw = command.opts<Raw>();
   const url = gatewayUrl(raw.gateway, raw.insecureDev === true, CONNECT_PATH);
@@ -69,6 +79,7 @@ function configure(command: Command): ConfiguredUpstream {
       const settings: Settings = {
         slots: raw.slots,
         jobTypes: raw.jobType,
+        labels: raw.label,
         agentVersion: version,
         os: process.platform === 'darwin' ? 'darwin' : 'linux',
         arch: process.arch === 'arm64' ? 'arm64' : 'amd64',

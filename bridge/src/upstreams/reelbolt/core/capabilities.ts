@@ -30,8 +30,11 @@ export const NO_CAPABILITIES: Capabilities = {
 
 /** Longest version or digest in `hello`, in characters. A longer one must not make the whole `hello` invalid. */
 const TEXT_LENGTH = 256;
-const NAME = /^\w{1,64}$/;
-const MAX_ENCODERS = 64;
+const NAME = /^[\w.:-]{1,64}$/;
+const MAX_HARDWARE_ENCODERS = 64;
+/** Of each list as JSON. With the labels they stay within the 32 KiB of capabilities that a gateway stores. */
+const LIST_BYTES = { encoders: 6_000, filters: 10_000, ops: 3_000, hardwareEncoders: 2_000 } as const;
+const MAX_LIST_ENTRIES = 2_048;
 
 /**
  * Reads the capabilities from the registry. Any executor of a job type may get the job, so the lowest version and the
@@ -64,24 +67,55 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
   const caps = offered
     .map((task) => task.attributes['maxOutputBytes'])
     .filter((value): value is number => typeof value === 'number' && Number.isSafeInteger(value) && value >= 0);
-  const encodersOf = ({ attributes }: (typeof media)[number]): string[] => {
-    const { hardwareEncoders: listed } = attributes;
-    const names = Array.isArray(listed) ? listed.filter((each) => typeof each === 'string' && NAME.test(each)) : [];
-    return (names as string[]).slice(0, MAX_ENCODERS);
-  };
-  const [first = [], ...others] = media.map(encodersOf);
-  const hardwareEncoders = first.filter((encoder) => others.every((more) => more.includes(encoder)));
+  const jobTypes = [...new Set(offered.map((task) => task.jobType))].sort();
+  // An executor of another kind of work has no ffmpeg, and must not hide what the host's ffmpeg can do.
+  const withFfmpeg = media.filter(({ jobType }) => JOB_TYPES.some((known) => known === jobType));
+  const ops = jobTypes.flatMap((jobType) => {
+    const own = commonNames(
+      offered.filter((task) => task.jobType === jobType),
+      'ops',
+    );
+    return [...own, ...runtimes.flatMap(({ tasks }) => tasks[sessionTaskKey(jobType)]?.ops ?? [])];
+  });
   const mode = CONTAINER_MODES.find((known) => known === workspace?.attributes['containerMode']);
   return {
-    jobTypes: [...new Set(offered.map((task) => task.jobType))].sort(),
+    jobTypes,
     container: workspace === undefined ? 'none' : workspace.attributes['container'] === 'docker' ? 'docker' : 'podman',
     ...(mode === undefined ? {} : { containerMode: mode }),
     runtimeImageDigest: text(workspace?.attributes['runtimeImageDigest']) ?? null,
     ffmpegVersion: lowest('ffmpegVersion') ?? NO_CAPABILITIES.ffmpegVersion,
     fontsetVersion: lowest('fontsetVersion') ?? NO_CAPABILITIES.fontsetVersion,
     maxOutputBytes: offered.length === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, ...caps),
-    ...(hardwareEncoders.length === 0 ? {} : { hardwareEncoders }),
+    ...listField('hardwareEncoders', commonNames(withFfmpeg, 'hardwareEncoders').slice(0, MAX_HARDWARE_ENCODERS)),
+    ...listField('encoders', commonNames(withFfmpeg, 'encoders')),
+    ...listField('filters', commonNames(withFfmpeg, 'filters')),
+    ...listField('ops', ops.sort()),
   };
+}
+
+/** The names that every one of these tasks lists in an attribute. */
+function commonNames(
+  tasks: readonly { readonly attributes: Readonly<Record<string, unknown>> }[],
+  attribute: string,
+): string[] {
+  const [first = [], ...others] = tasks.map(
+    ({ attributes: { [attribute]: list } }) => new Set<unknown>(Array.isArray(list) ? list : []),
+  );
+  return [...first].filter(
+    (name): name is string => typeof name === 'string' && others.every((more) => more.has(name)),
+  );
+}
+
+/** A list for `hello`, cut to its limit and left out if empty. */
+function listField(field: keyof typeof LIST_BYTES, names: readonly string[]): Partial<Capabilities> {
+  const kept: string[] = [];
+  let bytes = 0;
+  for (const name of new Set(names.filter((each) => NAME.test(each)))) {
+    bytes += name.length + '"",'.length;
+    if (bytes > LIST_BYTES[field] || kept.length === MAX_LIST_ENTRIES) break;
+    kept.push(name);
+  }
+  return kept.length === 0 ? {} : { [field]: kept };
 }
 
 /** The tasks that executors serve and the gateway does not learn of, each with the reason. */

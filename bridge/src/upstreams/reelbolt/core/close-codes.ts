@@ -11,6 +11,8 @@ export const REDIAL = {
   promptCount: 5,
   /** 4409: another connection uses this identity. */
   supersededMs: [60_000, 90_000],
+  /** After the second take-over. Both pauses of the other host together fit into `conflictWindowMs`. */
+  supersededAgainMs: [420_000, 480_000],
   /** 4429: doubled with each failure in a row, up to the cap. */
   rateLimitedMs: [60_000, 120_000],
   rateLimitedCapMs: 600_000,

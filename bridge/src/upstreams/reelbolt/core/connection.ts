@@ -118,8 +118,8 @@ export function closed(turn: Turn, code: number, reason: string): void {
   trouble(turn, verdict.trouble.code, verdict.trouble.message);
   log(turn, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });
   if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(turn, job, verdict.trouble.code);
-  goDown(turn, verdict.waitMs);
-  if (verdict.trouble.code === 'superseded') brake(turn);
+  if (verdict.trouble.code === 'superseded') brake(turn, verdict.waitMs ?? 0);
+  else goDown(turn, verdict.waitMs);
 }
 
 function factsOf({ state, random }: Turn, attempt: number): CloseFacts {
@@ -127,10 +127,14 @@ function factsOf({ state, random }: Turn, attempt: number): CloseFacts {
 }
 
 /** Several take-overs mean that two computers share one identity. Another dial would only end the other connection. */
-function brake(turn: Turn): void {
+function brake(turn: Turn, firstPauseMs: number): void {
   const { state, now } = turn;
-  state.supersededAt = [...state.supersededAt.filter((at) => at > now - REDIAL.conflictWindowMs), now];
-  if (state.supersededAt.length < REDIAL.conflictCount) return;
+  const recent = [...state.supersededAt.filter((at) => at > now - REDIAL.conflictWindowMs), now];
+  const pauseMs = recent.length === 1 ? firstPauseMs : between(REDIAL.supersededAgainMs, turn.random);
+  // Only a connected bridge can be taken over, so the window stands still during the pause.
+  state.supersededAt = recent.map((at) => at + pauseMs);
+  goDown(turn, pauseMs);
+  if (recent.length < REDIAL.conflictCount) return;
   state.link = { phase: 'halted' };
   trouble(
     turn,

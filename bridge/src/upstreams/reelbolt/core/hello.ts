@@ -1,5 +1,6 @@
 /** Writes `hello`: who this runner is and what it can do. */
 import { type Auth, PROTOCOL_VERSION, type RunnerDraft, writeOutbound } from '@reelhost/reelbolt-protocol';
+import { REDIAL } from './close-codes.js';
 import { nextId, type Turn } from './turn.js';
 
 type Running = Extract<RunnerDraft, { type: 'hello' }>['payload']['running'];
@@ -7,10 +8,25 @@ type Running = Extract<RunnerDraft, { type: 'hello' }>['payload']['running'];
 /** Returns why it cannot be sent, or null. `auth` is null when the identity file cannot be read any more. */
 export function sayHello(turn: Turn, auth: Auth | null, running: Running): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
-  const { settings, declared, generation } = turn.state;
-  const { agentVersion, os, arch, slots } = settings;
-  const capabilities = { protocolVersion: PROTOCOL_VERSION, agentVersion, os, arch, slots, ...declared };
-  const payload = { protocolVersion: PROTOCOL_VERSION, auth, capabilities, running };
+  const { settings, declared, generation, supersededAt } = turn.state;
+  const { agentVersion, os, arch, slots, labels } = settings;
+  const capabilities = {
+    protocolVersion: PROTOCOL_VERSION,
+    agentVersion,
+    os,
+    arch,
+    slots,
+    ...declared,
+    ...(labels.length > 0 && { labels }),
+  };
+  const superseded = supersededAt.filter((at) => at > turn.now - REDIAL.conflictWindowMs).length;
+  const payload = {
+    protocolVersion: PROTOCOL_VERSION,
+    auth,
+    capabilities,
+    running,
+    ...(superseded > 0 && { superseded }),
+  };
   const written = writeOutbound({ type: 'hello', id: nextId(turn), payload }, 'runnerToGateway');
   if (!written.ok) return written.detail;
   turn.orders.push({ kind: 'send', generation, text: written.text });

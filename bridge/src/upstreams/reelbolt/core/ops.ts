@@ -191,6 +191,8 @@ export function opProgressed(turn: Turn, ref: OpRef, progress: Progress): void {
   const job = turn.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId) return;
   job.op.pending = progress;
+  // An executor that stops gracefully withdraws its tasks, but finishes this op.
+  turn.state.unserved.delete(job);
 }
 
 /** Sends waiting progress, at most four times a second per op, and none while the socket is full. */

@@ -229,7 +229,7 @@ describe('capabilities', () => {
       tasks: { 'reelbolt.video.compile.v1': { attributes: { maxOutputBytes: 1 }, ops: ['waveform'] } },
     };
     expect(capabilitiesOf([waveform]).jobTypes).toEqual([]);
-    expect(capabilitiesOf([plain, waveform])).toEqual(capabilitiesOf([plain]));
+    expect(capabilitiesOf([plain, waveform])).toEqual({ ...capabilitiesOf([plain]), ops: ['waveform'] });
   });
 
   it('a job type that the document does not have is announced only where the operator names it', () => {

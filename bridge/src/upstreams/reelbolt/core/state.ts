@@ -18,6 +18,8 @@ export type Settings = {
   readonly arch: 'amd64' | 'arm64';
   /** Further job types that the gateway knows. */
   readonly jobTypes: readonly string[];
+  /** The owner's labels, which jobs can require. */
+  readonly labels: readonly string[];
   /** Kind of identity. A pool worker ends after a drain, a desktop stays. */
   readonly kind: 'device' | 'pool';
   /** The identity in words that its owner can compare with the gateway's records. */
@@ -33,6 +35,7 @@ export type Settings = {
 export const DEFAULT_SETTINGS = {
   slots: 1,
   jobTypes: [],
+  labels: [],
   drainLimitMs: DRAIN_SEC * 1_000,
   drainIdleMs: 10_000,
 } as const;
@@ -228,7 +231,7 @@ export class BridgeState {
   attempt = 0;
   /** Local clock minus the gateway's. Null when unknown. */
   skewMs: number | null = null;
-  /** When another connection took over this identity, within the last ten minutes. */
+  /** When another connection took over this identity, within the last ten minutes. Pauses do not count as time. */
   supersededAt: readonly number[] = [];
   trouble: Trouble | null = null;
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
@@ -238,6 +241,8 @@ export class BridgeState {
   /** Those in the last `hello`, to compare them with the present ones. */
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
+  /** Held jobs that nothing serves now. See unserved.ts. */
+  readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
   notOffered: StatusView['notOffered'] = [];
   drain: Drain | null = null;
   ended = false;

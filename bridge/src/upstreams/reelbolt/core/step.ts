@@ -18,6 +18,7 @@ import * as ops from './ops.js';
 import * as sessions from './sessions.js';
 import type { BridgeState } from './state.js';
 import { freeSlots, log, nextId, openLink, send, type Turn } from './turn.js';
+import { endUnserved } from './unserved.js';
 
 /** After such a gap between two steps the process, or the computer, did not run. */
 const NAP_MS = 10_000;
@@ -165,6 +166,7 @@ function conclude(turn: Turn): void {
   connection.leaveFlood(turn);
   ops.expireOps(turn);
   endings.endOverdue(turn);
+  endUnserved(turn);
   endings.retryTeardowns(turn, false);
   endings.deliverEndings(turn);
   offers.acceptProven(turn);

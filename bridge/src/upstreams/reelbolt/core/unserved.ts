@@ -1,0 +1,44 @@
+/** Gives up held jobs that nothing on this host can serve. Otherwise their leases would be renewed for hours. */
+import { problem } from './answers.js';
+import { endJob, failure } from './endings.js';
+import { opSettled } from './ops.js';
+import type { Assignment } from './state.js';
+import type { Turn } from './turn.js';
+
+/** Long enough for an executor to restart. */
+const EXECUTOR_AWAY_MS = 30_000;
+/** Executors keep working while their broker is away, so this wait can save an encode. */
+const BROKER_AWAY_MS = 120_000;
+const ANSWER_MS = 2_000;
+
+export function endUnserved(turn: Turn): void {
+  const { state, now } = turn;
+  const hasBroker = state.broker === 'ready';
+  for (const job of state.jobs.values()) {
+    if (job.ending !== null || (hasBroker && state.capabilities.jobTypes.includes(job.jobType))) {
+      state.unserved.delete(job);
+      continue;
+    }
+    const known = state.unserved.get(job);
+    // After the broker's return, executors need time to register again.
+    if (known?.hasBroker !== hasBroker) state.unserved.set(job, { since: now, hasBroker });
+    else if (now >= known.since + (hasBroker ? EXECUTOR_AWAY_MS : BROKER_AWAY_MS)) giveUp(turn, job, hasBroker);
+  }
+}
+
+function giveUp(turn: Turn, job: Assignment, hasBroker: boolean): void {
+  const [code, what] = hasBroker
+    ? ['executor_unavailable', `no executor has served ${job.jobType} for ${EXECUTOR_AWAY_MS / 1_000} s`]
+    : ['broker_unavailable', `the broker has been ${turn.state.broker} for ${BROKER_AWAY_MS / 1_000} s`];
+  const message = `${what}; see "reelhost health" on this host`;
+  const { jobId, epoch, op, session } = job;
+  // The work is done, and the bridge can close a session without an executor.
+  if (op?.op === 'close' && session !== null) {
+    opSettled(
+      turn,
+      { jobId, epoch, localId: session.localId, opId: op.opId },
+      problem('executor_lost', message, true),
+      false,
+    );
+  } else endJob(turn, job, failure(code, message, true), { answerMs: ANSWER_MS, killMs: 0 });
+}
