@@ -30,6 +30,8 @@ export interface FileIndex {
   remove(keys: readonly string[]): string[];
   removeExpired(nowMs: number): string[];
   list(prefix: string, after: string): StoredFile[];
+  /** In the order of their expiry. It reads the whole index. */
+  endingIn(suffix: string): FileRow[];
   hasBlob(blob: string): boolean;
   /** All bytes, by organisation. */
   bytesByOrg(): Map<string, number>;
@@ -66,6 +68,9 @@ export function openFileIndex(folder: string): FileIndex {
   const list = db.prepare<[string, string, string], StoredFile>(
     `SELECT key, bytes, sha256 FROM files WHERE key >= ? AND key < ? || char(1114111) AND key > ? ORDER BY key LIMIT ${PAGE_FILES}`,
   );
+  const endingIn = db.prepare<[string], FileRow>(
+    `SELECT key, blob, bytes, sha256, org FROM files WHERE key GLOB '*' || ? ORDER BY expires_at`,
+  );
   const hasBlob = db.prepare<[string], number>('SELECT 1 FROM files WHERE blob = ?').pluck();
   const byOrg = db.prepare<[], [string, number]>('SELECT org, sum(bytes) FROM files GROUP BY org').raw();
   return {
@@ -87,6 +92,7 @@ export function openFileIndex(folder: string): FileIndex {
     ).immediate,
     removeExpired: (nowMs) => expire.all(nowMs),
     list: (prefix, after) => list.all(prefix, prefix, after),
+    endingIn: (suffix) => endingIn.all(suffix),
     hasBlob: (blob) => hasBlob.get(blob) !== undefined,
     bytesByOrg: () => new Map(byOrg.all()),
     close: () => db.close(),

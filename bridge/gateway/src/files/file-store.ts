@@ -53,13 +53,15 @@ export const PAGE_FILES = 1_000;
 /** A refusal with its HTTP status and a code from a closed set. */
 export class FileError extends Error {
   override readonly name = 'FileError';
+  readonly retryAfterSec: number | undefined;
 
   constructor(
     readonly code: keyof typeof STATUS,
     message: string,
-    options?: ErrorOptions,
+    options?: ErrorOptions & { readonly retryAfterSec?: number },
   ) {
     super(message, options);
+    this.retryAfterSec = options?.retryAfterSec;
   }
 
   get status(): number {

@@ -304,3 +304,26 @@ it('a listing has exactly the prefix, page by page', async () => {
   expect(await keys('a/', 'a/10')).toEqual(['a/2']);
   expect(await keys('')).toEqual(['a', 'a/10', 'a/2', 'a0', 'b/1']);
 });
+
+it('an upload evicts cached files, and files in transit that nobody reads, if that makes it fit', async () => {
+  files.close();
+  start({ maxTotalBytes: 100, orgShare: 1 });
+  const send = async (key: string, bytes: number) => {
+    now += 1;
+    const answer = await put(key, 'x'.repeat(bytes));
+    await answer.text();
+    return [answer.status, answer.headers.get('retry-after')];
+  };
+  const kept = async () => (await files.list('')).map(({ key }) => key[0]).join('');
+  for (const key of ['a', 'b.reelhost-cache', 'c.reelhost-cache', 'd.reelhost-transit']) await send(key, 25);
+  expect(await send('e.reelhost-cache', 1)).toEqual([507, null]);
+  expect(await send('e.reelhost-transit', 101)).toEqual([507, null]);
+  expect(await send('e.reelhost-transit', 51)).toEqual([507, '1']);
+  expect(await kept()).toBe('abcd');
+  expect(await send('e', 25)).toEqual([200, null]);
+  expect(await kept()).toBe('acde');
+  now = Date.now() + 61_000;
+  expect(await send('f', 50)).toEqual([200, null]);
+  expect([await kept(), blobs().length]).toEqual(['aef', 3]);
+  expect(await (await put('g', 'x')).text()).toContain('--files-gib');
+});

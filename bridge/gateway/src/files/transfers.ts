@@ -9,13 +9,14 @@
  * with the rights of the gateway's own pages.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
+import { type FileHandle, open, rm, utimes } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { flushFolder } from '@reelhost/daemon/platform';
-import type { FileIndex, FileRow } from './file-index.js';
+import type { FileIndex } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
+import { CACHE_SUFFIX, Room } from './room.js';
 import { type Grant, grantOf } from './signed-url.js';
 
 /** Limits of the built-in store. */
@@ -39,6 +40,8 @@ export interface TransferOptions {
 
 /** An engine takes what its runner has sent at once, and no session lives longer than this. */
 const STAGED_LIFE_SEC = 4 * 3600;
+/** Long enough for a night's queue. */
+const CACHE_LIFE_SEC = 24 * 3600;
 const STAGED = 'runner-staging/';
 /** Simultaneous GETs of one URL. Each runner has its own, so none can keep the others from a file that all need. */
 const MAX_READERS = 64;
@@ -56,13 +59,18 @@ interface Upload {
 export class Transfers {
   readonly #uploads = new Map<string, Upload>();
   readonly #readers = new Map<string, number>();
+  /** The key of each running GET. */
+  readonly #reads = new Map<IncomingMessage, string>();
+  readonly #room: Room;
   readonly #open = new Set<IncomingMessage>();
 
   constructor(
     private readonly blobs: string,
     private readonly index: FileIndex,
     private readonly options: TransferOptions,
-  ) {}
+  ) {
+    this.#room = new Room(blobs, index, options);
+  }
 
   /** Answers a request for a file. Always returns true and never throws. */
   readonly handle = (request: IncomingMessage, response: ServerResponse): boolean => {
@@ -95,7 +103,7 @@ export class Transfers {
     }
     const { now, lifeSec } = this.options;
     const isStaged = key.startsWith(STAGED);
-    const life = isStaged ? Math.min(STAGED_LIFE_SEC, lifeSec) : lifeSec;
+    const life = Math.min(lifeSec, isStaged ? STAGED_LIFE_SEC : key.endsWith(CACHE_SUFFIX) ? CACHE_LIFE_SEC : lifeSec);
     // A runner that sends a byte a minute would hold the space of its whole file for ever.
     const late = isStaged ? setTimeout(() => request.socket.destroy(), life * 1_000) : undefined;
     const upload: Upload = { org: grant.orgId, bytes, request };
@@ -105,7 +113,7 @@ export class Transfers {
     const path = join(this.blobs, blob);
     let kept = false;
     try {
-      await this.#requireRoom(upload, key);
+      this.#room.admit(key, upload, this.#uploads.values(), (other) => [...this.#reads.values()].includes(other));
       const file = await open(path, 'wx', 0o600);
       const sha256 = await written(request, file, bytes).finally(() => file.close());
       await flushFolder(this.blobs);
@@ -122,36 +130,9 @@ export class Transfers {
     }
   }
 
-  /**
-   * How full the store is. Running uploads count with their whole length. An organisation may fill a multiple of what is
-   * still free. So whoever comes later finds room, however many organisations there are.
-   */
-  async usage(replaced?: FileRow): Promise<Usage> {
-    const { maxTotalBytes, spareDiskBytes, orgShare } = this.options;
-    const used = this.index.bytesByOrg();
-    const kept = sum(used.values());
-    const { bavail, bsize } = await statfs(this.blobs);
-    const maxBytes = Math.max(0, Math.min(maxTotalBytes, kept + bavail * bsize - spareDiskBytes));
-    const add = (org: string, bytes: number): void => void used.set(org, (used.get(org) ?? 0) + bytes);
-    for (const { org, bytes } of this.#uploads.values()) add(org, bytes);
-    if (replaced !== undefined) add(replaced.org, -replaced.bytes);
-    const bytes = sum(used.values());
-    const organisations = [...used].map(([orgId, own]) => {
-      const free = maxBytes - (bytes - own);
-      return { orgId, bytes: own, maxBytes: Math.max(0, Math.floor(free * orgShare)) };
-    });
-    return { bytes, maxBytes, organisations };
-  }
-
-  async #requireRoom({ org }: Upload, key: string): Promise<void> {
-    const { bytes, maxBytes, organisations } = await this.usage(this.index.find(key));
-    if (bytes > maxBytes) {
-      throw new FileError('store_full', `the files of this gateway may have ${maxBytes} bytes together`);
-    }
-    const own = organisations.find(({ orgId }) => orgId === org);
-    if (own !== undefined && own.bytes > own.maxBytes) {
-      throw new FileError('org_store_full', `the files of this organisation may have ${own.maxBytes} bytes now`);
-    }
+  /** How full the store is. Running uploads count with their whole length. */
+  async usage(): Promise<Usage> {
+    return this.#room.usage(this.#uploads.values());
   }
 
   async #send({ key }: Grant, request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -162,6 +143,7 @@ export class Transfers {
     if (readers >= MAX_READERS) throw new FileError('too_many_readers', `${readers} others read from this URL`);
     const range = rangeOf(request.headers.range, row.bytes);
     this.#readers.set(url, readers + 1);
+    this.#reads.set(request, key);
     try {
       const { from, to } = range ?? { from: 0, to: row.bytes - 1 };
       // The file is opened before the answer begins, because it may be replaced at any moment.
@@ -186,12 +168,12 @@ export class Transfers {
       const left = (this.#readers.get(url) ?? 1) - 1;
       if (left === 0) this.#readers.delete(url);
       else this.#readers.set(url, left);
+      // A reader whose connection broke comes back for the rest, so the file counts as just used.
+      const nowSec = this.options.now() / 1_000;
+      await utimes(join(this.blobs, row.blob), nowSec, nowSec).catch(() => undefined);
+      this.#reads.delete(request);
     }
   }
-}
-
-function sum(numbers: Iterable<number>): number {
-  return [...numbers].reduce((total, one) => total + one, 0);
 }
 
 function lengthOf({ headers }: IncomingMessage): number {
@@ -235,8 +217,16 @@ function refuse(request: IncomingMessage, response: ServerResponse, error: unkno
   const known =
     error instanceof FileError ? error : new FileError('store_failed', 'the file could not be stored or read');
   const text = JSON.stringify({ error: known.code, message: known.message });
-  response.writeHead(known.status, { 'content-type': 'application/json', connection: 'close' }).end(text);
-  request.resume();
+  response.writeHead(known.status, {
+    'content-type': 'application/json',
+    'content-length': Buffer.byteLength(text),
+    connection: 'close',
+    ...(known.retryAfterSec !== undefined && { 'retry-after': String(known.retryAfterSec) }),
+  });
+  // Node closes the socket at `end`. With unread data that is a reset, which can overtake the answer.
+  response.write(text);
+  if (request.readableEnded) response.end();
+  else request.once('end', () => response.end()).resume();
   const end = setTimeout(() => request.socket.destroy(), LINGER_MS);
   request.socket.once('close', () => clearTimeout(end));
 }

@@ -1,0 +1,112 @@
+/**
+ * Decides whether an upload fits into the built-in store, and what may be evicted for it.
+ *
+ * A client that can produce a file again says so by the end of its key. Such files never block the store: neither the
+ * inputs of a long queue nor what a killed client left behind.
+ */
+import { rmSync, statfsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { FileIndex, FileRow } from './file-index.js';
+import { FileError, type Usage } from './file-store.js';
+
+/** A copy kept for later. It takes only free room, and any other upload may evict it. */
+export const CACHE_SUFFIX = '.reelhost-cache';
+/** A file that its reader waits for. Its upload is told to wait for room. It may be evicted once it is left unread. */
+export const TRANSIT_SUFFIX = '.reelhost-transit';
+const UNREAD_MS = 60_000;
+const RETRY_AFTER_SEC = 1;
+
+export interface RoomOptions {
+  readonly now: () => number;
+  readonly maxTotalBytes: number;
+  readonly orgShare: number;
+  readonly spareDiskBytes: number;
+}
+
+/** Bytes that count for an organisation besides its stored files. Negative for a file that will go. */
+export interface Claim {
+  readonly org: string;
+  readonly bytes: number;
+}
+
+/** All calls are synchronous, so that of two uploads that arrive together, and fit only alone, one is admitted. */
+export class Room {
+  constructor(
+    private readonly blobs: string,
+    private readonly index: FileIndex,
+    private readonly options: RoomOptions,
+  ) {}
+
+  /** An organisation may fill a share of what the others leave. So whoever comes later finds room. */
+  usage(claims: Iterable<Claim>): Usage {
+    const { maxTotalBytes, spareDiskBytes } = this.options;
+    const used = this.index.bytesByOrg();
+    const { bavail, bsize } = statfsSync(this.blobs);
+    const maxBytes = Math.max(0, Math.min(maxTotalBytes, sum(used.values()) + bavail * bsize - spareDiskBytes));
+    for (const { org, bytes } of claims) used.set(org, (used.get(org) ?? 0) + bytes);
+    const bytes = sum(used.values());
+    const organisations = [...used].map(([orgId, own]) => ({
+      orgId,
+      bytes: own,
+      maxBytes: this.#shareOf(maxBytes - (bytes - own)),
+    }));
+    return { bytes, maxBytes, organisations };
+  }
+
+  /** `running` includes `upload`. Evicts only if that makes it fit. @throws FileError store_full, org_store_full */
+  admit(key: string, upload: Claim, running: Iterable<Claim>, isRead: (key: string) => boolean): void {
+    const replaced = this.index.find(key);
+    const usage = this.usage([...running, ...(replaced ? [{ org: replaced.org, bytes: -replaced.bytes }] : [])]);
+    let own = usage.organisations.find(({ orgId }) => orgId === upload.org)?.bytes ?? 0;
+    let others = usage.bytes - own;
+    const fits = (): boolean => own + others <= usage.maxBytes && own <= this.#shareOf(usage.maxBytes - others);
+    if (fits()) return;
+    const evicted: string[] = [];
+    for (const row of key.endsWith(CACHE_SUFFIX) ? [] : this.#evictable(upload.org)) {
+      if (row.key === key || isRead(row.key)) continue;
+      evicted.push(row.key);
+      if (row.org === upload.org) own -= row.bytes;
+      else others -= row.bytes;
+      if (!fits()) continue;
+      for (const blob of this.index.remove(evicted)) rmSync(join(this.blobs, blob), { force: true });
+      return;
+    }
+    throw this.#refusal(key, upload, usage);
+  }
+
+  /** The organisation's own files first, and the oldest first. */
+  #evictable(org: string): FileRow[] {
+    const usedAt = ({ blob }: FileRow): number =>
+      statSync(join(this.blobs, blob), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const unread = this.index.endingIn(TRANSIT_SUFFIX).filter((row) => this.options.now() - usedAt(row) > UNREAD_MS);
+    return [...unread, ...this.index.endingIn(CACHE_SUFFIX)].sort(
+      (a, b) => Number(b.org === org) - Number(a.org === org),
+    );
+  }
+
+  #refusal(key: string, upload: Claim, { bytes, maxBytes, organisations }: Usage): FileError {
+    const own = organisations.find(({ orgId }) => orgId === upload.org);
+    const [code, limit] =
+      bytes > maxBytes
+        ? (['store_full', `the files of this gateway may have ${maxBytes} bytes together`] as const)
+        : (['org_store_full', `the files of this organisation may have ${own?.maxBytes} bytes now`] as const);
+    const fix =
+      maxBytes < this.options.maxTotalBytes
+        ? "the gateway's disk has less free space than --files-gib allows"
+        : "raise the gateway's --files-gib";
+    const mayFitLater = key.endsWith(TRANSIT_SUFFIX) && upload.bytes <= this.#shareOf(maxBytes);
+    return new FileError(
+      code,
+      `no room for ${upload.bytes} bytes: ${limit}; ${fix}`,
+      mayFitLater ? { retryAfterSec: RETRY_AFTER_SEC } : {},
+    );
+  }
+
+  #shareOf(bytes: number): number {
+    return Math.max(0, Math.floor(bytes * this.options.orgShare));
+  }
+}
+
+function sum(numbers: Iterable<number>): number {
+  return [...numbers].reduce((total, one) => total + one, 0);
+}
