@@ -12,4 +12,5 @@ export { PRESETS, type Preset } from './presets.js';
 export { probeCopiedAudio } from './probe/copied-audio.js';
 export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
 export { isCover, numberOf, type Stream, tracksOf } from './probe/streams.js';
+export { explainStoreAnswer, isTransientStoreAnswer } from './store-answer.js';
 export { inputFault, verifyOutput } from './verify/verify.js';

@@ -7,6 +7,7 @@ import type { Logger } from '@reelhost/daemon';
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import type { JsonObject } from '@reelhost/sdk';
+import { list } from '@reelhost/session-ops/ops/file-ops';
 import { type ExecutorHost, type Opened, type SessionExecutor, serveSessions } from '@reelhost/session-ops/serve';
 import type { GpuSettings } from './core/gpu.js';
 import { FONTSET_VERSION, TEXT_FILTERS } from './fonts.js';
@@ -27,8 +28,9 @@ export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> 
   ops: {
     ffmpeg: (args, op) => prepare(op.services).then(() => ffmpeg(args, op)),
     ffprobe: (args, op) => prepare(op.services).then(() => ffprobe(args, op)),
+    list,
   },
-  idempotentOps: ['ffprobe'],
+  idempotentOps: ['ffprobe', 'list'],
   options: OPTIONS,
   local: {
     task: LOCAL_RUN_TASK,

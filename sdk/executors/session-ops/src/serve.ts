@@ -32,11 +32,8 @@ import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
 import { openScratch } from './process/scratch.js';
 import { WorkHold } from './process/work-hold.js';
-import { IDEMPOTENT_SESSION_OPS, runSessionOp } from './session-task.js';
+import { IDEMPOTENT_SESSION_OPS, runSessionOp, SESSION_OPS } from './session-task.js';
 import { createTransport } from './transfer/transport.js';
-
-/** How long a running op may go on after SIGTERM before it is stopped. */
-const STOP_GRACE_MS = 10_000;
 
 /** What an executor adds to the ops of every session. `Own` are the services of its ops, `Table` its options. */
 export interface SessionExecutor<Own extends object = object, Table extends OptionTable = OptionTable> {
@@ -182,8 +179,11 @@ async function serve<Own extends object, Table extends OptionTable>(
       priority: options.priority,
       hold,
     });
+    const ops = Object.entries({ ...SESSION_OPS, ...definition.ops }).flatMap(([name, op]) =>
+      op === undefined ? [] : [name],
+    );
     const define = (attributes: JsonObject): TaskDefinition => {
-      const facts = { maxOutputBytes: options['max-output-bytes'], container: 'none', ...attributes };
+      const facts = { maxOutputBytes: options['max-output-bytes'], container: 'none', ops, ...attributes };
       return taskDefinition(definition, services, facts, log);
     };
     const { local } = definition;
@@ -276,7 +276,7 @@ async function untilStopped(executor: Executor, log: Logger, facts: object): Pro
       return;
     }
     log.info({ event: 'executor.stopping', signal });
-    stopping = executor.stop({ graceMs: STOP_GRACE_MS });
+    stopping = executor.stop();
   });
   try {
     executor.start().then(

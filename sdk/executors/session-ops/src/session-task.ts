@@ -16,6 +16,9 @@ export const SESSION_OPS = { stage, read, publish, stat, close } as const satisf
 /** Those of them that may simply run again after an interruption. */
 export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
 
+/** For these, `output_too_large` is about a file and not about the answer. */
+const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
+
 /** Free space for the host where the broker names none, bytes. */
 const HOST_RESERVE_BYTES = 256 * 1024 ** 2;
 
@@ -65,6 +68,12 @@ export async function runSessionOp<S extends Services>(
       services,
     });
   } catch (error) {
+    if (error instanceof TaskError && error.code === 'output_too_large' && OUTPUT_OPS.has(job.op)) {
+      const limits = `the job's maxOutputBytes (${job.session.maxOutputBytes ?? 'none'}), the executor's --max-output-bytes (${services.maxOutputBytes}) and --session-quota-bytes (${services.sessionQuotaBytes}), and the gateway's --files-gib`;
+      throw new TaskError(error.code, `${error.message}; raise each limit that is too low: ${limits}`, {
+        cause: error,
+      });
+    }
     if (error instanceof TaskError) throw error;
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOSPC' || code === 'EDQUOT')

@@ -15,7 +15,7 @@ const EXIT_CODES: ReadonlySet<number> = new Set([153, 228, 229]);
 const OWN_LINE =
   /^(?:\[[^\]\n]*\] (?=Error |Task |Terminating |av_))?[^\s[:][^:\n]*(?:: (?:-\d+ \()?| -\d+ \()(?:No space left on device|File too large|Dis[ck] quota exceeded)\)?\r?$/m;
 
-/** Judges a run that ended with an exit code other than 0. */
+/** Judges a run that has ended. */
 export function isDiskFull(exitCode: number, log: string): boolean {
   return EXIT_CODES.has(exitCode) || OWN_LINE.test(log);
 }

@@ -50,8 +50,10 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const rebuilt = checked.rebuild({ progress: true, vaapiDevice: devices?.vaapiDevice });
   const outcome = await execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices });
   const stderrTail = log.end(outcome.exitCode);
-  if (outcome.exitCode !== 0 && isDiskFull(outcome.exitCode, stderrTail) && (await refusesWrites(run.sessionDir))) {
-    throw new TaskError('disk_full', 'ffmpeg found no room left on the disk', {
+  // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
+  const isSuspect = outcome.exitCode !== 0 || isDiskFull(outcome.exitCode, stderrTail);
+  if (isSuspect && (await refusesWrites(run.sessionDir))) {
+    throw new TaskError('disk_full', 'ffmpeg found no room left on the disk, or the disk refuses writes', {
       retryable: true,
       details: { stderrTail: stderrTail.slice(-2000) },
     });

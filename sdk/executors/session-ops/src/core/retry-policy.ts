@@ -1,10 +1,11 @@
 /**
  * Decides what the answer of an object store means, and how long to wait before the next try.
  *
- * The executor tries again when that can help: after connection faults, interim answers, 408, 425, 429, 500, 502, 503
- * and 504. It tries an expired or refused URL once (403, or 400 with ExpiredRequest). The engine can mint a new URL, so
+ * The executor tries again when that can help: after connection faults, interim answers, and errors that the store calls
+ * transient. It tries an expired or refused URL once (403, or 400 with ExpiredRequest). The engine can mint a new URL, so
  * the op's error is retryable. It follows no redirect: the URL grants one object at one host.
  */
+import { isTransientStoreAnswer } from '@reelhost/media';
 
 /** What to do with a status code. */
 export type AnswerMeaning =
@@ -19,12 +20,11 @@ const MAX_DELAY_MS = 8_000;
 /** If a store asks for a longer wait, the transfer fails at once. */
 export const MAX_RETRY_AFTER_MS = 60_000;
 
-const AGAIN = new Set([408, 425, 429, 500, 502, 503, 504]);
-
 /** `body` is the beginning of the answer's body, for errors only. */
 export function judgeAnswer(status: number, body: string): AnswerMeaning {
   if (status >= 200 && status < 300) return { kind: 'done' };
-  if (status < 200 || AGAIN.has(status)) return { kind: 'again', reason: `the store answered ${status}` };
+  if (status < 200 || isTransientStoreAnswer(status, body))
+    return { kind: 'again', reason: `the store answered ${status}` };
   if (status >= 300 && status < 400) {
     return {
       kind: 'refused',
@@ -50,7 +50,7 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
       detail: 'not_found',
     };
   }
-  return { kind: 'refused', reason: `the store answered ${status}`, retryable: status >= 500 };
+  return { kind: 'refused', reason: `the store answered ${status}`, retryable: status >= 500 && status !== 507 };
 }
 
 /**

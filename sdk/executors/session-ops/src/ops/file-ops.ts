@@ -1,10 +1,15 @@
-/** The ops that look at files of the session: `read`, `stat`, and `close`, which removes them all. */
+/** The ops that look at files of the session: `read`, `stat`, `list`, and `close`, which removes them all. */
+import { walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
+import { MAX_DEPTH } from '../session/disk-usage.js';
 import type { SourceFile } from '../session/session-files.js';
+import { resolveSessionPath } from '../session/session-path.js';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, parseArgs } from './op.js';
 
 const readArgs = z.object({ path: z.string(), maxBytes: z.number().int().nonnegative().nullish() });
+const listArgs = z.object({ path: z.string().nullish(), after: z.string().nullish() });
+const LIST_PAGE_BYTES = 1024 ** 2;
 const statArgs = z.object({ path: z.string() });
 
 /**
@@ -31,6 +36,33 @@ export const read: Op = async (args, run) => {
 export const stat: Op = async (args, run) => {
   const { path } = parseArgs(statArgs, args);
   return run.files.look(path);
+};
+
+/**
+ * {path?, after?} → {files: [{path, bytes}], more}: the regular files below a folder, sorted by their paths relative to
+ * it. If `more` is true, ask again with the last path as `after`. An extension of the remote protocol, for sessions
+ * whose files are on the host. @throws TaskError invalid_path
+ */
+export const list: Op = async (args, run) => {
+  const { path, after } = parseArgs(listArgs, args);
+  const { kind, absolute } = await resolveSessionPath(run.sessionDir, path ?? '.');
+  if (kind === 'missing' || kind === 'file')
+    throw new TaskError('invalid_path', `${JSON.stringify(path)} is not a folder`);
+  const found: { path: string; bytes: number }[] = [];
+  const overflow = await walkTree(absolute, { entries: run.services.sessionMaxFiles, depth: MAX_DEPTH }, (entry) => {
+    const name = Buffer.from(entry.path, 'latin1').toString();
+    if (entry.stats.isFile() && name > (after ?? '')) found.push({ path: name, bytes: entry.stats.size });
+  });
+  if (overflow !== undefined)
+    throw new TaskError('output_too_large', 'the folder has too many entries; raise --session-max-files');
+  let room = LIST_PAGE_BYTES;
+  const files = found
+    .sort((a, b) => (a.path < b.path ? -1 : 1))
+    .filter((file) => {
+      room -= Buffer.byteLength(JSON.stringify(file));
+      return room >= 0;
+    });
+  return { files, more: files.length < found.length };
 };
 
 /** {} → {}. Removes everything in the session directory; the directory itself belongs to the host. */

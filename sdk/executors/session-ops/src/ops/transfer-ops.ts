@@ -75,6 +75,7 @@ export const publish: Op = async (args, run) => {
         ...(contentType == null || contentType === '' ? {} : { contentType }),
         signal: run.signal,
         onBytes: reporter('publish', run),
+        onStoreFull: () => run.progress({ stage: 'publish', detail: 'waiting for room in the store' }),
       })),
     };
   } catch (error) {
@@ -95,8 +96,11 @@ function opError(error: unknown, failed: string, tooLarge: string, run: OpRun): 
       return new TaskError('disk_full', error.message, { retryable: true, cause: error });
     case 'aborted':
       return abortReason(run.signal);
-    case 'failed':
-      return new TaskError(failed, error.message, { retryable: error.retryable, cause: error, ...details });
+    case 'failed': {
+      // The network rule is this host's own setting, so the work may succeed on another one.
+      const retryable = error.retryable || error.detail === 'address_not_allowed';
+      return new TaskError(failed, error.message, { retryable, cause: error, ...details });
+    }
   }
 }
 

@@ -113,6 +113,9 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     const { fileBytes, totalBytes } = bounds;
     const tight = { ...bounds, fileBytes: fileBytes - met, totalBytes: totalBytes - met };
     breach = await findBreach(sessionDir, tight, before.files);
+    // The kernel's limit also guards the host's reserve.
+    if (met === 1 && (await hostRoom(sessionDir, bounds.hostReserveBytes)) <= 0)
+      breach ??= hostDiskFull(bounds.hostReserveBytes);
   }
   if (breach) {
     if (writes) await removeGrown(sessionDir, before.files);

@@ -33,7 +33,7 @@ export interface DiskUsage {
 }
 
 /** Deeper than any path that an op can name. */
-const MAX_DEPTH = 512;
+export const MAX_DEPTH = 512;
 /** How often a session is looked at while a program runs. */
 export const WATCH_MS = 500;
 
@@ -63,7 +63,7 @@ export async function refusesWrites(root: string): Promise<boolean> {
     await writeFile(path, Buffer.alloc(1 << 20, 1), { flag: 'wx', mode: 0o600 });
     return false;
   } catch (error) {
-    return ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '');
+    return ['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '');
   } finally {
     await rm(path, { force: true });
   }
@@ -88,7 +88,7 @@ export async function findBreach(
   if (usage.bytes > bounds.totalBytes)
     return new TaskError(
       'disk_full',
-      `the session has ${usage.bytes} bytes on the disk, allowed are ${bounds.totalBytes}`,
+      `the session has ${usage.bytes} bytes on the disk, allowed are ${bounds.totalBytes}; raise --session-quota-bytes`,
     );
   return undefined;
 }

@@ -2,12 +2,16 @@
  * What downloads and uploads share: the loop of tries, the wait for an answer, the reading of an error.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
+import { explainStoreAnswer } from '@reelhost/media';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
 /** Most bytes that are read of an answer that is no object. */
 const REMARK_BYTES = 8 * 1024;
 const REMARK_MS = 1_000;
+const MIN_ROOM_WAIT_MS = 1_000;
+/** Half the life of a PUT URL. */
+const MAX_ROOM_WAIT_MS = 15 * 60_000;
 /** Answers such as 100 and 103, which announce another one. */
 const MAX_INTERIM_ANSWERS = 10;
 
@@ -43,20 +47,29 @@ export const systemClock: TransferClock = {
 /** One try. `number` begins at 1. */
 export type Attempt<T> = (number: number) => Promise<T>;
 
-/** Repeats `attempt` as the retry policy allows. @throws TransferError of the last try. */
+/**
+ * Repeats `attempt` as the retry policy allows. The count begins again when `reached` grows, and a wait for room in the
+ * store is not counted. @throws TransferError of the last try.
+ */
 export async function withTries<T>(
   url: URL,
   signal: AbortSignal,
   clock: TransferClock,
   attempt: Attempt<T>,
+  reached: () => number = () => 0,
 ): Promise<T> {
+  let failures = 0;
+  const roomUntil = clock.now() + MAX_ROOM_WAIT_MS;
   for (let number = 1; ; number += 1) {
+    const before = reached();
     try {
       return await attempt(number);
     } catch (caught) {
       const error = asTransferError(caught, url);
       if (signal.aborted) throw new TransferError('aborted', 'the transfer was stopped', { cause: error });
-      const delay = error.again ? delayBefore(number + 1, clock.random(), error.retryAfterMs) : undefined;
+      const awaitsRoom = error.detail === 'store_full' && clock.now() < roomUntil;
+      failures = reached() > before || awaitsRoom ? 1 : failures + 1;
+      const delay = error.again ? delayBefore(failures + 1, clock.random(), error.retryAfterMs) : undefined;
       if (delay === undefined) throw number === 1 ? error : afterTries(error, number);
       await clock.sleep(delay, signal);
     }
@@ -106,19 +119,28 @@ export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<Inco
 /** The error that an unsuccessful answer means. At most 8 KiB of its body are read, for at most 1 s. */
 export async function refusal(url: URL, response: IncomingMessage, clock: TransferClock): Promise<TransferError> {
   const status = response.statusCode ?? 0;
-  const meaning = judgeAnswer(status, await remark(response));
-  const where = redactUrl(url);
+  const body = await remark(response);
+  const meaning = judgeAnswer(status, body);
+  const where = `${redactUrl(url)}${explainStoreAnswer(status, body, url.search)}`;
+  const retryAfterMs = parseRetryAfter(response.headers['retry-after'], clock.now());
+  // The store expects room soon. Another host would find it just as full.
+  if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_ROOM_WAIT_MS) {
+    return new TransferError('failed', `the store is full: ${where}`, {
+      again: true,
+      retryable: false,
+      retryAfterMs,
+      detail: 'store_full',
+    });
+  }
   switch (meaning.kind) {
     case 'done':
       return new TransferError('failed', `unexpected answer ${status} from ${where}`);
-    case 'again': {
-      const retryAfterMs = parseRetryAfter(response.headers['retry-after'], clock.now());
+    case 'again':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
         again: true,
         retryable: true,
         ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       });
-    }
     case 'refused':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
         retryable: meaning.retryable,

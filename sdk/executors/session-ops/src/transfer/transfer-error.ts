@@ -34,20 +34,9 @@ export function redactUrl(url: URL): string {
 }
 
 const DISK_FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
-const LOCAL = new Set([
-  'EACCES',
-  'EPERM',
-  'EROFS',
-  'EIO',
-  'EMFILE',
-  'ENFILE',
-  'ENOENT',
-  'ELOOP',
-  'EISDIR',
-  'ENOTDIR',
-  'EEXIST',
-  'ENAMETOOLONG',
-]);
+/** Another host would not have these errors. */
+const OF_THE_HOST = new Set(['EACCES', 'EPERM', 'EROFS', 'EIO', 'EMFILE', 'ENFILE']);
+const LOCAL = new Set([...OF_THE_HOST, 'ENOENT', 'ELOOP', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
 
 /** Turns an error of the disk or the network into a TransferError. Only connections are tried again. */
 export function asTransferError(error: unknown, url: URL): TransferError {
@@ -59,7 +48,11 @@ export function asTransferError(error: unknown, url: URL): TransferError {
     return new TransferError('aborted', 'the transfer was stopped', { cause: error });
   if (DISK_FULL.has(code))
     return new TransferError('disk_full', `no room left on the disk (${code})`, { retryable: true, cause: error });
-  if (LOCAL.has(code)) return new TransferError('failed', `the local file cannot be used (${code})`, { cause: error });
+  if (LOCAL.has(code))
+    return new TransferError('failed', `the local file cannot be used (${code})`, {
+      retryable: OF_THE_HOST.has(code),
+      cause: error,
+    });
   const certificate = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|ALTNAME/.test(code);
   const what = certificate ? `the certificate of ${url.host} was not accepted` : `the connection to ${url.host} failed`;
   return new TransferError('failed', `${what} (${code || firstLine(message)})`, {

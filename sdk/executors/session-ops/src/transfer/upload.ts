@@ -32,6 +32,7 @@ export interface UploadRequest {
   contentType?: string;
   signal: AbortSignal;
   onBytes?: (done: number, total: number) => void;
+  onStoreFull?: () => void;
   clock?: TransferClock;
 }
 
@@ -45,6 +46,7 @@ export async function upload(transport: Transport, request: UploadRequest): Prom
       file = await request.source.open();
       return await send(transport, url, file, request, clock);
     } catch (error) {
+      if (error instanceof TransferError && error.detail === 'store_full') request.onStoreFull?.();
       throw asTransferError(error, url);
     } finally {
       await file?.close().catch(() => undefined);
