@@ -8,7 +8,7 @@ import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Database from 'better-sqlite3';
-import { ONLY_ORG, PAGE_FILES, type StoredFile } from './file-store.js';
+import { type Evictable, ONLY_ORG, PAGE_FILES, type StoredFile } from './file-store.js';
 
 /** A file with the name of its blob. */
 export interface FileRow extends StoredFile {
@@ -23,7 +23,7 @@ export interface FileIndex {
   readonly secret: Buffer;
   find(key: string): FileRow | undefined;
   /** Adds or replaces a file. Returns the blob that nobody needs any more. */
-  put(row: FileRow, expiresAtMs: number): string | undefined;
+  put(row: FileRow, expiresAtMs: number, evictable?: Evictable): string | undefined;
   /** Returns the replaced blob, or null if there is no file `from`. */
   move(from: string, to: string, expiresAtMs: number): string | undefined | null;
   /** Returns the blobs. */
@@ -31,7 +31,7 @@ export interface FileIndex {
   removeExpired(nowMs: number): string[];
   list(prefix: string, after: string): StoredFile[];
   /** In the order of their expiry. It reads the whole index. */
-  endingIn(suffix: string): FileRow[];
+  evictable(kind: Evictable): FileRow[];
   hasBlob(blob: string): boolean;
   /** All bytes, by organisation. */
   bytesByOrg(): Map<string, number>;
@@ -59,26 +59,26 @@ export function openFileIndex(folder: string): FileIndex {
 
   const find = db.prepare<[string], FileRow>('SELECT key, blob, bytes, sha256, org FROM files WHERE key = ?');
   const put = db.prepare(
-    'INSERT OR REPLACE INTO files (key, blob, bytes, sha256, org, expires_at) VALUES (?, ?, ?, ?, ?, ?)',
+    'INSERT OR REPLACE INTO files (key, blob, bytes, sha256, org, expires_at, evictable) VALUES (?, ?, ?, ?, ?, ?, ?)',
   );
   const drop = db.prepare<[string], string>('DELETE FROM files WHERE key = ? RETURNING blob').pluck();
-  const rename = db.prepare('UPDATE files SET key = ?, expires_at = ? WHERE key = ?');
+  const rename = db.prepare('UPDATE files SET key = ?, expires_at = ?, evictable = NULL WHERE key = ?');
   const expire = db.prepare<[number], string>('DELETE FROM files WHERE expires_at < ? RETURNING blob').pluck();
   // SQLite compares the bytes of UTF-8. No character sorts after U+10FFFF, so the range holds exactly the prefix.
   const list = db.prepare<[string, string, string], StoredFile>(
     `SELECT key, bytes, sha256 FROM files WHERE key >= ? AND key < ? || char(1114111) AND key > ? ORDER BY key LIMIT ${PAGE_FILES}`,
   );
-  const endingIn = db.prepare<[string], FileRow>(
-    `SELECT key, blob, bytes, sha256, org FROM files WHERE key GLOB '*' || ? ORDER BY expires_at`,
+  const evictable = db.prepare<[string], FileRow>(
+    'SELECT key, blob, bytes, sha256, org FROM files WHERE evictable = ? ORDER BY expires_at',
   );
   const hasBlob = db.prepare<[string], number>('SELECT 1 FROM files WHERE blob = ?').pluck();
   const byOrg = db.prepare<[], [string, number]>('SELECT org, sum(bytes) FROM files GROUP BY org').raw();
   return {
     secret,
     find: (key) => find.get(key),
-    put: db.transaction((row: FileRow, expiresAtMs: number) => {
+    put: db.transaction((row: FileRow, expiresAtMs: number, kind?: Evictable) => {
       const old = drop.get(row.key);
-      put.run(row.key, row.blob, row.bytes, row.sha256, row.org, expiresAtMs);
+      put.run(row.key, row.blob, row.bytes, row.sha256, row.org, expiresAtMs, kind ?? null);
       return old;
     }).immediate,
     move: db.transaction((from: string, to: string, expiresAtMs: number) => {
@@ -92,7 +92,7 @@ export function openFileIndex(folder: string): FileIndex {
     ).immediate,
     removeExpired: (nowMs) => expire.all(nowMs),
     list: (prefix, after) => list.all(prefix, prefix, after),
-    endingIn: (suffix) => endingIn.all(suffix),
+    evictable: (kind) => evictable.all(kind),
     hasBlob: (blob) => hasBlob.get(blob) !== undefined,
     bytesByOrg: () => new Map(byOrg.all()),
     close: () => db.close(),
@@ -101,7 +101,9 @@ export function openFileIndex(folder: string): FileIndex {
 
 function migrate(db: Database.Database): void {
   const version = Number(db.pragma('user_version', { simple: true }));
-  if (version === VERSION) return;
+  const has = (column: string): boolean =>
+    db.prepare("SELECT 1 FROM pragma_table_info('files') WHERE name = ?").get(column) !== undefined;
+  if (version === VERSION && has('evictable')) return;
   if (version > VERSION) {
     throw new Error(`${db.name} was made by a newer gateway (file index of version ${version}); update this one`);
   }
@@ -111,9 +113,10 @@ function migrate(db: Database.Database): void {
     CREATE INDEX IF NOT EXISTS files_by_expiry ON files (expires_at);
     CREATE TABLE IF NOT EXISTS secrets (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;`);
   // Version 0 exists with and without this column.
-  if (db.prepare("SELECT 1 FROM pragma_table_info('files') WHERE name = 'org'").get() === undefined) {
+  if (!has('org')) {
     db.exec(`ALTER TABLE files ADD COLUMN org TEXT NOT NULL DEFAULT '${ONLY_ORG}'`);
   }
+  if (!has('evictable')) db.exec('ALTER TABLE files ADD COLUMN evictable TEXT');
   db.exec('CREATE INDEX IF NOT EXISTS files_by_org ON files (org, bytes)');
   db.pragma(`user_version = ${VERSION}`);
 }

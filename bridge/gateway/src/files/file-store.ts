@@ -10,6 +10,13 @@ export interface StoredFile {
   readonly sha256: string | null;
 }
 
+/**
+ * Marks a file that its client can produce again. A move removes the mark, and a bucket ignores it.
+ * - `cache`: a copy for later. It takes only free room, and other uploads may evict it.
+ * - `transit`: its reader waits for it. Its upload is told to wait for room. It may be evicted once it is left unread.
+ */
+export type Evictable = 'cache' | 'transit';
+
 /** A URL for one request. */
 export interface UrlOrder {
   readonly method: 'GET' | 'PUT';
@@ -18,6 +25,7 @@ export interface UrlOrder {
   readonly maxBytes?: number;
   /** Whose share of the store a PUT uses. Default: that of those who name no organisation. */
   readonly orgId?: string;
+  readonly evictable?: Evictable | undefined;
 }
 
 /** How full a store is. An organisation's `maxBytes` falls while others fill the store. */

@@ -31,7 +31,7 @@ export async function answerFilesCall(store: FileStore, call: FilesCall): Promis
 async function route(store: FileStore, { method, path, query, body = {} }: FilesCall): Promise<object> {
   switch (`${method} ${path}`) {
     case 'POST /files/url': {
-      const { method: wanted, maxBytes, orgId } = body;
+      const { method: wanted, maxBytes, orgId, evictable } = body;
       if (wanted !== 'GET' && wanted !== 'PUT') throw new FileError('bad_request', 'method must be GET or PUT');
       if (maxBytes !== undefined && !(Number.isSafeInteger(maxBytes) && Number(maxBytes) >= 0)) {
         throw new FileError('bad_request', 'maxBytes must be a whole number');
@@ -39,9 +39,14 @@ async function route(store: FileStore, { method, path, query, body = {} }: Files
       if (orgId !== undefined && !(typeof orgId === 'string' && /^[^\p{Cc}\p{Cs}]{1,256}$/u.test(orgId))) {
         throw new FileError('bad_request', 'orgId must be a text of 1 to 256 characters');
       }
+      if (evictable !== undefined && evictable !== 'cache' && evictable !== 'transit') {
+        throw new FileError('bad_request', 'evictable must be cache or transit');
+      }
       const limit = maxBytes === undefined ? {} : { maxBytes: Number(maxBytes) };
       const owner = orgId === undefined ? {} : { orgId };
-      return { url: await store.presign({ method: wanted, key: checkKey(body['key']), ...limit, ...owner }) };
+      return {
+        url: await store.presign({ method: wanted, key: checkKey(body['key']), ...limit, ...owner, evictable }),
+      };
     }
     case 'POST /files/move':
       await store.move(checkKey(body['from']), checkKey(body['to']));

@@ -308,17 +308,23 @@ it('a listing has exactly the prefix, page by page', async () => {
 it('an upload evicts cached files, and files in transit that nobody reads, if that makes it fit', async () => {
   files.close();
   start({ maxTotalBytes: 100, orgShare: 1 });
-  const send = async (key: string, bytes: number) => {
+  const send = async (key: string, bytes: number, evictable?: 'cache' | 'transit') => {
     now += 1;
-    const answer = await put(key, 'x'.repeat(bytes));
+    const answer = await fetch(await files.presign({ method: 'PUT', key, evictable }), {
+      method: 'PUT',
+      body: 'x'.repeat(bytes),
+    });
     await answer.text();
     return [answer.status, answer.headers.get('retry-after')];
   };
-  const kept = async () => (await files.list('')).map(({ key }) => key[0]).join('');
-  for (const key of ['a', 'b.reelhost-cache', 'c.reelhost-cache', 'd.reelhost-transit']) await send(key, 25);
-  expect(await send('e.reelhost-cache', 1)).toEqual([507, null]);
-  expect(await send('e.reelhost-transit', 101)).toEqual([507, null]);
-  expect(await send('e.reelhost-transit', 51)).toEqual([507, '1']);
+  const kept = async () => (await files.list('')).map(({ key }) => key).join('');
+  await send('moved', 25, 'transit');
+  await files.move('moved', 'a');
+  for (const key of ['b', 'c']) await send(key, 25, 'cache');
+  await send('d', 25, 'transit');
+  expect(await send('e', 1, 'cache')).toEqual([507, null]);
+  expect(await send('e', 101, 'transit')).toEqual([507, null]);
+  expect(await send('e', 51, 'transit')).toEqual([507, '1']);
   expect(await kept()).toBe('abcd');
   expect(await send('e', 25)).toEqual([200, null]);
   expect(await kept()).toBe('acde');

@@ -67,10 +67,10 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
   sweep();
   const timer = setInterval(sweep, SWEEP_MS).unref();
   return {
-    presign: async ({ method, key, maxBytes = DEFAULT_MAX_BYTES, orgId = ONLY_ORG }) => {
+    presign: async ({ method, key, maxBytes = DEFAULT_MAX_BYTES, orgId = ONLY_ORG, evictable }) => {
       const expires = Math.floor(settings.now() / 1_000) + URL_LIFE_SEC[method];
       const base = options.publicUrl().replace(/\/$/, '');
-      return base + signedPath(index.secret, { method, key: checkKey(key), expires, maxBytes, orgId });
+      return base + signedPath(index.secret, { method, key: checkKey(key), expires, maxBytes, orgId, evictable });
     },
     list: async (prefix, after = '') => index.list(prefix, after),
     move: async (from, to) => {

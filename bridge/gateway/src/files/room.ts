@@ -1,18 +1,15 @@
 /**
  * Decides whether an upload fits into the built-in store, and what may be evicted for it.
  *
- * A client that can produce a file again says so by the end of its key. Such files never block the store: neither the
+ * A client that can produce a file again marks it as evictable. Such files never block the store: neither the
  * inputs of a long queue nor what a killed client left behind.
  */
 import { rmSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileIndex, FileRow } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
+import type { Grant } from './signed-url.js';
 
-/** A copy kept for later. It takes only free room, and any other upload may evict it. */
-export const CACHE_SUFFIX = '.reelhost-cache';
-/** A file that its reader waits for. Its upload is told to wait for room. It may be evicted once it is left unread. */
-export const TRANSIT_SUFFIX = '.reelhost-transit';
 const UNREAD_MS = 60_000;
 const RETRY_AFTER_SEC = 1;
 
@@ -54,7 +51,7 @@ export class Room {
   }
 
   /** `running` includes `upload`. Evicts only if that makes it fit. @throws FileError store_full, org_store_full */
-  admit(key: string, upload: Claim, running: Iterable<Claim>, isRead: (key: string) => boolean): void {
+  admit({ key, evictable }: Grant, upload: Claim, running: Iterable<Claim>, isRead: (key: string) => boolean): void {
     const replaced = this.index.find(key);
     const usage = this.usage([...running, ...(replaced ? [{ org: replaced.org, bytes: -replaced.bytes }] : [])]);
     let own = usage.organisations.find(({ orgId }) => orgId === upload.org)?.bytes ?? 0;
@@ -62,7 +59,7 @@ export class Room {
     const fits = (): boolean => own + others <= usage.maxBytes && own <= this.#shareOf(usage.maxBytes - others);
     if (fits()) return;
     const evicted: string[] = [];
-    for (const row of key.endsWith(CACHE_SUFFIX) ? [] : this.#evictable(upload.org)) {
+    for (const row of evictable === 'cache' ? [] : this.#evictable(upload.org)) {
       if (row.key === key || isRead(row.key)) continue;
       evicted.push(row.key);
       if (row.org === upload.org) own -= row.bytes;
@@ -71,20 +68,18 @@ export class Room {
       for (const blob of this.index.remove(evicted)) rmSync(join(this.blobs, blob), { force: true });
       return;
     }
-    throw this.#refusal(key, upload, usage);
+    throw this.#refusal(evictable === 'transit', upload, usage);
   }
 
   /** The organisation's own files first, and the oldest first. */
   #evictable(org: string): FileRow[] {
     const usedAt = ({ blob }: FileRow): number =>
       statSync(join(this.blobs, blob), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    const unread = this.index.endingIn(TRANSIT_SUFFIX).filter((row) => this.options.now() - usedAt(row) > UNREAD_MS);
-    return [...unread, ...this.index.endingIn(CACHE_SUFFIX)].sort(
-      (a, b) => Number(b.org === org) - Number(a.org === org),
-    );
+    const unread = this.index.evictable('transit').filter((row) => this.options.now() - usedAt(row) > UNREAD_MS);
+    return [...unread, ...this.index.evictable('cache')].sort((a, b) => Number(b.org === org) - Number(a.org === org));
   }
 
-  #refusal(key: string, upload: Claim, { bytes, maxBytes, organisations }: Usage): FileError {
+  #refusal(mayWait: boolean, upload: Claim, { bytes, maxBytes, organisations }: Usage): FileError {
     const own = organisations.find(({ orgId }) => orgId === upload.org);
     const [code, limit] =
       bytes > maxBytes
@@ -94,7 +89,7 @@ export class Room {
       maxBytes < this.options.maxTotalBytes
         ? "the gateway's disk has less free space than --files-gib allows"
         : "raise the gateway's --files-gib";
-    const mayFitLater = key.endsWith(TRANSIT_SUFFIX) && upload.bytes <= this.#shareOf(maxBytes);
+    const mayFitLater = mayWait && upload.bytes <= this.#shareOf(maxBytes);
     return new FileError(
       code,
       `no room for ${upload.bytes} bytes: ${limit}; ${fix}`,

@@ -3,7 +3,7 @@
  * many bytes. Only the holder of the secret can make or change one.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { checkKey, FileError, keyPath, ONLY_ORG } from './file-store.js';
+import { checkKey, type Evictable, FileError, keyPath, ONLY_ORG } from './file-store.js';
 
 /** What a URL allows. `expires` is in unix seconds. */
 export interface Grant {
@@ -13,6 +13,7 @@ export interface Grant {
   readonly maxBytes: number;
   /** Whose share of the store a PUT uses. */
   readonly orgId: string;
+  readonly evictable?: Evictable | undefined;
 }
 
 /** The path prefix of all files. */
@@ -21,22 +22,31 @@ export const FILES_PREFIX = '/files/';
 /** Path and query for a grant. */
 export function signedPath(secret: Buffer, grant: Grant): string {
   const org = grant.orgId === ONLY_ORG ? '' : `&org=${encodeURIComponent(grant.orgId)}`;
-  const query = `expires=${grant.expires}&max=${grant.maxBytes}${org}&sig=${signature(secret, grant)}`;
+  const evictable = grant.evictable === undefined ? '' : `&evictable=${grant.evictable}`;
+  const query = `expires=${grant.expires}&max=${grant.maxBytes}${org}${evictable}&sig=${signature(secret, grant)}`;
   return `${FILES_PREFIX}${keyPath(grant.key)}?${query}`;
 }
 
 /** Reads a request target that anybody may have sent. @throws FileError url_refused, url_expired */
 export function grantOf(secret: Buffer, method: string, target: string, nowMs: number): Grant {
   const at = target.indexOf('?');
-  const query = /^expires=(\d{1,12})&max=(\d{1,16})(?:&org=([^&]{1,3000}))?&sig=([0-9a-f]{64})$/.exec(
-    target.slice(at + 1),
-  );
+  const query =
+    /^expires=(\d{1,12})&max=(\d{1,16})(?:&org=([^&]{1,3000}))?(?:&evictable=(cache|transit))?&sig=([0-9a-f]{64})$/.exec(
+      target.slice(at + 1),
+    );
   const key = at < 0 ? undefined : keyOf(target.slice(FILES_PREFIX.length, at));
   if (query === null || key === undefined) throw refused();
-  const [, expires, maxBytes, org, sig = ''] = query;
+  const [, expires, maxBytes, org, evictable, sig = ''] = query;
   const orgId = org === undefined ? ONLY_ORG : decoded(org);
   if (orgId === undefined) throw refused();
-  const grant = { method, key, expires: Number(expires), maxBytes: Number(maxBytes), orgId };
+  const grant = {
+    method,
+    key,
+    expires: Number(expires),
+    maxBytes: Number(maxBytes),
+    orgId,
+    evictable: evictable as Evictable | undefined,
+  };
   if (!timingSafeEqual(Buffer.from(signature(secret, grant)), Buffer.from(sig))) throw refused();
   if (nowMs > grant.expires * 1_000) throw new FileError('url_expired', 'the URL has expired: ask for a new one');
   return grant;
@@ -63,9 +73,9 @@ function decoded(text: string): string | undefined {
 }
 
 /** A key has no line break, so an organisation cannot be taken for a part of it. */
-function signature(secret: Buffer, { method, key, expires, maxBytes, orgId }: Grant): string {
+function signature(secret: Buffer, { method, key, expires, maxBytes, orgId, evictable }: Grant): string {
   const org = orgId === ONLY_ORG ? '' : `\n${orgId}`;
   return createHmac('sha256', secret)
-    .update(`reelhost-file-v1\n${method}\n${expires}\n${maxBytes}\n${key}${org}`)
+    .update(`reelhost-file-v1\n${method}\n${expires}\n${maxBytes}${evictable ?? ''}\n${key}${org}`)
     .digest('hex');
 }

@@ -16,7 +16,7 @@ import { pipeline } from 'node:stream/promises';
 import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
-import { CACHE_SUFFIX, Room } from './room.js';
+import { Room } from './room.js';
 import { type Grant, grantOf } from './signed-url.js';
 
 /** Limits of the built-in store. */
@@ -41,7 +41,7 @@ export interface TransferOptions {
 /** An engine takes what its runner has sent at once, and no session lives longer than this. */
 const STAGED_LIFE_SEC = 4 * 3600;
 /** Long enough for a night's queue. */
-const CACHE_LIFE_SEC = 24 * 3600;
+const EVICTABLE_LIFE_SEC = 24 * 3600;
 const STAGED = 'runner-staging/';
 /** Simultaneous GETs of one URL. Each runner has its own, so none can keep the others from a file that all need. */
 const MAX_READERS = 64;
@@ -103,7 +103,10 @@ export class Transfers {
     }
     const { now, lifeSec } = this.options;
     const isStaged = key.startsWith(STAGED);
-    const life = Math.min(lifeSec, isStaged ? STAGED_LIFE_SEC : key.endsWith(CACHE_SUFFIX) ? CACHE_LIFE_SEC : lifeSec);
+    const life = Math.min(
+      lifeSec,
+      isStaged ? STAGED_LIFE_SEC : grant.evictable !== undefined ? EVICTABLE_LIFE_SEC : lifeSec,
+    );
     // A runner that sends a byte a minute would hold the space of its whole file for ever.
     const late = isStaged ? setTimeout(() => request.socket.destroy(), life * 1_000) : undefined;
     const upload: Upload = { org: grant.orgId, bytes, request };
@@ -113,13 +116,13 @@ export class Transfers {
     const path = join(this.blobs, blob);
     let kept = false;
     try {
-      this.#room.admit(key, upload, this.#uploads.values(), (other) => [...this.#reads.values()].includes(other));
+      this.#room.admit(grant, upload, this.#uploads.values(), (other) => [...this.#reads.values()].includes(other));
       const file = await open(path, 'wx', 0o600);
       const sha256 = await written(request, file, bytes).finally(() => file.close());
       await flushFolder(this.blobs);
       // A newer upload of this key has begun in the meantime. The newest one counts.
       if (this.#uploads.get(key) !== upload) throw new FileError('bad_request', 'a newer upload replaced this one');
-      const old = this.index.put({ key, blob, bytes, sha256, org: grant.orgId }, now() + life * 1_000);
+      const old = this.index.put({ key, blob, bytes, sha256, org: grant.orgId }, now() + life * 1_000, grant.evictable);
       kept = true;
       if (old !== undefined) await rm(join(this.blobs, old), { force: true });
       response.writeHead(200, { etag: `"${sha256}"`, 'content-length': 0 }).end();
