@@ -51,7 +51,7 @@ export async function runSessionOp<S extends Services>(
   const reserve = sessionsDir === undefined ? HOST_RESERVE_BYTES : hostReserveBytes;
   // The folder is named after the session. An order that says otherwise gets no other session's files.
   const { dir } = job.session;
-  const session = { id: basename(dir), dir };
+  const session = { id: basename(dir), dir, spec: job.session.spec };
   try {
     // `close` removes everything, and must work in a folder that cannot be searched.
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);

@@ -29,7 +29,11 @@ export interface Services {
   /** Lets programs stand still while this host may not work. */
   hold: WorkHold;
   /** Opens the files of a session that do not lie in its folder on the host. It is called for every op, by name. */
-  openFiles?(session: { id: string; dir: string }, op: string, signal: AbortSignal): Promise<SessionFiles>;
+  openFiles?(
+    session: { id: string; dir: string; spec?: unknown },
+    op: string,
+    signal: AbortSignal,
+  ): Promise<SessionFiles>;
 }
 
 /** One op: its session, its limits, and where progress goes. */
