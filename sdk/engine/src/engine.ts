@@ -6,14 +6,17 @@
  * the first has ended. Different executions never wait for each other.
  */
 import { randomUUID } from 'node:crypto';
+import type { SessionContext, SessionEvent } from './context.js';
 import { GatewayAway } from './errors.js';
 import { type FileStore, gatewayFiles } from './file-store.js';
 import { GatewayApi } from './gateway-api.js';
-import type { JobOrder, Target } from './job.js';
+import { type JobOrder, oneLine, type Target } from './job.js';
 import { Journal } from './journal.js';
+import { Keepalive } from './keepalive.js';
+import { Lookahead } from './lookahead.js';
 import { MediaSession } from './media-session.js';
 import { Places } from './places.js';
-import type { Session, SessionContext, SessionEvent } from './session.js';
+import { CANCEL_WITHIN_MS, type Session } from './session.js';
 import { WorkspaceSession } from './workspace-session.js';
 
 /** A gateway and who asks it. */
@@ -30,6 +33,8 @@ export interface EngineOptions {
 
 /** All have defaults. */
 export interface WorkOptions {
+  /** The name in the gateway's lists, cut to 256 characters. Default: that of the first staged file. */
+  readonly name?: string;
   /**
    * Names this piece of work. Keep it, and an engine that died goes on where it was. By default it is new each time, and
    * nobody can go on.
@@ -45,20 +50,28 @@ export interface WorkOptions {
   readonly signal?: AbortSignal;
   /** Hears what happens, with progress about once a second. */
   readonly onEvent?: (event: SessionEvent) => void;
-  /** How long to wait for a free computer. Default one hour. */
+  /** A fixed limit for the wait in the gateway's queue. Default: none, see `stalledAfterSec`. */
   readonly startWithinSec?: number;
+  /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */
+  readonly stalledAfterSec?: number;
+  /** The gateway ends the job this long after it last heard from this process. Default 45; never with an `executionId`. */
+  readonly abandonAfterSec?: number;
   /** How long the session may live. Default and maximum: four hours. */
   readonly timeoutSec?: number;
   /** The largest file that may come back. Default 4 GiB. */
   readonly maxOutputBytes?: number;
-  /** What a computer must have, for example `{ runtimeImageDigest }`. */
+  /**
+   * What a runner must have: the lists `encoders`, `hardwareEncoders`, `filters`, `ops` and `labels`, and `ffmpegVersion`
+   * (`'5.1'`, `'>=6'`), `os`, `arch`, `fontsetVersion`, `runtimeImageDigest`. Any other name causes a warning.
+   */
   readonly requires?: Readonly<Record<string, unknown>>;
 }
 
 /** The organisation of computers that joined without naming one. */
 const DEFAULT_ORG = 'default';
 const MAX_TIMEOUT_SEC = 14_400;
-const CANCEL_WITHIN_MS = 10_000;
+const ABANDON_AFTER_SEC = 45;
+const WARN_AGAIN_MS = 600_000;
 
 /** One gateway, for any amount of work at the same time. */
 export class Engine {
@@ -66,6 +79,10 @@ export class Engine {
   readonly #orgId: string | undefined;
   /** Where the files of the work are: for links to them, lists, and what is no longer needed. */
   readonly files: FileStore;
+  readonly #ownFiles: FileStore | undefined;
+  readonly #keepalive: Keepalive;
+  readonly #lookahead = new Lookahead();
+  readonly #warned = new Set<string>();
   /** The end of the last session of each execution. */
   readonly #executions = new Map<string, Promise<unknown>>();
 
@@ -75,6 +92,8 @@ export class Engine {
     if (token === '') throw new TypeError('the token is missing; the gateway keeps it in the file internal-token');
     this.#api = new GatewayApi(options.gateway, token);
     this.#orgId = options.orgId;
+    this.#ownFiles = options.files;
+    this.#keepalive = new Keepalive(this.#api);
     this.files = options.files ?? gatewayFiles(this.#api, options.orgId);
   }
 
@@ -87,8 +106,8 @@ export class Engine {
     return this.#inTurn(options, async (ids) => {
       const spec = { ...ids, ...(jobType === 'video.compile' && { mode: 'Reencode' }) };
       const context = this.#context(options, { ...ids, jobType, spec });
-      const places = new Places(this.files, folderOf(options, 'sources', ids.executionId), options.signal);
-      return await finished(new MediaSession(context, places), work).finally(() => places.clean());
+      const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
+      return await finished(new MediaSession(context, places), work).finally(() => places.clean(this.files));
     });
   }
 
@@ -101,14 +120,28 @@ export class Engine {
     return this.#inTurn(options, async (ids) => {
       const spec = { executionId: ids.executionId, template };
       const context = this.#context(options, { ...ids, jobType: 'remotion.workspace-session', spec });
-      const places = new Places(this.files, folderOf(options, 'sources', ids.executionId), options.signal);
+      const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
       const folder = folderOf(options, 'agentFiles/sandbox-journal', ids.executionId);
-      const journal = new Journal(this.files, folder, options.signal);
+      const journal = new Journal(places.store, folder, options.signal);
       return await finished(new WorkspaceSession(context, places, journal), work).finally(async () => {
-        await journal.remove();
-        await places.clean();
+        await journal.remove(this.files);
+        await places.clean(this.files);
       });
     });
+  }
+
+  /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */
+  #filesFor({ timeoutSec = MAX_TIMEOUT_SEC, signal }: WorkOptions): FileStore {
+    return this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, (timeoutSec + 60) * 1_000, signal);
+  }
+
+  #warn(text: string): void {
+    // Reasons that differ only in their figures are one warning.
+    const kind = text.replace(/\b\d+\b/g, '');
+    if (this.#warned.has(kind)) return;
+    this.#warned.add(kind);
+    setTimeout(() => this.#warned.delete(kind), WARN_AGAIN_MS).unref();
+    process.emitWarning(text, 'ReelhostWarning');
   }
 
   #context(options: WorkOptions, job: Pick<JobOrder, 'jobType' | 'executionId' | 'stepId' | 'spec'>): SessionContext {
@@ -116,11 +149,24 @@ export class Engine {
       target = this.#orgId === undefined ? 'CloudPool' : 'OrgRunner',
       timeoutSec = MAX_TIMEOUT_SEC,
       maxOutputBytes = 4 * 1024 ** 3,
+      abandonAfterSec = options.executionId === undefined ? ABANDON_AFTER_SEC : undefined,
     } = options;
-    const { signal, onEvent, startWithinSec = 3_600, requires = {} } = options;
-    const order = { ...job, orgId: this.#orgId ?? DEFAULT_ORG, target, timeoutSec, maxOutputBytes, requires };
-    const mayMove = this.#orgId === undefined && options.target === undefined;
-    return { api: this.#api, order, mayMove, purpose: 'work', startWithinMs: startWithinSec * 1_000, signal, onEvent };
+    const { signal, onEvent, startWithinSec, stalledAfterSec = 3_600, requires = {} } = options;
+    const name = options.name === undefined ? undefined : oneLine(options.name);
+    const orgId = this.#orgId ?? DEFAULT_ORG;
+    return {
+      api: this.#api,
+      order: { ...job, name, orgId, target, timeoutSec, maxOutputBytes, requires, abandonAfterSec },
+      mayMove: this.#orgId === undefined && options.target === undefined,
+      purpose: 'work',
+      startWithinMs: startWithinSec === undefined ? undefined : startWithinSec * 1_000,
+      stalledAfterMs: stalledAfterSec * 1_000,
+      keepalive: this.#keepalive,
+      lookahead: this.#lookahead,
+      warn: (text) => this.#warn(text),
+      signal,
+      onEvent,
+    };
   }
 
   async #inTurn<T>(
@@ -150,8 +196,8 @@ async function finished<S extends Session, T>(session: S, work: (session: S) => 
     await session.close();
     return result;
   } catch (error) {
-    // A gateway that was away for so long gets one more try. Then the job ends by its idle limit.
-    await session.cancel(error instanceof GatewayAway ? 0 : CANCEL_WITHIN_MS);
+    // A gateway that was away for so long gets one more try. Then the job ends as abandoned or idle.
+    await session.fail(error, error instanceof GatewayAway ? 0 : CANCEL_WITHIN_MS);
     throw error;
   }
 }

@@ -5,10 +5,21 @@
 import { StoreFailed } from './errors.js';
 import { type GatewayApi, type Json, messageOf } from './gateway-api.js';
 
+/**
+ * Tells a full store that the file can be produced again: evict a `cache` at any time, a file in `transit` once it is left
+ * unread. A store may ignore it.
+ */
+export type Evictable = 'cache' | 'transit';
+
 /** A store of your own needs these four. `openBucket` of `@reelhost/gateway/files` has them for every S3 bucket. */
 export interface FileStore {
   /** Makes a URL for one request. Runners must reach its address. */
-  presign(order: { readonly method: 'GET' | 'PUT'; readonly key: string; readonly maxBytes?: number }): Promise<string>;
+  presign(order: {
+    readonly method: 'GET' | 'PUT';
+    readonly key: string;
+    readonly maxBytes?: number;
+    readonly evictable?: Evictable;
+  }): Promise<string>;
   /** At most 1,000 files in the order of their keys, after the key `after`. */
   list(prefix: string, after?: string): Promise<readonly { readonly key: string; readonly bytes: number }[]>;
   move(from: string, to: string): Promise<void>;
@@ -21,9 +32,14 @@ const ANSWER_WITHIN_MS = 60_000;
 const KEYS_AT_ONCE = 20;
 
 /** The gateway's own store, or the bucket it was given. The files count as those of `orgId`. */
-export function gatewayFiles(api: GatewayApi, orgId?: string): FileStore {
+export function gatewayFiles(
+  api: GatewayApi,
+  orgId?: string,
+  withinMs: number = ANSWER_WITHIN_MS,
+  signal?: AbortSignal,
+): FileStore {
   const call = async (method: string, path: string, body?: Json): Promise<Json> => {
-    const answer = await api.call(method, `/files${path}`, body, { until: Date.now() + ANSWER_WITHIN_MS });
+    const answer = await api.call(method, `/files${path}`, body, { until: Date.now() + withinMs, signal });
     if (answer.status !== 200) throw new StoreFailed(`the gateway's file store: ${messageOf(answer)}`, answer.status);
     return answer.body;
   };

@@ -3,6 +3,7 @@
  * idempotent: jobs by their key, ops by their opId.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { explainStoreAnswer } from '@reelhost/media';
 import { Cancelled, GatewayAway, NotDeployed, Refused } from './errors.js';
 
 /** A JSON object. */
@@ -36,6 +37,8 @@ export class GatewayApi {
   readonly #base: string;
   readonly #token: string;
   #hasAnswered = false;
+  /** When a call last found the gateway away, in Unix milliseconds. */
+  awayAt = 0;
 
   /** @throws TypeError if `gateway` is no http address */
   constructor(gateway: string, token: string) {
@@ -60,6 +63,7 @@ export class GatewayApi {
         if (!AWAY.has(answer.status)) return answer;
         last = `${answer.status} ${messageOf(answer)}`;
       } else last = String((answer.cause as Error | undefined)?.message ?? answer.message);
+      this.awayAt = Date.now();
       const rest = (this.#hasAnswered ? patience.until : Math.min(patience.until, soon)) - Date.now();
       if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is away: ${last}`);
       await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), patience.signal);
@@ -75,7 +79,7 @@ export class GatewayApi {
         ...(signal !== undefined && { signal }),
       });
       const text = await textOf(response);
-      return { status: response.status, body: bodyOf(text) };
+      return { status: response.status, body: bodyOf(response.status, text) };
     } catch (error) {
       throwIfCancelled(signal);
       return error as Error;
@@ -110,12 +114,12 @@ export function throwIfCancelled(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new Cancelled('the work was cancelled', { cause: signal.reason });
 }
 
-function bodyOf(text: string): Json {
+function bodyOf(status: number, text: string): Json {
   try {
     const parsed: unknown = JSON.parse(text);
     if (typeof parsed === 'object' && parsed !== null) return parsed as Json;
   } catch {
     // A proxy in between answers with a page.
   }
-  return {};
+  return { message: `the gateway answered ${status}${explainStoreAnswer(status, text, '')}` };
 }

@@ -1,4 +1,6 @@
 /** Video work for the computers behind a gateway. Begin with {@link Engine}. */
+
+export type { SessionEvent } from './context.js';
 export { Engine, type EngineOptions, type WorkOptions } from './engine.js';
 export {
   Cancelled,
@@ -16,11 +18,11 @@ export {
   StoreFailed,
 } from './errors.js';
 export type { FileStore } from './file-store.js';
-export type { MediaSession, RunOptions } from './media-session.js';
+export type { FolderOptions, PublishedFile, SessionFile } from './folder.js';
+export type { MediaSession, OpOptions, RunOptions } from './media-session.js';
 export type { Destination, Source } from './places.js';
 export type { PresetOptions, PresetResult } from './preset.js';
 export type { Probe, ProbeStream } from './probe.js';
-export type { SessionEvent } from './session.js';
 export type { Digest } from './transfer.js';
 export type { StageOptions } from './transfer-session.js';
 export type { CommandEnd, WorkspaceEntry, WorkspaceSession } from './workspace-session.js';

@@ -69,8 +69,8 @@ export class Journal {
   }
 
   /** The workspace does not outlive its execution, and neither does its journal. */
-  async remove(): Promise<void> {
-    if (this.#entries !== undefined) await removeAll(this.store, this.prefix);
+  async remove(store: FileStore): Promise<void> {
+    if (this.#entries !== undefined) await removeAll(store, this.prefix);
   }
 
   /** One change after the other, in the order of the calls. */

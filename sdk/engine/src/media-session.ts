@@ -4,7 +4,18 @@
  * The session remembers its steps. On another computer it repeats those whose files may still be needed, and looks again
  * at what it has probed. If a result differs, the work ends with {@link ResultsDiffer}.
  */
+import { rm } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { ProgramFailed, ResultsDiffer } from './errors.js';
+import {
+  type FolderOptions,
+  type FolderSource,
+  listPages,
+  type Place,
+  type PublishedFile,
+  publishAll,
+  type SessionFile,
+} from './folder.js';
 import type { Json } from './gateway-api.js';
 import { onlyMeasures } from './measuring.js';
 import type { Source } from './places.js';
@@ -23,6 +34,12 @@ export interface RunOptions {
   readonly timeoutSec?: number;
 }
 
+/** How to run a third-party op. */
+export interface OpOptions extends RunOptions {
+  /** Whether a runner that takes over repeats the finished op. Default true. Turn it off if no later step needs its files. */
+  readonly replay?: boolean;
+}
+
 interface Done {
   readonly step: Step;
   readonly result: Json;
@@ -34,7 +51,7 @@ export class MediaSession extends TransferSession {
 
   /** Brings a file into the session under the name `path`. @throws OpFailed stage_failed, file_too_large, disk_full */
   async stage(source: Source, path: string, options: StageOptions = {}): Promise<void> {
-    const { step } = await this.staging(source, path, options);
+    const step = await this.stagingInTurn(source, path, options);
     this.#done.push({ step, result: await this.run(step) });
   }
 
@@ -71,7 +88,7 @@ export class MediaSession extends TransferSession {
         return { exitCode: Number(exitCode), stdout: String(stdout), stderrTail: String(stderrTail) };
       },
       ffmpeg: (argvFor) => {
-        const args = async (): Promise<Json> => ({ argv: argvFor(await this.ffmpegVersion()), timeoutSec });
+        const args = async (): Promise<Json> => ({ argv: argvFor(await this.placement.ffmpegVersion()), timeoutSec });
         return this.#ffmpeg({ op: 'ffmpeg', label, args, timeoutSec }, true);
       },
     };
@@ -102,6 +119,41 @@ export class MediaSession extends TransferSession {
     return this.content('read', path);
   }
 
+  /** The files in a folder of the session and below it, sorted by path. @throws OpFailed invalid_path, unsupported_op */
+  list(path = '.'): Promise<SessionFile[]> {
+    return listPages((after) => this.run({ op: 'list', label: `list ${path}`, args: () => ({ path, after }) }));
+  }
+
+  /**
+   * Publishes the files of a folder, such as an HLS stream, into a local folder or below a key of the store. Each arrives
+   * whole, and playlists arrive last. @throws what `list` and `publish` throw
+   */
+  publishFolder(folder: string, to: Place, { filter = () => true }: FolderOptions = {}): Promise<PublishedFile[]> {
+    const source: FolderSource = {
+      list: async () => (await this.list(folder)).filter(({ path }) => filter(path)),
+      publish: (path, place, contentType) => this.publish(posix.join(folder, path), place, { contentType }),
+      remove: (place) =>
+        typeof place === 'string' ? rm(place, { force: true }) : this.places.store.remove([place.key]),
+      jobId: () => this.placement.open?.jobId,
+    };
+    return publishAll(source, to);
+  }
+
+  /**
+   * Runs an op that a third-party executor adds to this job type, and returns its result.
+   * @throws OpFailed with the executor's code, or unsupported_op if no runner has the op
+   */
+  async op(name: string, args: Json = {}, options: OpOptions = {}): Promise<Json> {
+    if (name === 'close') throw new TypeError('the session is closed when your function returns');
+    const { label = name, timeoutSec, replay = true } = options;
+    // A replay must not see what the caller changes later.
+    const copy = JSON.parse(JSON.stringify(args)) as Json;
+    const step = { op: name, label, args: () => copy, timeoutSec };
+    const result = await this.run(step);
+    if (replay) this.#done.push({ step, result });
+    return result;
+  }
+
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
     for (const { step, result } of this.#done) {
       const now = await attempt(step);
@@ -126,6 +178,7 @@ export class MediaSession extends TransferSession {
 /** Whether a program that has seen the first result could go on with the second. */
 function isSame(op: string, before: Json, after: Json): boolean {
   if (op === 'stage') return before['sha256'] === after['sha256'];
-  if (before['exitCode'] !== after['exitCode']) return false;
+  // Versions of ffmpeg report the same failure with different exit codes.
+  if ((before['exitCode'] === 0) !== (after['exitCode'] === 0)) return false;
   return op !== 'ffprobe' || before['exitCode'] !== 0 || sameMedia(readProbe(before), readProbe(after));
 }

@@ -9,8 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { type FileStore, removeAll } from './file-store.js';
-import type { SessionContext } from './session.js';
+import { type Evictable, type FileStore, removeAll } from './file-store.js';
 import { type Content, type Digest, download, type Moved, upload } from './transfer.js';
 
 /** A file of this computer, bytes, a stream, or an object of the store. */
@@ -26,24 +25,38 @@ export interface Brought extends Partial<Digest> {
 /** The files of one execution. `folder` is its place in the store, with a slash at the end. */
 export class Places {
   #isUsed = false;
+  readonly #spools: string[] = [];
 
   constructor(
     readonly store: FileStore,
     private readonly folder: string,
-    private readonly signal: SessionContext['signal'],
+    private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** Uploads a source, unless it is in the store already. */
-  async bring(source: Source, moved: Moved): Promise<Brought> {
-    if (typeof source === 'string') return await this.#upload(await fileAt(source), moved);
-    if (source instanceof Uint8Array) {
-      const open = async function* (): AsyncGenerator<Uint8Array> {
-        yield source;
-      };
-      return await this.#upload({ bytes: source.length, open }, moved);
-    }
-    if (!('key' in source)) return await this.#spool(source, moved);
-    return source;
+  /** Makes a source readable any number of times. */
+  async contentOf(source: string | Uint8Array | Readable): Promise<Content> {
+    if (typeof source === 'string') return await fileAt(source);
+    if (!(source instanceof Uint8Array)) return await this.#spool(source);
+    const open = async function* (): AsyncGenerator<Uint8Array> {
+      yield source;
+    };
+    return { bytes: source.length, open };
+  }
+
+  /** A new key that `clean` covers. */
+  newKey(): string {
+    this.#isUsed = true;
+    return `${this.folder}${randomUUID()}`;
+  }
+
+  put(
+    to: { readonly key: string; readonly evictable?: Evictable },
+    content: Content,
+    moved: Moved,
+    mayWait?: (why: string) => boolean,
+  ): Promise<Digest> {
+    const url = (): Promise<string> => this.store.presign({ method: 'PUT', ...to, maxBytes: content.bytes });
+    return upload(url, content, this.signal, moved, mayWait);
   }
 
   /** Fetches an object, compares its digest and puts it to its place. Then the object is gone from `key`. */
@@ -73,27 +86,18 @@ export class Places {
    * Removes what was uploaded for this execution, also by an earlier life of this engine. What stays behind is removed by
    * the store's own life time.
    */
-  async clean(): Promise<void> {
-    if (this.#isUsed) await removeAll(this.store, this.folder);
-  }
-
-  async #upload(content: Content, moved: Moved): Promise<Brought> {
-    this.#isUsed = true;
-    const key = `${this.folder}${randomUUID()}`;
-    const url = (): Promise<string> => this.store.presign({ method: 'PUT', key, maxBytes: content.bytes });
-    return { key, ...(await upload(url, content, this.signal, moved)) };
+  async clean(store: FileStore): Promise<void> {
+    for (const dir of this.#spools) await rm(dir, { recursive: true, force: true });
+    if (this.#isUsed) await removeAll(store, this.folder);
   }
 
   /** A store wants to know the size first, so a stream goes through a temporary file. */
-  async #spool(stream: Readable, moved: Moved): Promise<Brought> {
+  async #spool(stream: Readable): Promise<Content> {
     const dir = await mkdtemp(join(tmpdir(), 'reelhost-engine-'));
-    try {
-      const path = join(dir, 'stream');
-      await pipeline(stream, createWriteStream(path, { mode: 0o600 }), { ...(this.signal && { signal: this.signal }) });
-      return await this.#upload(await fileAt(path), moved);
-    } finally {
-      await rm(dir, { recursive: true, force: true });
-    }
+    this.#spools.push(dir);
+    const path = join(dir, 'stream');
+    await pipeline(stream, createWriteStream(path, { mode: 0o600 }), { ...(this.signal && { signal: this.signal }) });
+    return await fileAt(path);
   }
 }
 

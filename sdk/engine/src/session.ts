@@ -8,23 +8,13 @@
  * execution therefore gets the finished ops from the runner's memory and goes on where it was.
  */
 import { createHash } from 'node:crypto';
-import { Cancelled, OpFailed, Refused, SessionLost } from './errors.js';
-import { type GatewayApi, type Json, messageOf, sleep, throwIfCancelled } from './gateway-api.js';
-import {
-  cancelJob,
-  createJob,
-  FreeElsewhere,
-  freerTarget,
-  isOver,
-  JobLost,
-  type JobOrder,
-  type OpenJob,
-  openJob,
-  readJob,
-  runnersOf,
-  type Target,
-  whyOver,
-} from './job.js';
+import { faultOf } from '@reelhost/reelbolt-protocol/faults';
+import type { SessionContext } from './context.js';
+import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed, Refused } from './errors.js';
+import { type Json, messageOf, sleep, throwIfCancelled } from './gateway-api.js';
+import { type Failure, isOver, JobLost, readJob, whyOver } from './job.js';
+import { needOf } from './needs.js';
+import { Placement } from './placement.js';
 import type { Moved } from './transfer.js';
 
 /** One op. `args` is called for each try, because URLs are made when they are needed. */
@@ -34,43 +24,8 @@ export interface Step {
   readonly label: string;
   readonly args: (jobId: string) => Json | Promise<Json>;
   readonly timeoutSec?: number | undefined;
-}
-
-/** What happens meanwhile. `label` names the op. */
-export type SessionEvent =
-  | { readonly type: 'waiting'; readonly why: string }
-  | { readonly type: 'opened'; readonly jobId: string; readonly runnerId: string | undefined }
-  | { readonly type: 'lost'; readonly why: string }
-  | { readonly type: 'started'; readonly op: string; readonly label: string }
-  | {
-      readonly type: 'progress';
-      readonly label: string;
-      /** What the runner does. `upload` before an op and `download` after it are done by this computer. */
-      readonly stage: string;
-      /** 0 to 100, if the runner can tell. */
-      readonly percent: number | undefined;
-      readonly detail: string | undefined;
-    }
-  | { readonly type: 'retried'; readonly label: string; readonly reason: string }
-  | {
-      readonly type: 'ended';
-      readonly op: string;
-      readonly label: string;
-      readonly result: Json | undefined;
-      /** Why there is no result. */
-      readonly problem: string | undefined;
-    };
-
-/** What every session needs. */
-export interface SessionContext {
-  readonly api: GatewayApi;
-  /** Its target is only the first idea if `mayMove` is true. */
-  readonly order: JobOrder;
-  readonly mayMove: boolean;
-  readonly purpose: string;
-  readonly startWithinMs: number;
-  readonly signal: AbortSignal | undefined;
-  readonly onEvent: ((event: SessionEvent) => void) | undefined;
+  /** Runs each time the op has succeeded, before the next one. */
+  readonly done?: () => Promise<void>;
 }
 
 /** Tries of an op whose error may pass. */
@@ -78,30 +33,28 @@ const MAX_TRIES = 4;
 const RETRY_MS = 500;
 /** A new URL helps against these, even if the runner calls them final. */
 const WITH_A_NEW_URL = new Set(['stage_failed', 'publish_failed']);
-/** Computers that one piece of work may lose. */
-const MAX_LOST = 4;
 const PROGRESS_MS = 1_000;
-/** The gateway keeps a job a little longer than its time limit. */
-const AFTER_THE_END_MS = 60_000;
 const END_WITHIN_MS = 30_000;
+/** How long failed work tries to end its job. */
+export const CANCEL_WITHIN_MS = 10_000;
+
+/** The work has left its runner. */
+class Relocated extends Error {}
 
 /** See the head of this file. */
 export abstract class Session {
   readonly #context: SessionContext;
-  #open: OpenJob | undefined;
-  /** The purpose of a job that the gateway may have created, although nobody has heard its id. */
-  #asked: string | undefined;
-  #target: Target | undefined;
-  #endsAt = 0;
+  protected readonly placement: Placement;
   /** The place of each step in the work. A repeated step keeps it, so it keeps its opId too. */
   readonly #places = new WeakMap<Step, number>();
   #stepCount = 0;
-  #jobCount = 0;
-  #lost = 0;
+  #lastOp: string | undefined;
+  #hasFailed = false;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(context: SessionContext) {
     this.#context = context;
+    this.placement = new Placement(context);
   }
 
   /** Brings a new and empty session to where the lost one was. */
@@ -119,36 +72,45 @@ export abstract class Session {
   /** Ends the session in order. Its files on the runner are removed. */
   async close(): Promise<void> {
     await this.#last;
-    const open = this.#open;
-    if (open === undefined) return;
+    const { open } = this.placement;
+    if (open === undefined) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
     try {
       await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60 });
       // Only now may the same execution open another session.
       await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
+      this.placement.forget();
     } catch (error) {
-      if (!(error instanceof JobLost)) throw error;
+      // The results are delivered, so a runner that cannot clean up does not fail the work.
+      if (!(error instanceof JobLost || error instanceof OpFailed || error instanceof GatewayAway)) throw error;
+      await this.cancel(0);
     }
-    this.#open = undefined;
   }
 
-  /** Stops whatever runs. If the gateway is away for longer than `withinMs`, the job ends by its idle limit. */
+  /** Stops whatever runs. If the gateway is away for longer than `withinMs`, the job ends as abandoned or idle. */
   async cancel(withinMs: number): Promise<void> {
-    const { api, order } = this.#context;
-    const patience = { until: Date.now() + withinMs };
-    const asked = this.#asked && (await createJob(api, order, this.#asked, patience).catch(() => undefined));
-    const jobId = this.#open?.jobId ?? asked;
-    if (jobId !== undefined) await cancelJob(api, jobId, patience);
-    this.#open = undefined;
-    this.#asked = undefined;
+    this.placement.leaveLine();
+    await this.placement.end({ until: Date.now() + withinMs });
   }
 
-  /** The ffmpeg version that the current runner advertises, if this gateway lists the runner. */
-  protected async ffmpegVersion(): Promise<string | undefined> {
-    const { api, order } = this.#context;
-    const runners = await runnersOf(api, order, this.#target ?? order.target);
-    const version = runners.find(({ runnerId }) => runnerId === this.#open?.runnerId)?.capabilities?.['ffmpegVersion'];
-    return typeof version === 'string' ? version : undefined;
+  /** Like `cancel`, but for good, and the gateway records `error` as the job's failure. The engine calls it. */
+  async fail(error: unknown, withinMs: number): Promise<void> {
+    this.#hasFailed = true;
+    this.placement.leaveLine();
+    await this.placement.end({ until: Date.now() + withinMs }, this.#failureOf(error));
+  }
+
+  #failureOf(error: unknown): Failure | undefined {
+    if (error instanceof Cancelled || this.#context.signal?.aborted === true) return undefined;
+    const failure = { class: 'input', message: error instanceof Error ? error.message : String(error) } as const;
+    if (error instanceof ProgramFailed)
+      return { ...failure, code: `exit_${error.exitCode}`, message: error.reason, op: this.#lastOp };
+    if (error instanceof MediaRejected) return { ...failure, code: error.reason };
+    if (!(error instanceof OpFailed))
+      return { ...failure, code: error instanceof EngineError ? error.code : 'client_error' };
+    const { op, reason: code } = error;
+    const message = error.message.slice(`${op}: ${code}: `.length);
+    return { class: faultOf({ code }) === 'input' ? 'input' : 'runner', code, message, op };
   }
 
   /** Tells about a transfer of this computer. */
@@ -171,13 +133,15 @@ export abstract class Session {
     try {
       for (;;) {
         throwIfCancelled(signal);
+        // A step that ran beside the failed one must not order a job that nobody would end.
+        if (this.#hasFailed) throw new Cancelled('the work has ended');
         try {
-          if (this.#open === undefined) await this.#begin();
+          if (this.placement.open === undefined) await this.#begin();
           result = await this.#attempt(step);
           return result;
         } catch (error) {
-          if (!(error instanceof JobLost)) throw error;
-          this.#lose(error);
+          if (error instanceof JobLost) await this.placement.lose(error.message);
+          else if (!(error instanceof Relocated)) throw error;
         }
       }
     } catch (error) {
@@ -188,66 +152,56 @@ export abstract class Session {
     }
   }
 
-  #lose(loss: JobLost): void {
-    this.#open = undefined;
-    this.#lost += 1;
-    this.#context.onEvent?.({ type: 'lost', why: loss.message });
-    if (this.#lost <= MAX_LOST) return;
-    throw new SessionLost(`${this.#lost} computers were lost over this work, the last because ${loss.message}`);
-  }
-
   async #begin(): Promise<void> {
-    const { api, mayMove, purpose, startWithinMs, signal, onEvent } = this.#context;
-    let { order } = this.#context;
-    if (mayMove) order = { ...order, target: await freerTarget(api, order, order.target) };
-    this.#target = order.target;
-    let jobId: string | undefined;
-    while (jobId === undefined) {
-      this.#jobCount += 1;
-      this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
-      jobId = await createJob(api, order, this.#asked, { until: Date.now() + startWithinMs, signal });
-    }
-    this.#open = { jobId, sessionId: '', runnerId: undefined };
-    this.#asked = undefined;
-    const waiting = (why: string, online: number): void => {
-      onEvent?.({ type: 'waiting', why });
-      // A program that listens to nothing would seem to hang.
-      if (onEvent === undefined && online === 0) process.emitWarning(`the work waits: ${why}`, 'ReelhostWarning');
-    };
     try {
-      this.#open = await openJob(api, jobId, order, { startWithinMs, signal, mayMove, waiting });
-    } catch (error) {
-      if (!(error instanceof FreeElsewhere)) throw error;
-      return await this.#begin();
-    }
-    this.#endsAt = Date.now() + order.timeoutSec * 1_000 + AFTER_THE_END_MS;
-    onEvent?.({ type: 'opened', jobId, runnerId: this.#open.runnerId });
-    try {
+      await this.placement.begin();
+      if (this.#hasFailed) throw new Cancelled('the work has ended');
       await this.restore((step) => this.#attempt(step));
     } catch (error) {
+      if (error instanceof JobLost || error instanceof Relocated) throw error;
       // The next op must not meet a session that is half restored.
-      if (!(error instanceof JobLost)) await this.cancel(END_WITHIN_MS);
+      await this.placement.end(
+        { until: error instanceof GatewayAway ? 0 : Date.now() + CANCEL_WITHIN_MS },
+        this.#failureOf(error),
+      );
       throw error;
     }
   }
 
-  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, OpFailed */
+  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, Relocated, OpFailed */
   async #attempt(step: Step): Promise<Json> {
+    this.#lastOp = step.op;
     for (let tries = 1; ; tries += 1) {
-      const { jobId, sessionId } = this.#open as OpenJob;
+      if (this.placement.open === undefined) throw new Cancelled('the work has ended');
+      const { jobId, sessionId } = this.placement.open;
       const args = await step.args(jobId);
       const opId = `${this.#places.get(step) ?? 0}-${tries}-${contentOf(step.op, args)}`;
       const answer = await this.#ask({ jobId, sessionId, opId }, step, args);
-      if (answer['ok'] === true) return (answer['result'] ?? {}) as Json;
-      const { code, message, retryable } = (answer['error'] ?? {}) as Json;
-      const reason = String(code);
-      if (reason === 'op_expired') throw new JobLost('it has forgotten the op');
-      if (tries >= MAX_TRIES || !(retryable === true || WITH_A_NEW_URL.has(reason))) {
-        throw new OpFailed(step.op, reason, String(message));
+      const need = needOf(step.op, args, answer);
+      if (need !== undefined && (await this.placement.moveFor(need, step.op))) throw new Relocated();
+      if (answer['ok'] === true) {
+        await step.done?.();
+        return (answer['result'] ?? {}) as Json;
       }
-      this.#context.onEvent?.({ type: 'retried', label: step.label, reason });
-      await sleep(RETRY_MS * tries, this.#context.signal);
+      await this.#beforeRetry(step, (answer['error'] ?? {}) as Json, tries);
     }
+  }
+
+  /** Returns if the same runner should try again. @throws JobLost, Relocated, OpFailed */
+  async #beforeRetry({ op, label }: Step, error: Json, tries: number): Promise<void> {
+    const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
+    if (code === 'op_expired') throw new JobLost('it has forgotten the op');
+    const fault = faultOf({ code, retryable });
+    const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.has(code));
+    // A move repeats all earlier steps, so a fault that may pass gets its retries first.
+    const isLasting = isLast || fault === 'host' || code === 'disk_full';
+    // `moveFor` has looked for a runner with a missing op already.
+    const mayMove = isLasting && op !== 'close' && code !== 'unsupported_op';
+    if (mayMove && (await this.placement.moveOff(fault, { class: 'runner', code, message, op }, isLast)))
+      throw new Relocated();
+    if (isLast) throw new OpFailed(op, code, message);
+    this.#context.onEvent?.({ type: 'retried', label, reason: code });
+    await sleep(RETRY_MS * tries, this.#context.signal);
   }
 
   /** Asks until the runner has answered, always with the same opId. */
@@ -257,7 +211,7 @@ export abstract class Session {
     args: Json,
   ): Promise<Json> {
     const { api, order, signal } = this.#context;
-    const patience = { until: this.#endsAt, signal };
+    const { patience } = this.placement;
     const body = { opId, op: step.op, args, timeoutSec: step.timeoutSec ?? order.timeoutSec };
     const progress = this.#watch(jobId, opId, step.label);
     try {

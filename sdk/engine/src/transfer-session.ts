@@ -1,8 +1,11 @@
 /** What both kinds of sessions share: files that come in and go out through the store. */
+import { basename } from 'node:path';
+import type { SessionContext } from './context.js';
 import { FileDiffers, StoreFailed } from './errors.js';
 import type { Json } from './gateway-api.js';
-import type { Destination, Places, Source } from './places.js';
-import { Session, type SessionContext, type Step } from './session.js';
+import { Input } from './input.js';
+import type { Brought, Destination, Places, Source } from './places.js';
+import { Session, type Step } from './session.js';
 import type { Digest } from './transfer.js';
 
 /** How to stage a file. */
@@ -20,11 +23,13 @@ export abstract class TransferSession extends Session {
   protected readonly places: Places;
   protected readonly maxSec: number;
   readonly #maxOutputBytes: number;
+  readonly #roomWithinMs: number;
   #published = 0;
 
   constructor(context: SessionContext, places: Places) {
     super(context);
     this.places = places;
+    this.#roomWithinMs = context.startWithinMs ?? context.stalledAfterMs;
     this.maxSec = context.order.timeoutSec;
     this.#maxOutputBytes = context.order.maxOutputBytes;
   }
@@ -57,7 +62,12 @@ export abstract class TransferSession extends Session {
       let key = '';
       const putUrl = async (jobId: string): Promise<string> => {
         key = `runner-staging/${jobId}/${number}`;
-        return await this.places.store.presign({ method: 'PUT', key, maxBytes: this.#maxOutputBytes });
+        return await this.places.store.presign({
+          method: 'PUT',
+          key,
+          maxBytes: this.#maxOutputBytes,
+          evictable: 'transit',
+        });
       };
       const result = await this.run({ ...step(putUrl), label });
       try {
@@ -77,17 +87,40 @@ export abstract class TransferSession extends Session {
     }
   }
 
-  /** Uploads a source now. The step lets the runner fetch it, as often as needed. */
+  /** Uploads a source now, to stay until the work ends. The step lets the runner fetch it, as often as needed. */
   protected async staging(source: Source, path: string, options: StageOptions): Promise<{ step: Step; key: string }> {
     const { label = `stage ${path}` } = options;
-    const { key, bytes, sha256 } = await this.places.bring(source, this.moving(label, 'upload'));
-    const args = async (): Promise<Json> => ({
-      url: await this.places.store.presign({ method: 'GET', key }),
-      path,
-      maxBytes: bytes ?? MAX_STAGED_BYTES,
-      ...(sha256 !== undefined && { sha256 }),
+    if (isStored(source)) return { step: this.#stageStep(label, path, async () => source), key: source.key };
+    const key = this.places.newKey();
+    const digest = await this.places.put({ key }, await this.places.contentOf(source), this.moving(label, 'upload'));
+    return { step: this.#stageStep(label, path, async () => ({ key, ...digest })), key };
+  }
+
+  /** Like `staging`, but the upload waits for its turn in the batch, and the store may evict it. */
+  protected async stagingInTurn(source: Source, path: string, options: StageOptions): Promise<Step> {
+    this.placement.suggestName(basename(typeof source === 'string' ? source : isStored(source) ? source.key : path));
+    if (isStored(source)) return (await this.staging(source, path, options)).step;
+    const { label = `stage ${path}` } = options;
+    const content = await this.places.contentOf(source);
+    const key = this.places.newKey();
+    const input = new Input(this.places.store, key, label, (evictable) => {
+      const until = Date.now() + this.#roomWithinMs;
+      return this.places.put({ key, evictable }, content, this.moving(label, 'upload'), (why) => {
+        this.placement.tellWaiting(why, false);
+        return Date.now() < until;
+      });
     });
-    return { step: { op: 'stage', label, args }, key };
+    await this.placement.ahead(content.bytes, () => input.cache());
+    return { ...this.#stageStep(label, path, () => input.provide()), done: () => input.fetched() };
+  }
+
+  #stageStep(label: string, path: string, provide: () => Promise<Brought>): Step {
+    const args = async (): Promise<Json> => {
+      const { key, bytes = MAX_STAGED_BYTES, sha256 } = await provide();
+      const url = await this.places.store.presign({ method: 'GET', key });
+      return { url, path, maxBytes: bytes, ...(sha256 !== undefined && { sha256 }) };
+    };
+    return { op: 'stage', label, args };
   }
 
   /** Reads a small file by `read` or `readFile`. */
@@ -96,6 +129,10 @@ export abstract class TransferSession extends Session {
     const { content, encoding } = await this.run({ op, label: `read ${path}`, args: () => args });
     return Buffer.from(String(content), encoding === 'base64' ? 'base64' : 'utf8');
   }
+}
+
+function isStored(source: Source): source is { readonly key: string } {
+  return typeof source !== 'string' && 'key' in source;
 }
 
 function digestOf({ bytes, sha256 }: Json): Digest {

@@ -3,6 +3,7 @@
  * file never arrives whole: its last part is held back until the digest is right.
  */
 import { createHash } from 'node:crypto';
+import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
 import { FileDiffers, StoreFailed } from './errors.js';
 import { sleep, textOf, throwIfCancelled } from './gateway-api.js';
 
@@ -24,15 +25,20 @@ export type Moved = (done: number, total: number) => void;
 /** Tries without any new byte in between. */
 const MAX_TRIES = 6;
 const RETRY_MS = 500;
-/** These answers may pass. 403 means that the URL is too old, and the next try has a new one. */
-const MAY_PASS = new Set([403, 408, 425, 429, 500, 502, 503, 504]);
+const MAX_REFUSAL_BYTES = 8_192;
+const REFUSAL_WITHIN_MS = 2_000;
+const ROOM_RETRY_MS = 1_000;
 
-/** Sends a file. `url` is called for each try. @throws StoreFailed, Cancelled */
+/**
+ * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
+ * whether to try again. @throws StoreFailed, Cancelled
+ */
 export async function upload(
   url: () => Promise<string>,
   content: Content,
   signal: AbortSignal | undefined,
   moved?: Moved,
+  mayWait?: (why: string) => boolean,
 ): Promise<Digest> {
   for (let tries = 1; ; tries += 1) {
     const hash = createHash('sha256');
@@ -45,20 +51,33 @@ export async function upload(
         yield chunk;
       }
     };
+    const body = hashed();
     const answer = await request(await url(), signal, {
       method: 'PUT',
       ...(content.bytes === 0
         ? { body: '' }
         : {
-            body: ReadableStream.from(hashed()),
+            body: ReadableStream.from(body),
             headers: { 'content-length': String(content.bytes) },
             duplex: 'half',
           }),
     });
-    // Only the status counts, and the rest may have no end.
-    if (answer instanceof Response) await answer.body?.cancel().catch(() => undefined);
-    if (answer instanceof Response && answer.ok) return { bytes: content.bytes, sha256: hash.digest('hex') };
-    await again(answer, tries, signal);
+    try {
+      if (answer instanceof Response && answer.ok) {
+        // Only the status counts, and the rest may have no end.
+        await answer.body?.cancel().catch(() => undefined);
+        return { bytes: content.bytes, sha256: hash.digest('hex') };
+      }
+      await again(answer, tries, signal);
+    } catch (error) {
+      const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
+      if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
+      tries = 0;
+      await sleep(ROOM_RETRY_MS, signal);
+    } finally {
+      // After an early answer fetch leaves the file open.
+      await body.return(undefined);
+    }
   }
 }
 
@@ -129,13 +148,29 @@ async function request(
 
 /** Waits before the next try. @throws StoreFailed if there is none */
 async function again(problem: Response | Error, tries: number, signal: AbortSignal | undefined): Promise<void> {
-  const isFinal = problem instanceof Response && !MAY_PASS.has(problem.status);
-  if (isFinal || tries >= MAX_TRIES) {
-    const why =
-      problem instanceof Response ? `it answered ${problem.status}` : String(problem.cause ?? problem.message);
-    throw new StoreFailed(`the object store failed: ${why}`, problem instanceof Response ? problem.status : undefined);
-  }
+  if (problem instanceof Response) {
+    const { status, url } = problem;
+    const body = await startOf(problem);
+    // 403 may mean that the URL is too old, and the next try has a new one.
+    if (tries >= MAX_TRIES || !(status === 403 || isTransientStoreAnswer(status, body))) {
+      const words = explainStoreAnswer(status, body, new URL(url).search);
+      throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
+    }
+  } else if (tries >= MAX_TRIES) throw new StoreFailed(`the object store failed: ${problem.cause ?? problem.message}`);
   await sleep(RETRY_MS * 2 ** Math.max(0, tries - 1), signal);
+}
+
+/** The beginning of a body that may be endless, silent or cut off. */
+async function startOf({ body }: Response): Promise<string> {
+  let start = Buffer.alloc(0);
+  const write = (part: Uint8Array): void => {
+    start = Buffer.concat([start, part]);
+    if (start.length >= MAX_REFUSAL_BYTES) throw new RangeError('the rest is not needed');
+  };
+  await body
+    ?.pipeTo(new WritableStream({ write }), { signal: AbortSignal.timeout(REFUSAL_WITHIN_MS) })
+    .catch(() => undefined);
+  return start.toString();
 }
 
 /** Reads a small file of our own. @throws StoreFailed, Cancelled */

@@ -4,11 +4,12 @@
  * runs again. What commands have made is not in the journal: run them again.
  */
 
+import type { SessionContext } from './context.js';
 import type { Json } from './gateway-api.js';
 import type { Journal } from './journal.js';
 import type { RunOptions } from './media-session.js';
 import type { Destination, Places, Source } from './places.js';
-import type { SessionContext, Step } from './session.js';
+import type { Step } from './session.js';
 import type { Digest } from './transfer.js';
 import { type StageOptions, TransferSession } from './transfer-session.js';
 

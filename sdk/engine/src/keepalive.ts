@@ -1,0 +1,38 @@
+/** Tells the gateway which jobs this process still wants. The gateway ends the others as abandoned. */
+import type { GatewayApi } from './gateway-api.js';
+
+const MAX_INTERVAL_MS = 10_000;
+const CALLS_PER_PERIOD = 4;
+const IDS_PER_CALL = 1_000;
+
+export class Keepalive {
+  /** By their interval. */
+  readonly #groups = new Map<number, { readonly ids: Set<string>; readonly timer: NodeJS.Timeout }>();
+
+  constructor(private readonly api: GatewayApi) {}
+
+  /** Renews a job until the returned function is called. It does not keep the process alive. */
+  hold(jobId: string, abandonAfterSec: number): () => void {
+    const everyMs = Math.min(MAX_INTERVAL_MS, (abandonAfterSec * 1_000) / CALLS_PER_PERIOD);
+    const group = this.#groups.get(everyMs) ?? {
+      ids: new Set(),
+      timer: setInterval(() => this.#renew(everyMs), everyMs).unref(),
+    };
+    this.#groups.set(everyMs, group);
+    group.ids.add(jobId);
+    return () => {
+      if (!group.ids.delete(jobId) || group.ids.size > 0) return;
+      clearInterval(group.timer);
+      this.#groups.delete(everyMs);
+    };
+  }
+
+  #renew(everyMs: number): void {
+    const ids = [...(this.#groups.get(everyMs)?.ids ?? [])];
+    while (ids.length > 0) {
+      const once = { until: 0, signal: AbortSignal.timeout(MAX_INTERVAL_MS) };
+      // The next round is the retry. Each session learns of its job's end by itself.
+      this.api.call('POST', '/jobs/keepalive', { ids: ids.splice(0, IDS_PER_CALL) }, once).catch(() => undefined);
+    }
+  }
+}

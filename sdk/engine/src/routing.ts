@@ -1,0 +1,84 @@
+/** Asks the gateway which runners could take a job. */
+import type { GatewayApi, Json, Patience } from './gateway-api.js';
+import type { JobOrder, Target } from './job.js';
+
+/** From the best prospect to the worst. */
+const REASONS = ['busy', 'unavailable', 'avoided', 'unmet', 'no_runner'] as const;
+
+/** What a job can expect at one target. */
+export interface Prospect {
+  /** `busy`: matching runners take work. `unavailable`: they are paused, draining or quarantined. */
+  readonly reason: (typeof REASONS)[number];
+  readonly message: string;
+  readonly freeSlots: number;
+}
+
+export interface Route extends Prospect {
+  readonly target: Target;
+  /** The names of requirements that this gateway ignores. */
+  readonly unchecked: readonly string[];
+  /** False for a gateway that knows only the specification: it cannot keep a job off a runner. */
+  readonly canSteer: boolean;
+}
+
+interface ListedRunner {
+  readonly runnerId: string;
+  readonly kind: string;
+  readonly freeSlots: number;
+  readonly capabilities?: Json;
+}
+
+const SPECIFIED_REQUIREMENTS = ['runtimeImageDigest', 'fontsetVersion'];
+/** Runners reconnect within this time after an outage of the gateway. */
+const RECONNECT_MS = 90_000;
+const REBOOT_MS = 300_000;
+
+/** The order's own target, or with `mayMove` the other one if it is better. */
+export async function findRoute(
+  api: GatewayApi,
+  order: JobOrder,
+  mayMove: boolean,
+  patience: Patience,
+): Promise<Route> {
+  const { orgId, jobType, requires, avoidRunners, maxOutputBytes } = order;
+  const question = { orgId, jobType, requires, avoidRunners, limits: { maxOutputBytes } };
+  const { body } = await api.call('POST', '/routing', question, patience);
+  const canSteer = body[order.target] !== undefined;
+  const unchecked = canSteer
+    ? (body['uncheckedRequires'] as string[])
+    : Object.keys(requires).filter((name) => !SPECIFIED_REQUIREMENTS.includes(name));
+  const routeTo = async (target: Target): Promise<Route> => {
+    const prospect = canSteer ? (body[target] as Prospect) : guess(await runnersOf(api, { ...order, target }));
+    const whose = target === 'CloudPool' ? " in the gateway's pool" : ` for ${orgId}`;
+    const none = `no computer that offers ${jobType} is online${mayMove ? '' : whose}`;
+    return { ...prospect, ...(prospect.reason === 'no_runner' && { message: none }), target, unchecked, canSteer };
+  };
+  const own = await routeTo(order.target);
+  if (!mayMove) return own;
+  const other = await routeTo(order.target === 'CloudPool' ? 'OrgRunner' : 'CloudPool');
+  const gain = REASONS.indexOf(own.reason) - REASONS.indexOf(other.reason) || other.freeSlots - own.freeSlots;
+  return gain > 0 ? other : own;
+}
+
+/** The runners of the order's target that offer its job type. Each replica lists only its own, so this is a hint. */
+export async function runnersOf(api: GatewayApi, { orgId, jobType, target }: JobOrder): Promise<ListedRunner[]> {
+  const path = `/runners?org=${encodeURIComponent(orgId)}&caps=${jobType}`;
+  const answer = await api.call('GET', path, undefined, { until: 0 }).catch(() => undefined);
+  const kind = target === 'CloudPool' ? 'CloudPool' : 'Desktop';
+  return ((answer?.body['runners'] ?? []) as ListedRunner[]).filter((runner) => runner.kind === kind);
+}
+
+/** Whether more runners are likely to connect soon: the gateway has just restarted, or a host has just left. */
+export async function expectsRunners(api: GatewayApi, { orgId }: JobOrder, patience: Patience): Promise<boolean> {
+  const { at, machines } = (await api.call('GET', '/fleet?find=away', undefined, patience)).body;
+  const { list = [] } = (machines ?? {}) as { list?: readonly Json[] };
+  const hasJustLeft = ({ state, since, orgId: owner }: Json): boolean =>
+    state === 'away' && (owner ?? orgId) === orgId && Date.parse(String(at)) - Date.parse(String(since)) < REBOOT_MS;
+  return Date.now() - api.awayAt < RECONNECT_MS || list.some(hasJustLeft);
+}
+
+function guess(runners: readonly ListedRunner[]): Prospect {
+  const freeSlots = runners.reduce((sum, runner) => sum + runner.freeSlots, 0);
+  const reason = runners.length === 0 ? 'no_runner' : 'busy';
+  return { reason, message: `${runners.length} runners are busy or do not match`, freeSlots };
+}
