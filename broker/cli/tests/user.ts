@@ -71,7 +71,7 @@ export class User {
   async leave() {
     for (const { child } of this.#started) child.kill('SIGTERM');
     await Promise.all(this.#started.map(({ ended }) => ended));
-    await this.run('stop', '--wait');
+    await this.run('stop', '--now', '--wait');
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

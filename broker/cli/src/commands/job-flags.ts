@@ -8,7 +8,7 @@ export function withJobFlags(command: Command): Command {
     .option('--priority <number>', 'higher starts first; may be negative (0)', parseInteger)
     .option('--uses <resource>', 'hold one of [resources] while it runs: gpu, or cpu=4; may be repeated', addResources)
     .option('--exclusive', 'take the whole host: no other job runs meanwhile')
-    .option('--timeout <duration>', 'how long one attempt may run (24h)', parseDurationMs);
+    .option('--timeout <duration>', 'how long one attempt may run (default and maximum: 24h)', parseDurationMs);
 }
 
 /** `--after`, which collects its values. */

@@ -73,7 +73,7 @@ function declareSchedules(maker: CommandMaker): void {
     .description('Add a schedule and print its name.')
     .option('--cron <expression>', 'minute, hour, day, month and weekday, in quotes')
     .addOption(
-      new Option('--every <duration>', 'an interval, such as 15m')
+      new Option('--every <duration>', 'an interval, such as 15m; the first job starts now')
         .argParser(parseDurationMs)
         .conflicts(['cron', 'timezone']),
     )
@@ -89,6 +89,7 @@ function declareSchedules(maker: CommandMaker): void {
   });
   schedules
     .command('remove')
+    .alias('rm')
     .description('Remove schedules. Jobs that they have made go on.')
     .argument('<name...>', 'as in the list')
     .action(async (names: string[]) => {

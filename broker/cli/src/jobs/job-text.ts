@@ -5,7 +5,7 @@ import { cut } from '../terminal/table.js';
 import type { Colors } from '../terminal/terminal.js';
 import type { JobEntry, JobState, OpEntry } from './history.js';
 import { ID_SHOWN } from './job-ids.js';
-import { type Waiting, waitText } from './waiting.js';
+import { type Waiting, waitText, withShortIds } from './waiting.js';
 
 export const NO_HOST = 'No host runs now. What waits goes on with your next "run" or "submit", or with: reelhost up';
 /** Where a terminal does not tell its width. */
@@ -25,12 +25,13 @@ export function withoutHost(job: JobEntry): JobEntry {
 export function stateText({ state, reason, progress, waiting }: OpEntry): string {
   if (state === 'waiting' && waiting) return waitText(waiting);
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
-  return reason === null ? state : `${state}: ${reason}`;
+  return reason === null ? state : `${state}: ${withShortIds(reason)}`;
 }
 
 /** Without the time that it waited for others. */
-export function tookText({ createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
-  return endedAt === null ? '' : formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
+export function tookText({ state, createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
+  if (endedAt === null || (startedAt === null && state !== 'done')) return '';
+  return formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
 }
 
 /** The result takes what is left of the line. Without a terminal it is whole. */

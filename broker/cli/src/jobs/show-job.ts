@@ -8,7 +8,7 @@ import { LEVELS } from '../logs/log-line.js';
 import { fieldsOf, listOf, textOf } from '../status/json-fields.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
-import { type ColorFlag, type Colors, colorsFor, print, printJson } from '../terminal/terminal.js';
+import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
 import { withBroker } from './broker-access.js';
 import { inBatches, type JobEntry } from './history.js';
 import { type JobDetails, readDetails } from './job-details.js';
@@ -43,8 +43,11 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   const waiting = job.ops.at(-1)?.waiting ?? null;
   if (options.json === true) {
     const ops = isWhole ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null })) : job.ops;
-    const own = details && { ...details, resultJson: undefined, stderr: undefined, result, logLines: lines };
-    printJson({ schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices });
+    const own = details && { ...details, resultJson: undefined, stderr: undefined, logLines: lines };
+    printJsonWithResult(
+      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices },
+      details?.resultJson ?? 'null',
+    );
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);

@@ -21,7 +21,12 @@ export function waitingOf(value: unknown): Waiting | undefined {
 
 /** "waiting for resource gpu, held by job 1a2b3c4d". Times are local. */
 export function waitText({ reason, message, until }: Waiting): string {
-  if (until === null) return `waiting for ${message}`;
+  if (until === null) return `waiting for ${withShortIds(message)}`;
   const when = `until ${formatMoment(new Date(until))} (${formatDuration(Date.parse(until) - Date.now())})`;
   return reason === 'retry' ? `waiting ${when} for its next attempt` : `waiting ${when}`;
+}
+
+/** The broker names other jobs by their whole id, which leaves a line no room for the cause. */
+export function withShortIds(message: string): string {
+  return message.replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2');
 }

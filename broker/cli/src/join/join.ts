@@ -14,7 +14,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { expandHome, type HostPaths, hostPaths } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import { installService } from '../service/service.js';
 import { refuseUsedConfig, writeConfig } from '../setup/config-file.js';
 import { checkComputer, deviceKey, gatewayEntry, tellComputer } from '../setup/setup.js';

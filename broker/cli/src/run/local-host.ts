@@ -3,6 +3,7 @@
  * without a gateway. It ends when it has had nothing to do for a while, and makes way for `reelhost up`.
  */
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
@@ -19,12 +20,9 @@ import { readBrokerStatus } from '../status/broker-status.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
 import { describeGate } from '../status/work-gate.js';
 import { readSchedules } from '../tasks/schedule-list.js';
-import { readUpStatus } from '../up/status-file.js';
-
-/** Stands for the name of the file, in logs and in `up.status.json`. */
-export const LOCAL_HOST = 'reelhost run';
-/** Its configuration, and the first one of `setup`. Only jobs of the person at this computer get the graphics processor. */
-export const LOCAL_HOST_CONFIG = '[[executor]]\nname = "ffmpeg"\ngpu = "local"\n';
+import { reloadIfChanged } from '../up/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../up/status-file.js';
+import { LOCAL_HOST } from './local-host-config.js';
 
 const START_WITHIN_MS = 60_000;
 const MAX_TRIES = 5;
@@ -64,6 +62,10 @@ export async function openHost(options: HostChoice, note: (text: string) => void
 async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
   const host = runningHost(options);
   const until = Date.now() + START_WITHIN_MS;
+  const up = readUpStatus(host.stateDir);
+  // The user did not start this host, and so cannot be expected to reload it.
+  if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
+  if (up !== null && isUpAlive(up) && isUpStopping(up)) note('the host is stopping; new jobs wait for its next start');
   let starting: StartedHost | undefined;
   let connection: Connection | undefined;
   while (connection === undefined) {
@@ -72,6 +74,8 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     if (options.attached === true) {
       if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host runs at ${host.socket}`);
     } else if (starting === undefined) {
+      // Here the user sees the whole error.
+      if (existsSync(host.config)) await (await import('../up/local-config.js')).readLocalConfig(host);
       note('no host runs yet: starting one, it ends by itself when it is idle');
       starting = startHost(host);
     }
@@ -113,6 +117,8 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       await client.close();
       const error = executor === undefined ? withoutExecutor() : await notStarted(host.stateDir, executor.lastError);
       if (!executor?.isUnusable || readUpStatus(host.stateDir)?.config !== LOCAL_HOST) throw error;
+      // Jobs of other executors must not be cut off.
+      if ((await readBrokerStatus(host.socket)).executors.some(({ inFlight }) => inFlight > 0)) throw error;
       // The cure may change PATH or a variable. Only a new host sees that.
       await endLocalHost(host.stateDir);
       if (starting === undefined) return undefined;

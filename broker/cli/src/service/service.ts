@@ -13,7 +13,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { COMMAND_FILE } from '../command-file.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hostPaths } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';

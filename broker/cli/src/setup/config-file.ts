@@ -9,7 +9,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { stringify } from 'smol-toml';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { HostPaths } from '../host/paths.js';
-import { LOCAL_HOST_CONFIG } from '../run/local-host.js';
+import { LOCAL_HOST_CONFIG } from '../run/local-host-config.js';
 import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';

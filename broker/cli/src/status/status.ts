@@ -2,7 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ExitCode } from '../exit-codes.js';
 import type { PathOptions } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';

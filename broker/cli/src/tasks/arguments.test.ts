@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseArgumentLines, parseArguments, readInput } from './arguments.js';
+import { numericCron } from './cron-text.js';
 import { adviceFor } from './task-host.js';
 
 it.each([
@@ -62,4 +63,10 @@ it('suggests the nearest task', () => {
   expect(adviceFor('trancsribe', names)).toBe('did you mean transcribe?');
   expect(adviceFor('stt', names)).toBe('did you mean acme.stt.v1?');
   expect(adviceFor('zip', names)).toBe('this host has: acme.stt.v1, transcribe');
+});
+
+it('translates the names of crontab, and names a bad field', () => {
+  expect(numericCron('*/15  09 * JAN,dec sat-sun')).toBe('*/15 9 * 1,12 6-7');
+  expect(numericCron('@weekly')).toBe('0 0 * * 0');
+  expect(() => numericCron('3 30 * * *')).toThrow('the hour must be from 0 to 23, not "30"');
 });

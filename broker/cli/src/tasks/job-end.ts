@@ -2,7 +2,7 @@
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
 import { shortId } from '../jobs/job-ids.js';
 import { fieldsOf, numberOf } from '../status/json-fields.js';
-import { printJsonText, remark } from '../terminal/terminal.js';
+import { oneLineJson, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
 
 export interface JobEnd {
   readonly id: string;
@@ -18,8 +18,7 @@ export interface JobEnd {
 export function endOf(id: string, outcome: JobOutcome): JobEnd {
   if (outcome.state !== 'completed')
     return { id, state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
-  // These characters can only stand between tokens.
-  const result = RawJson.trusted(outcome.resultJson.replace(/[\t\r\n]/g, ''));
+  const result = RawJson.trusted(oneLineJson(outcome.resultJson));
   const exitCode = numberOf(fieldsOf(outcome.result)['exitCode']) ?? 0;
   if (exitCode === 0) return { id, state: 'done', result };
   const error = { type: 'program_failed', message: `its program ended with exit code ${exitCode}`, retryable: false };
@@ -28,8 +27,9 @@ export function endOf(id: string, outcome: JobOutcome): JobEnd {
 
 /** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
 export function printEnd({ result, ...end }: JobEnd, isRecord: boolean): void {
-  const record = JSON.stringify({ schema: 'reelhost.outcome/1', ...end });
-  if (isRecord) printJsonText(result === undefined ? record : `${record.slice(0, -1)},"result":${result.text}}`);
+  const record = { schema: 'reelhost.outcome/1', ...end };
+  if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
+  else if (isRecord) printJson(record, true);
   else if (result !== undefined) printJsonText(result.text);
   const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line})`}`;
   if (end.state === 'cancelled') remark(`${name} is cancelled`);

@@ -44,7 +44,11 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     if (refused !== '') remark(refused);
     if (!wait) return ExitCode.done;
     const followed = jobs.filter(({ id }) => !refusals.has(id)).map(({ id }) => ({ handle: client.attach(id) }));
-    return follow(client, followed, { asRecords: json || failed || jobs.length > 1, interrupt: interruptSignal() });
+    const code = await follow(client, followed, {
+      asRecords: json || failed || jobs.length > 1,
+      interrupt: interruptSignal(),
+    });
+    return code || (refused === '' ? ExitCode.done : ExitCode.unexpected);
   });
 }
 

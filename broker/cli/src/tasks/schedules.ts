@@ -1,13 +1,14 @@
 /** `reelhost schedules`: list, add and remove. */
 import { nearest } from '@reelhost/daemon/nearest';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
+import { type PathOptions, runningHost } from '../host/paths.js';
 import { withBroker } from '../jobs/broker-access.js';
 import { shortId } from '../jobs/job-ids.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { readArguments } from './arguments.js';
+import { numericCron } from './cron-text.js';
 import { type JobFlags, jobOptions } from './job-options.js';
 import { readSchedules, type ScheduleEntry } from './schedule-list.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
@@ -31,7 +32,12 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
   const { schedules, runs } = await withBroker(options, async (client, { runs }) => ({
     schedules: await readSchedules(client),
     runs,
-  }));
+  })).catch((error: unknown) => {
+    const isNew =
+      error instanceof CommandError && error.code === ExitCode.notRunning && runningHost(options).hint === null;
+    if (isNew) return { schedules: [], runs: false };
+    throw error;
+  });
   if (options.json === true) printJson({ schema: 'reelhost.schedules/1', schedules });
   else if (schedules.length === 0) print("no schedules; add one: reelhost schedules add TASK --cron '0 3 * * *'");
   else {
@@ -53,7 +59,8 @@ export async function addSchedule(
   operand: string | undefined,
   options: ScheduleOptions,
 ): Promise<number> {
-  const { cron, every: everyMs, name = task, overlap, catchUp } = options;
+  const { every: everyMs, name = task, overlap, catchUp } = options;
+  const cron = options.cron && numericCron(options.cron);
   if (cron === undefined && everyMs === undefined)
     throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
   const args = await readArguments(operand);

@@ -6,11 +6,11 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { asCommandError } from '../jobs/broker-access.js';
 import { type HostChoice, openHost } from '../run/local-host.js';
 import { stateDirOf } from '../run/submit.js';
-import { fieldsOf, listOf } from '../status/json-fields.js';
+import { type Fields, fieldsOf, listOf } from '../status/json-fields.js';
 import { remark } from '../terminal/terminal.js';
-import { readUpStatus } from '../up/status-file.js';
+import { readUpStatus, type UpPartStatus } from '../up/status-file.js';
 
-/** How long the executors of a new host get to register, before a task is called unserved. */
+/** How long a new executor gets to register, before a task is called unserved. */
 const REGISTER_WITHIN_MS = 10_000;
 const LOOK_EVERY_MS = 100;
 const MAX_NAMES_SHOWN = 10;
@@ -44,21 +44,23 @@ export async function withTaskHost<T>(options: HostChoice, use: (client: BrokerC
   }
 }
 
-/** Waits a little for the executors of a host that has just started. */
+/** Waits a little for executors that have just started. */
 export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
-  for (; ; await wait(LOOK_EVERY_MS)) {
-    const runtimes = listOf((await client.inspect('runtimes')).data).map((runtime) =>
-      Object.entries(fieldsOf(fieldsOf(runtime)['tasks'])),
-    );
-    const served = new Map(runtimes.flat());
+  for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
+    const runtimes = listOf((await client.inspect('runtimes')).data).map(fieldsOf);
+    const tasksOf = (runtime: Fields): [string, unknown][] => Object.entries(fieldsOf(runtime['tasks']));
+    const served = new Map(runtimes.flatMap(tasksOf));
     if (served.has(task)) {
       const { required, placeholders } = fieldsOf(fieldsOf(served.get(task))['attributes']);
       return { isUnknown: false, required: placeholders === undefined ? [] : listOf(required).map(String) };
     }
-    const up = readUpStatus(stateDirOf(client));
-    const parts = up?.parts.filter(({ name }) => /^(?:executor|task) /.test(name)) ?? [];
-    const isLoading = runtimes.filter((tasks) => tasks.length > 0).length < parts.length;
-    if (isLoading && Math.abs(Date.now() - (up?.startedAt ?? 0)) < REGISTER_WITHIN_MS) continue;
+    const parts = readUpStatus(stateDirOf(client))?.parts ?? [];
+    const ready = runtimes.filter((runtime) => tasksOf(runtime).length > 0).map(({ name }) => name);
+    const absent = parts.filter(({ executor }) => executor && !ready.includes(executor));
+    const isLoading = absent.length > 0;
+    const isNew = ({ since, restarts }: UpPartStatus): boolean =>
+      restarts === 0 && Date.now() < Math.min(since, askedAt) + REGISTER_WITHIN_MS;
+    if (absent.some(isNew)) continue;
     const declared = parts.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
     const names = [...new Set([...served.keys(), ...declared])].filter((name) => !INTERNAL.test(name)).sort();
     const advice = declared.includes(task) ? 'see: reelhost status' : adviceFor(task, names);

@@ -46,7 +46,7 @@ export function printable(line: string, columns = Number.POSITIVE_INFINITY): str
   let left = columns;
   const parts = line.split(STYLE).map((part, at) => {
     const codeLength = at === 0 ? 0 : part.indexOf('m') + 1;
-    const shown = part.slice(codeLength).replace(OBEYED, '');
+    const shown = part.slice(codeLength).replaceAll('\t', ' ').replace(OBEYED, '');
     const cut = shown.length <= left ? shown : [...shown].slice(0, left).join('');
     left -= cut.length;
     return part.slice(0, codeLength) + cut;
@@ -102,7 +102,21 @@ export function printJson(value: unknown, isOneOfMany = false): void {
   printJsonText(JSON.stringify(value, null, isOneOfMany ? 0 : 2));
 }
 
-/** The same for JSON text whose only white space is spaces and line feeds. */
+/** The same with a last member `result`, which is JSON text. Parsing it would round large integers. */
+export function printJsonWithResult(value: object, resultJson: string, isOneOfMany = false): void {
+  const head = JSON.stringify(value, null, isOneOfMany ? 0 : 2)
+    .slice(0, -1)
+    .trimEnd();
+  const result = oneLineJson(resultJson);
+  printJsonText(isOneOfMany ? `${head},"result":${result}}` : `${head},\n  "result": ${result}\n}`);
+}
+
+/** In valid JSON these characters stand only between tokens. */
+export function oneLineJson(text: string): string {
+  return text.replace(/[\t\r\n]/g, '');
+}
+
+/** Writes JSON text whose only white space is spaces and line feeds. */
 export function printJsonText(text: string): void {
   const safe = text.replace(OBEYED, (character) => (character === '\n' ? character : escapeCharacter(character)));
   process.stdout.write(`${safe}\n`);

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { HostPaths } from '../host/paths.js';
-import { LOCAL_HOST, LOCAL_HOST_CONFIG } from '../run/local-host.js';
+import { LOCAL_HOST, LOCAL_HOST_CONFIG } from '../run/local-host-config.js';
 import { checkConfig, readConfig, type UpConfig } from './config.js';
 
 /** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */

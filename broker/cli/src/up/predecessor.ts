@@ -13,7 +13,7 @@ import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { processMark } from '@reelhost/daemon/processes';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultStateDir, notedSocket } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import type { UpConfig } from './config.js';
 import type { UpLog } from './log.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';

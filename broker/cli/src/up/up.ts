@@ -7,7 +7,7 @@ import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-fol
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchParentPipe } from '../host/parent-pipe.js';
 import { hostPaths } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import { readBrokerStatus } from '../status/broker-status.js';
 import { print } from '../terminal/terminal.js';
 import { readConfig, type UpConfig } from './config.js';
