@@ -3,11 +3,12 @@
  * nothing: a workspace session needs the attribute `container`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { JsonObject } from '@reelhost/sdk';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { Op, OpTable } from '@reelhost/session-ops/ops/op';
 import type { OptionValues } from '@reelhost/session-ops/options';
 import type { SessionExecutor } from '@reelhost/session-ops/serve';
 import type { BoxOptions, Containment, OpenBoxes, Workspace } from './box/box.js';
+import { specProblem } from './core/workspace-names.js';
 import { exec } from './ops/exec.js';
 import { deletePath, listFiles, readFile, status, writeFile } from './ops/file-ops.js';
 import { hydrate } from './ops/hydrate.js';
@@ -66,8 +67,12 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
       });
       return {
         services: {
-          openFiles: async (session, op, signal) =>
-            op === 'close' ? closing(() => boxes.open(session, signal)) : boxes.open(session, signal),
+          async openFiles(session, op, signal) {
+            if (op === 'close') return closing(() => boxes.open(session, signal));
+            const problem = specProblem(session.spec);
+            if (problem !== undefined) throw new TaskError('invalid_path', problem);
+            return boxes.open(session, signal);
+          },
           stallSec: options['stall-sec'],
         },
         get attributes() {

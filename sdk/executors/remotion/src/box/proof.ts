@@ -16,6 +16,7 @@ import { Removals } from '@reelhost/containers/removals';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ImageInspectInfo } from 'dockerode';
+import { announcedDigest } from '../core/image-digest.js';
 import { type BoxOptions, type Containment, TEMPLATE_FOLDER } from './box.js';
 
 /** An engine may be away this long before the offer is withdrawn. An op waits somewhat longer. */
@@ -155,7 +156,11 @@ export class Proof {
       return (error as Error).message;
     }
     const { container, containerMode } = found;
-    return { proven, containment: { container, containerMode, runtimeImageDigest: digestOf(known) }, events };
+    return {
+      proven,
+      containment: { container, containerMode, runtimeImageDigest: announcedDigest(this.options.image, known) },
+      events,
+    };
   }
 
   #probe(proven: Proven, container: FoundEngine['container']): Promise<string | undefined> {
@@ -197,11 +202,6 @@ export class Proof {
       stop();
     }
   }
-}
-
-/** The digest under which a registry knows the image. One that was made here has only its id. */
-function digestOf({ RepoDigests, Id }: ImageInspectInfo): string {
-  return RepoDigests?.[0]?.split('@')[1] ?? Id;
 }
 
 function memoryProblem({ memoryBytes }: FoundEngine, plan: Proven): string | undefined {

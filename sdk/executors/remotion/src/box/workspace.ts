@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { TaskError } from '@reelhost/sdk';
 import type { IncomingFile, OutgoingFile, TargetFile } from '@reelhost/session-ops/session/session-files';
 import { RESERVED_PREFIX, sessionNames } from '@reelhost/session-ops/session/session-path';
+import { allowingDash } from '../core/workspace-names.js';
 import { AgentRefusal, type Answered } from './agent/link.js';
 import { type AgentOps, MAX_BODY_BYTES } from './agent/protocol.js';
 import type { Command, CommandEnd, Entry, Workspace } from './box.js';
@@ -24,7 +25,7 @@ export interface WorkspaceBox {
 export function workspace(box: WorkspaceBox): Workspace {
   const { ask } = box;
   const at = async <T>(path: unknown, work: (names: string[]) => Promise<T>): Promise<T> => {
-    const names = sessionNames(path);
+    const names = sessionNames(allowingDash(path));
     try {
       return await work(names);
     } catch (error) {

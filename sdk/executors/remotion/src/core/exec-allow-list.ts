@@ -4,7 +4,14 @@
  * This refuses mistakes and tricks early. It isolates nothing, because `npm run build` runs a script that the project
  * wrote. The container is the wall.
  */
-import { type Refusal, readRemotionArguments, refuse, writeRemotionArguments } from './remotion-arguments.js';
+import {
+  fileProblem,
+  type Refusal,
+  readRemotionArguments,
+  refuse,
+  writeRemotionArguments,
+} from './remotion-arguments.js';
+import { allowingDash } from './workspace-names.js';
 
 /** Scripts of `npm run`. */
 const NPM_SCRIPTS: readonly string[] = ['build', 'render', 'typecheck', 'compositions', 'lint'];
@@ -54,6 +61,8 @@ export type RenderVerdict = { readonly argv: readonly string[]; readonly output:
 
 /** Judges the arguments of the op `render`. Flags for the log have no effect, because progress comes from there. */
 export function checkRender(composition: string, outputName: string, args: readonly string[]): RenderVerdict {
+  const wrongName = outputName === '' ? undefined : fileProblem(String(allowingDash(outputName)));
+  if (wrongName !== undefined) return wrongName;
   const target = readRemotionArguments([composition, outputName]);
   if ('code' in target) return target;
   if (/(?:^|\/)\.?$/.test(outputName)) return { code: 'invalid_path', message: 'outputName names a folder' };

@@ -1,5 +1,6 @@
 /** Decides whether the files of a `hydrate` can lie beside each other. */
 import { readWorkspacePath } from '@reelhost/sdk/workspace-path';
+import { allowingDash } from './workspace-names.js';
 
 /** Lower than any character of a path, so that a folder's files come right after its own name in order. */
 const SEPARATOR = '\0';
@@ -8,7 +9,7 @@ const SEPARATOR = '\0';
 export function manifestProblem(paths: readonly string[]): string | undefined {
   const files: string[] = [];
   for (const path of paths) {
-    const read = readWorkspacePath(path);
+    const read = readWorkspacePath(allowingDash(path));
     if (!read.ok) return `${shown(path)}: ${read.problem}`;
     if (read.parts.length === 0) return `${shown(path)}: it is the workspace itself`;
     files.push(read.parts.join(SEPARATOR));

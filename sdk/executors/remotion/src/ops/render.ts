@@ -14,7 +14,7 @@ import { z } from 'zod';
 import type { CommandEnd } from '../box/box.js';
 import { checkRender } from '../core/exec-allow-list.js';
 import { RenderProgress, withoutProgress } from '../core/render-progress.js';
-import { OUTPUT_BYTES } from './exec.js';
+import { OUTPUT_BYTES, withOutput } from './exec.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
 /** Largest render (Presigned URLs, default size caps). */
@@ -105,7 +105,7 @@ async function attempt(argv: readonly string[], run: WorkspaceRun): Promise<Atte
     const text = withoutProgress(output.text()).trim();
     return { end, output: text, lacksBrowser: end.exitCode !== 0 && NO_BROWSER.test(text) };
   } catch (error) {
-    throw run.signal.aborted || !stall.signal.aborted ? error : abortReason(stall.signal);
+    throw run.signal.aborted || !stall.signal.aborted ? withOutput(error, { output }) : abortReason(stall.signal);
   } finally {
     clearTimeout(timer);
   }

@@ -120,7 +120,12 @@ async function withFolder(
   send: (tar: NodeJS.ReadableStream) => Promise<NodeJS.ReadableStream>,
   say: (line: string) => void,
 ): Promise<void> {
-  const tar = spawn('tar', ['-C', folder, '--numeric-owner', '-c', '.'], { stdio: ['ignore', 'pipe', 'inherit'] });
+  // Apple's tar packs extended attributes, which Docker refuses, and `._` files.
+  const env = { ...process.env, COPYFILE_DISABLE: '1' };
+  const tar = spawn('tar', ['-C', folder, '--numeric-owner', '--no-xattrs', '-c', '.'], {
+    env,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const packed = new Promise<void>((resolve, reject) => {
     tar.on('error', reject);
     tar.on('close', (code) => (code === 0 ? resolve() : reject(new ExecutorUnusable(`tar failed with ${folder}`))));

@@ -9,6 +9,7 @@ import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import { Argument, Command, CommanderError } from 'commander';
 import { boxOptions } from '../compose.js';
+import { announcedDigest } from '../core/image-digest.js';
 import { OPTIONS } from '../options.js';
 import { buildRuntime, readImageName } from './build.js';
 
@@ -23,6 +24,9 @@ free for individuals and companies of up to three people, others need a company 
 Read it: https://www.remotion.dev/license
 It will also hold Debian's Chromium. All in all it takes about 1.5 GB of disk space.
 `;
+
+const UNPINNED =
+  'another host may announce another digest for this image; in a fleet, pull it by digest and use --image NAME@DIGEST\n';
 
 /** Runs the command. @returns the exit code */
 export async function runRuntime(argv: string[]): Promise<number> {
@@ -105,8 +109,11 @@ async function show({ engine, container }: FoundEngine, _values: Values, { image
     });
   if (found === undefined)
     throw new ExecutorUnusable(`${container} has no image ${image}; make it with "reelhost runtime build"`);
-  const { Id, Size, Created } = found;
-  process.stdout.write(`${Id}\n${image} in ${container}, ${(Size / 1e9).toFixed(1)} GB, made ${Created}\n`);
+  const { Size, Created } = found;
+  if (!image.includes('@')) process.stderr.write(UNPINNED);
+  process.stdout.write(
+    `${announcedDigest(image, found)}\n${image} in ${container}, ${(Size / 1e9).toFixed(1)} GB, made ${Created}\n`,
+  );
   return ExitCode.done;
 }
 
