@@ -16,7 +16,7 @@ const DAEMON_HELP = `
 Daemons (each runs in the foreground, logs to stderr and ends on SIGTERM):
   broker                    own the socket, the journal and dispatch
   bridge                    hold the connection to the gateway
-  executor NAME             run an executor: ffmpeg, remotion
+  executor NAME             run an executor: ffmpeg, remotion, benchmark
   gateway                   queue work for many hosts
 
 Also:

@@ -117,7 +117,10 @@ async function readFiles(
   let room = Math.floor((maxBytes * 7) / 8) - FRAME_BYTES;
   for (const path of new Set(job.files)) {
     const wanted = { path: posix.resolve('/', workingDir, path), maxBytes: job.sizesOnly ? -1 : room };
-    const found = await readContainerFile(engine, name, wanted, signal);
+    const found = await readContainerFile(engine, name, wanted, signal).catch((cause: Error) => {
+      if (cause instanceof TaskError) throw cause;
+      throw new TaskError('output_unreadable', `the output file ${path} cannot be read: ${cause.message}`, { cause });
+    });
     if (found === undefined) {
       note(`the output file ${path} is missing, or is not a regular file`);
       continue;

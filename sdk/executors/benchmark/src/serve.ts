@@ -16,8 +16,8 @@ import { prepare, runBenchmark } from './benchmark.js';
 import { type ReadyHost, watchHost } from './container-host.js';
 import type { Options } from './options.js';
 
-/** How long a benchmark may go on after SIGTERM. `reelhost up` kills an executor after 15 s. */
-const STOP_GRACE_MS = 5_000;
+/** How long a benchmark may go on after SIGTERM. `reelhost up` passes its `stop_sec`. */
+const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
 /** Twelve days, which leaves the SDK room below the longest timer. */
 const ENDLESS_MS = 2 ** 30;
 

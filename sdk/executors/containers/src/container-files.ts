@@ -22,10 +22,15 @@ export async function readContainerFile(
 ): Promise<ContainerFile | undefined> {
   const container = engine.docker.getContainer(name);
   const read = async (abortSignal: AbortSignal): Promise<ContainerFile | undefined> => {
-    const head = (await container.infoArchive({ path, abortSignal })) as IncomingMessage;
-    const stat = Buffer.from(String(head.resume().headers['x-docker-container-path-stat']), 'base64');
+    const open = async (at: string): Promise<IncomingMessage> =>
+      (await container.getArchive({ path: at, abortSignal })) as IncomingMessage;
+    let archive = await open(path);
+    const stat = Buffer.from(String(archive.headers['x-docker-container-path-stat']), 'base64');
     const { linkTarget } = JSON.parse(stat.toString()) as { linkTarget?: string };
-    const archive = (await container.getArchive({ path: linkTarget || path, abortSignal })) as IncomingMessage;
+    if (linkTarget) {
+      archive.destroy();
+      archive = await open(linkTarget);
+    }
     return firstFile(archive, maxBytes).finally(() => archive.destroy());
   };
   try {

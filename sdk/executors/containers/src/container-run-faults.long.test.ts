@@ -88,3 +88,26 @@ it('a cancelled command ends though the engine answers nothing any more', async 
   });
   expect(fake.requests).toContain('DELETE /containers/*');
 });
+
+it('a command that ran to its end while the answer to its start was lost does not run again', async () => {
+  const opened = openFakeEngine({
+    'POST /containers/*/start': (request) => request.socket.destroy(),
+    'GET /containers/*/json': state({ Running: false, ExitCode: 4, StartedAt: '2026-01-01T00:00:00Z' }),
+  });
+  expect(await run(opened)).toMatchObject({ exitCode: 4 });
+  expect(fake.requests.filter((request) => request.endsWith('/start'))).toHaveLength(1);
+});
+
+it('output is complete though a busy engine reports the exit long after it', async () => {
+  let answerWait = () => undefined;
+  const opened = openFakeEngine({
+    'POST /containers/*/wait': (request, response) => {
+      answerWait = () => json(200, {})(request, response);
+    },
+    'GET /containers/*/json': (request, response) => {
+      answerWait();
+      state({ Running: false, ExitCode: 0 })(request, response);
+    },
+  });
+  expect(await run(opened)).toMatchObject({ isOutputComplete: true });
+});

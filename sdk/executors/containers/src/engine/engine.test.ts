@@ -1,5 +1,10 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
+import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import { enforcementProblem } from '../core/enforcement.js';
+import { OutputEnds } from '../output-ends.js';
 import { Engine, EngineAway } from './engine.js';
 import { type Answer, type FakeEngine, framed, json, openFakeEngine, SILENCE } from './fake-engine.test-kit.js';
 import { engineSockets, findEngine } from './find.js';
@@ -99,6 +104,36 @@ describe('an engine', () => {
     expect(await findEngine([path], never)).toMatch(reason);
   });
 
+  it("is also looked for in Docker's current context", async () => {
+    const DOCKER_CONFIG = dirname((await fake()).path);
+    const folder = `${DOCKER_CONFIG}/contexts/meta/f24fd3749c1368328e2b149bec149cb6795619f244c5b584e844961215dadd16`;
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(`${folder}/meta.json`, '{"Name":"colima","Endpoints":{"docker":{"Host":"unix:///c.sock"}}}');
+    const usual = engineSockets(undefined, { DOCKER_CONFIG });
+    expect(engineSockets(undefined, { DOCKER_CONFIG, DOCKER_CONTEXT: 'colima' })).toEqual(['/c.sock']);
+    for (const [config, more] of [
+      ['{"currentContext":"colima"}', ['/c.sock']],
+      ['{}', []],
+      ['{', []],
+    ]) {
+      writeFileSync(`${DOCKER_CONFIG}/config.json`, config);
+      expect(engineSockets(undefined, { DOCKER_CONFIG })).toEqual([...usual, ...more]);
+    }
+  });
+
+  it.each([
+    [{ CpuCfsQuota: false }, /controller cpu; .*Delegate=cpu/],
+    [{ CgroupVersion: '1' }, /cgroup v2/],
+    [{ SecurityOptions: ['name=seccomp,profile=unconfined'] }, /seccomp is off/],
+    [{ CPUSet: false }, /^fine$/],
+  ])('that is rootless and reports %j is judged by the limits in use', async (info, verdict) => {
+    const { path } = await fake({
+      'GET /info': json(200, { SecurityOptions: ['name=seccomp', 'name=rootless'], ...info }),
+    });
+    const found = { ...(await findEngine([path], never)), containerMode: 'rootless' };
+    expect(enforcementProblem(found, 'CpuCfsQuota') ?? 'fine').toMatch(verdict);
+  });
+
   it('behind TCP is refused', async () => {
     expect(await findEngine(engineSockets('tcp://127.0.0.1:2375'), never)).toMatch(/only engines behind a Unix socket/);
   });
@@ -116,6 +151,19 @@ describe('the output of a container', () => {
     expect(await read([both])).toEqual(['stdout ab', 'stderr c']);
     const bytes = [...both].map((byte) => Buffer.from([byte]));
     expect(await read(bytes)).toEqual(['stdout a', 'stdout b', 'stderr c']);
+  });
+
+  it('is kept whole if it fits, and else cut to its size in JSON', () => {
+    const size = (text) => Buffer.byteLength(JSON.stringify(text));
+    const property = fc.property(fc.array(fc.uint8Array()), fc.integer({ min: 40, max: 200 }), (chunks, limit) => {
+      const ends = new OutputEnds(limit);
+      for (const chunk of chunks) ends.feed(chunk);
+      const whole = Buffer.concat(chunks).toString();
+      const { text, truncated } = ends.within(limit);
+      expect(size(text)).toBeLessThanOrEqual(limit);
+      expect([truncated, text !== whole]).toEqual([size(whole) > limit, size(whole) > limit]);
+    });
+    fc.assert(property, { seed: 1, numRuns: 300 });
   });
 
   it('in an unknown format is an error, and an announced length costs nothing', async () => {
