@@ -1,11 +1,12 @@
 /** Runs an owner's executor at the host's CPU priority. */
+
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
+import { NICENESS } from '@reelhost/daemon/platform';
 import type { PartPlan } from './part.js';
 import { missingProgram } from './part-check.js';
 
-const NICENESS = { low: 5, lowest: 19 } as const;
 const NICE = ['/usr/bin/nice', '/bin/nice'].find((path) => existsSync(path));
 /** Linux lets a user change one session's priority in this time. */
 const SESSION_RETRY_MS = 110;

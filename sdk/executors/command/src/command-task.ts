@@ -16,6 +16,7 @@ import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { fillArguments, parseValues, type Values } from './arguments.js';
+import { openPipes } from './output-pipes.js';
 import { StderrLog } from './stderr-log.js';
 
 export interface CommandTask {
@@ -125,13 +126,15 @@ async function supervise(
   host: CommandHost,
   job: TaskContext,
   progress: TaskContext['progress'],
-  program: Omit<ChildRequest, 'env' | 'marker'>,
+  program: Required<Pick<ChildRequest, 'program' | 'argv' | 'cwd' | 'onStdout' | 'onStderr'>>,
 ): Promise<ChildOutcome> {
   let release: (() => void) | undefined;
+  const [stdout, stderr] = await openPipes([program.onStdout, program.onStderr], job.log.warn);
   const request: ChildRequest = {
     ...program,
     env: { ...host.env, PWD: program.cwd, REELHOST_JOB_ID: job.jobId },
     marker: host.nextMarker(),
+    stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
     signal: job.signal,
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
@@ -146,6 +149,7 @@ async function supervise(
   };
   const outcome = await runChild(request, host.guardian);
   release?.();
+  await Promise.all([stdout?.close(), stderr?.close()]);
   return outcome;
 }
 

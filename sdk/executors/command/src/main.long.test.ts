@@ -69,6 +69,16 @@ test('names a missing program, and the signal that killed one', async () => {
   });
 });
 
+test('a program has its priority from the start', async () => {
+  const { outcome } = await serve(['nice'], '--priority=low');
+  expect(Number((await outcome()).result.stdout)).toBeGreaterThanOrEqual(5);
+});
+
+test('a program can open its output streams by name', async () => {
+  const { outcome } = await serve(['sh', '-c', 'echo a; echo b > /dev/stdout; echo c > /dev/stderr']);
+  expect((await outcome()).result).toEqual({ exitCode: 0, stdout: 'a\nb\n', stderr: 'c\n' });
+});
+
 /** Exits with 0 on SIGTERM, and has a child in another session. */
 const TREE = [
   process.execPath,

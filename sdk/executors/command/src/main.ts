@@ -1,7 +1,9 @@
 /** `reelhost executor command`: one process serves one program as a task. */
+import { getPriority, setPriority } from 'node:os';
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { ownVersion } from '@reelhost/daemon/own-version';
+import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
@@ -39,6 +41,8 @@ async function serve({ name, task, options }: Invocation): Promise<void> {
   const env = Object.fromEntries(
     Object.entries(process.env).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
   );
+  // Programs inherit it. Set only after their start, it would miss their first threads and children.
+  if (options.priority !== undefined) setPriority(Math.max(getPriority(), NICENESS[options.priority]));
   const host = { env, guardian, hold, priority: options.priority, nextMarker: markerSequence(owner) };
   const executor = createExecutor({
     socketPath: options.socket,

@@ -25,6 +25,8 @@ export interface ChildStdio {
   stdin?: Socket | undefined;
   /** Replaces `onStdout`. */
   stdout?: Socket | undefined;
+  /** Descriptors for standard output and error. They replace `onStdout` and `onStderr`. */
+  outputs?: readonly [number, number] | undefined;
   onProgress?: ((chunk: Buffer) => void) | undefined;
 }
 
@@ -155,8 +157,13 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
 function launch(request: ChildRequest): ChildProcess {
   const inputs = request.inputs ?? [];
-  const { stdin = 'ignore', stdout = 'pipe', onProgress } = request.stdio ?? {};
-  const stdio: (Socket | 'pipe' | 'ignore')[] = [stdin, stdout, 'pipe', ...inputs.map(() => 'pipe' as const)];
+  const { stdin = 'ignore', stdout = 'pipe', outputs, onProgress } = request.stdio ?? {};
+  const stdio: (Socket | number | 'pipe' | 'ignore')[] = [
+    stdin,
+    outputs?.[0] ?? stdout,
+    outputs?.[1] ?? 'pipe',
+    ...inputs.map(() => 'pipe' as const),
+  ];
   if (onProgress) {
     while (stdio.length < PROGRESS_FD) stdio.push('ignore');
     stdio[PROGRESS_FD] = 'pipe';

@@ -3,9 +3,11 @@
  * (exact to the byte), open files, no core files, and a last bound for memory. What counts per op and not per process
  * is the task of resource-watch.ts.
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority, totalmem } from 'node:os';
+import { NICENESS } from '@reelhost/daemon/platform';
 
 /** The absolute path of `prlimit`, where there is one. */
 export const PRLIMIT =
@@ -14,8 +16,6 @@ export const PRLIMIT =
     : undefined;
 
 const OPEN_FILES = 1_024;
-/** `low`: the owner's own programs get three times the processor time of an op. `lowest`: they get nearly all of it. */
-const NICENESS = { low: 5, lowest: 19 } as const;
 /** How much the programs of ops give way. */
 export type Priority = keyof typeof NICENESS;
 
