@@ -47,7 +47,7 @@ export function Act({
           <h2>
             {name}: {about}?
           </h2>
-          <p>{question} This cannot be taken back.</p>
+          <p>{question} This cannot be undone.</p>
           <button type="button" onClick={() => dialog.current?.close()}>
             Keep it
           </button>{' '}

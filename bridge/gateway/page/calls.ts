@@ -16,13 +16,19 @@ export class Refused extends Error {
 
 /** Sends a change. @throws {Refused} */
 export async function change(method: 'POST' | 'PUT' | 'DELETE', path: string, body?: object): Promise<void> {
-  const response = await fetch(`page/${path}`, {
-    method,
-    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-  }).catch(() => {
+  await call(path, { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
+}
+
+/** Reads from the API. @throws {Refused} */
+export async function read<T>(path: string): Promise<T> {
+  return (await (await call(`api/${path}`, { signal: AbortSignal.timeout(SILENT_MS) })).json()) as T;
+}
+
+async function call(path: string, init: RequestInit): Promise<Response> {
+  const response = await fetch(`page/${path}`, init).catch(() => {
     throw new Refused(0, 'The gateway does not answer.');
   });
-  if (response.ok) return;
+  if (response.ok) return response;
   const { message } = (await response.json().catch(() => ({}))) as { message?: string };
   throw new Refused(response.status, message ?? `The gateway replied ${response.status}.`);
 }

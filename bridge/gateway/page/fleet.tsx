@@ -3,6 +3,8 @@ import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { change, follow, type Seen } from './calls.ts';
 import './fleet.css';
+import { WithJobDetails } from './job-details.tsx';
+import { Jobs } from './jobs.tsx';
 import { Failures, InWork, Machines, Queue } from './lists.tsx';
 import { Login } from './login.tsx';
 import { age, count } from './words.ts';
@@ -57,6 +59,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
           type="search"
           aria-label="Show only rows with this text"
           placeholder="Find"
+          maxLength={200}
           value={find}
           onInput={(event) => setFind(event.currentTarget.value)}
         />
@@ -67,15 +70,18 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
       <p role="status">{lostAt === undefined ? trouble : lost(lostAt, now)}</p>
       {counts && queue && machines && work && failures && (
         <main class={lostAt === undefined ? '' : 'old'}>
-          <InWork part={work} now={at} />
-          <Queue part={queue} now={at} />
-          <Machines part={machines} now={at} />
-          <Failures part={failures} now={at} />
-          {[queue, machines, work, failures].some(({ total, list }) => total > list.length) && !isLong && (
-            <button type="button" onClick={() => setLong(true)}>
-              Show longer lists
-            </button>
-          )}
+          <WithJobDetails>
+            <InWork part={work} now={at} />
+            <Queue part={queue} now={at} />
+            <Machines part={machines} now={at} />
+            <Failures part={failures} now={at} />
+            {[queue, machines, work, failures].some(({ total, list }) => total > list.length) && !isLong && (
+              <button type="button" onClick={() => setLong(true)}>
+                Show longer lists
+              </button>
+            )}
+            <Jobs find={find.trim()} now={at} />
+          </WithJobDetails>
         </main>
       )}
     </>
@@ -87,14 +93,15 @@ function lost(since: number, now: number): string {
   return `No connection to the gateway since ${at.toLocaleTimeString()} (${age(at.toISOString(), now)}). Trying again.`;
 }
 
-function summary({ online, paused, draining, away, waiting, held }: Seen['counts']): string {
+function summary({ online, paused, draining, quarantined, away, waiting, held }: Seen['counts']): string {
   const machines = [
-    `${count(online, 'machine')} online`,
+    `${count(online, 'runner')} online`,
     paused > 0 && `${paused} paused`,
-    draining > 0 && `${draining} that take no new work`,
-    away > 0 && `${away} away`,
+    draining > 0 && `${draining} draining`,
+    quarantined > 0 && `${quarantined} quarantined`,
+    away > 0 && `${away} offline`,
   ];
-  return `${machines.filter(Boolean).join(', ')}. ${count(held, 'job')} in work, ${waiting.toLocaleString('en')} waiting.`;
+  return `${machines.filter(Boolean).join(', ')}. ${count(held, 'job')} running, ${waiting.toLocaleString('en')} waiting.`;
 }
 
 function App(): JSX.Element | null {

@@ -14,7 +14,7 @@ export function Login({ done }: { done: () => void }): JSX.Element {
     <form class="login" onSubmit={send}>
       <h1>Fleet</h1>
       <label>
-        Token of this page
+        Dashboard token
         <input
           type="password"
           autocomplete="current-password"

@@ -1,5 +1,6 @@
 /** Facts as words. */
-import type { Doing, Failure, Machine, QueueRow } from '../src/core/fleet.ts';
+import type { Doing, Failure, Machine } from '../src/core/fleet.ts';
+import type { JobSummary } from '../src/core/history.ts';
 
 const UNITS: readonly (readonly [seconds: number, name: string])[] = [
   [86_400, 'd'],
@@ -23,17 +24,17 @@ export function count(number: number, one: string, many = `${one}s`): string {
 export const STATES: Readonly<Record<Machine['state'], string>> = {
   online: 'online',
   paused: 'paused',
-  draining: 'takes no new work',
+  draining: 'draining',
   quarantined: 'quarantined',
-  away: 'away',
+  away: 'offline',
 };
 
 /** What a machine does for a job now. */
 export function doing({ state, op, stage }: Doing): string {
-  if (state === 'offered') return 'begins';
-  if (state === 'stopping') return 'stops';
-  if (state === 'away') return 'machine away';
-  if (op === null && stage === null) return 'waits';
+  if (state === 'offered') return 'starting';
+  if (state === 'stopping') return 'stopping';
+  if (state === 'away') return 'runner offline';
+  if (op === null && stage === null) return 'idle';
   return op === null || stage === null || op === stage ? (op ?? stage ?? '') : `${op}: ${stage}`;
 }
 
@@ -44,15 +45,21 @@ export function pace(detail: string | null): string {
   return `${Number(speed).toPrecision(2)}x${left === undefined ? '' : `, ${left} left`}`;
 }
 
-/** What helps when nobody can do waiting jobs. */
-export function cure({ jobType, target, unservedOrg }: QueueRow): string {
-  const whose = target === 'CloudPool' ? 'a machine of the pool' : `a machine of ${unservedOrg}`;
-  return `Connect ${whose} that offers ${jobType}.`;
+export function stateOf({ state, cancel, finishedAt }: JobSummary): string {
+  if (cancel !== null && finishedAt === null) return 'stopping';
+  return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
+}
+
+/** Why a job failed, waits or was cancelled. */
+export function reasonOf({ error, waiting, cancel }: JobSummary): string {
+  if (error !== null) return `${error.op ?? ''} ${error.code}: ${error.message}`.trim();
+  if (cancel?.why === 'abandoned') return 'abandoned by its engine client';
+  return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }
 
 /** What to do after a failure. */
 export function advice({ reason, machine }: Failure): string {
   if (reason === 'input') return 'Fix the input or the arguments, then submit the job again.';
-  if (reason === 'runner') return `Look at ${machine ?? 'the machine'}, then order again.`;
-  return `${machine ?? 'The machine'} was lost in the middle of the work. Order again.`;
+  if (reason === 'runner') return `Check ${machine ?? 'the runner'}.`;
+  return `${machine ?? 'The runner'} became unreachable during the job.`;
 }

@@ -75,7 +75,7 @@ export function readFlags(argv: readonly string[]): Flags {
     )
     .addHelpText(
       'after',
-      '\nWhile it runs:\n  reelhost gateway invite          let one more host join\n  reelhost gateway devices         list those that joined\n  reelhost gateway revoke DEVICE   shut one out\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
+      '\nWhile it runs:\n  reelhost gateway invite          let one more host join\n  reelhost gateway devices         list those that joined\n  reelhost gateway revoke DEVICE   shut one out\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
     )
     .exitOverride();
   command.parse([...argv], { from: 'user' });

@@ -1,7 +1,9 @@
 /** The commands that bring computers to a gateway: invitations on its side, `join` on theirs. */
 import { Option } from 'commander';
+import type { GatewayJobsOptions } from '../gateway/jobs.js';
 import type { JoinOptions } from '../join/join.js';
 import type { CommandMaker } from './command-maker.js';
+import { parseInteger } from './job-flags.js';
 
 interface Flags {
   stateDir?: string;
@@ -29,7 +31,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
       maker.end(await (await import('../join/join.js')).joinGateway(gateway, code, { ...options, color: maker.color }));
     });
 
-  const gateway = maker.command('gateway', 'Queue work for many hosts (no command), invite, list and revoke them.');
+  const gateway = maker.command('gateway', 'Queue work for many hosts (no command), and manage its jobs and runners.');
   const own = (name: string, summary: string) =>
     gateway
       .command(name)
@@ -44,6 +46,26 @@ export function declareGatewayCommands(maker: CommandMaker): void {
   own('devices', 'The hosts that joined: connected, or last seen when?').action(async (options: Flags) => {
     maker.end(await (await import('../gateway/devices.js')).devices({ ...options, color: maker.color }));
   });
+  own('jobs', 'List, show or cancel its jobs, newest first.')
+    .argument('[id]', 'one job with its failures and their logs; 8 characters are enough')
+    .option('--state <list>', 'waiting, running, finished, succeeded, failed or cancelled; with commas')
+    .option('--name <name>', 'jobs of exactly this name')
+    .option('--find <text>', 'search names, ids and reasons')
+    .option('--runner <name>', 'jobs of this runner')
+    .option('--execution <id>', 'jobs of this execution')
+    .option('--org <id>', 'jobs of this organisation')
+    .option('--type <type>', 'jobs of this type')
+    .option('--limit <number>', 'at most so many (default: 50; with --cancel all)', parseInteger)
+    .option('--cursor <cursor>', 'continue an earlier list')
+    .option('--cancel', 'cancel the job, or the unfinished jobs that match')
+    .action(async (id: string | undefined, options: Omit<GatewayJobsOptions, 'color'>) => {
+      maker.end(await (await import('../gateway/jobs.js')).gatewayJobs(id, { ...options, color: maker.color }));
+    });
+  own('release', 'End the quarantine of a runner.')
+    .argument('<runner>', 'its name')
+    .action(async (runner: string, options: Flags) => {
+      maker.end(await (await import('../gateway/runners.js')).release(runner, options));
+    });
   own('backup', 'Copy its SQLite database to a file, also while it runs.')
     .argument('<file>', 'the backup; it holds the secrets of the gateway')
     .action(async (file: string, options: Flags) => {

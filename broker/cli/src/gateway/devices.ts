@@ -14,6 +14,8 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly revokedAt: string | null;
   readonly connected: boolean;
   readonly lastSeenAt: string | null;
+  readonly sharedKeyAt?: string | null;
+  readonly quarantine?: { readonly code: string; readonly message: string } | null;
 }
 
 async function readDevices(options: GatewayPlace): Promise<readonly Device[]> {
@@ -39,13 +41,13 @@ export async function devices(options: GatewayPlace & { json?: boolean; color: C
   };
   const rows = found.map((one) => [one.name ?? '', one.orgId, when(one.pairedAt), standing(one), one.deviceId]);
   const [head = '', ...lines] = table(['name', 'organisation', 'joined', 'now', 'device'], rows);
-  print(colors.dim(head), ...lines);
+  print(colors.dim(head), ...lines, ...found.flatMap(warningsOf));
   return ExitCode.done;
 }
 
 /** Revokes one. @param wanted its id, the beginning of its id, or its name */
 export async function revoke(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
-  const device = one(await readDevices(options), wanted);
+  const device = await findDevice(wanted, options);
   const path = `/devices/${encodeURIComponent(device.deviceId)}`;
   const revoked = await askGateway<Device>(options, 'DELETE', path);
   if (options.json === true) printJson({ schema: 'reelhost.device-revoked/1', ...revoked });
@@ -58,7 +60,19 @@ export async function revoke(wanted: string, options: GatewayPlace & { json?: bo
   return ExitCode.done;
 }
 
-function one(all: readonly Device[], wanted: string): Device {
+function warningsOf({ name, deviceId, revokedAt, quarantine, sharedKeyAt }: Device): string[] {
+  const warnings: string[] = [];
+  if (quarantine) warnings.push(`is quarantined: ${quarantine.code}: ${quarantine.message}`);
+  if (sharedKeyAt)
+    warnings.push(
+      'shares its key with another host; delete the key on the copy, and let it join with a new invitation and --replace',
+    );
+  return revokedAt === null ? warnings.map((warning) => `! ${name ?? deviceId} ${warning}`) : [];
+}
+
+/** @param wanted its id, the beginning of its id, or its name @throws CommandError unless exactly one matches */
+export async function findDevice(wanted: string, place: GatewayPlace): Promise<Device> {
+  const all = await readDevices(place);
   const exact = all.filter(({ deviceId }) => deviceId === wanted);
   const similar = all.filter(
     ({ deviceId, name, revokedAt }) => revokedAt === null && (name === wanted || deviceId.startsWith(wanted)),

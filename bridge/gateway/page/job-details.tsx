@@ -1,0 +1,101 @@
+/** One job: its name in a row, the dialog that the name opens, and its cancel button. */
+import { type ComponentChildren, createContext, Fragment, type JSX } from 'preact';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
+import type { FailureDetail, JobSummary } from '../src/core/history.ts';
+import { Act } from './act.tsx';
+import { read } from './calls.ts';
+import { usePolled } from './polling.ts';
+import { reasonOf, stateOf } from './words.ts';
+
+type Named = Pick<JobSummary, 'id' | 'name' | 'jobType' | 'executionId'>;
+type Detailed = JobSummary & { readonly requires: object; readonly failures: readonly FailureDetail[] };
+
+const OpenJob = createContext<(job: Named) => void>(() => undefined);
+const titleOf = ({ name, executionId }: Named): string => name ?? executionId;
+
+/** The dialog lives outside the lists, so it stays open when its row goes. */
+export function WithJobDetails({ children }: { children: ComponentChildren }): JSX.Element {
+  const [job, setJob] = useState<Named>();
+  return (
+    <OpenJob.Provider value={setJob}>
+      {children}
+      {job !== undefined && <Details job={job} closed={() => setJob(undefined)} />}
+    </OpenJob.Provider>
+  );
+}
+
+export function JobName({ job }: { job: Named }): JSX.Element {
+  const open = useContext(OpenJob);
+  return (
+    <>
+      <button type="button" class="link" aria-label={`Details: ${titleOf(job)}`} onClick={() => open(job)}>
+        {titleOf(job)}
+      </button>
+      <small title={job.id}>
+        {job.id.slice(0, 8)} {job.jobType}
+      </small>
+    </>
+  );
+}
+
+export function CancelJob({ job, disabled }: { job: Named; disabled: boolean }): JSX.Element {
+  return (
+    <Act
+      call={['DELETE', `api/jobs/${encodeURIComponent(job.id)}`]}
+      name="Cancel"
+      about={titleOf(job)}
+      question="The job ends, and its unpublished output is removed."
+      disabled={disabled}
+    />
+  );
+}
+
+function Details({ job, closed }: { job: Named; closed: () => void }): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useEffect(() => dialog.current?.showModal(), []);
+  const { value, problem } = usePolled(job.id, () => read<Detailed>(`jobs/${encodeURIComponent(job.id)}`));
+  return (
+    <dialog ref={dialog} class="details" aria-label="Job details" onClose={closed}>
+      <h2>{titleOf(job)}</h2>
+      <p class="bad">{problem}</p>
+      <dl>
+        {Object.entries(value === undefined ? {} : factsOf(value))
+          .filter(([, text]) => text)
+          .map(([term, text]) => (
+            <Fragment key={term}>
+              <dt>{term}</dt>
+              <dd>{text}</dd>
+            </Fragment>
+          ))}
+      </dl>
+      {value?.failures.map(({ op, code, runnerName, message, log }) => (
+        <div key={`${op} ${code}`}>
+          <p>
+            {op ?? 'The job'} failed{runnerName !== null && ` on ${runnerName}`}: <b>{code}</b> {message}
+          </p>
+          {log !== null && <pre>{log}</pre>}
+        </div>
+      ))}
+      <button type="button" onClick={() => dialog.current?.close()}>
+        Close
+      </button>
+    </dialog>
+  );
+}
+
+function factsOf(job: Detailed): Record<string, string | null> {
+  const local = (at: string | null): string | null => at && new Date(at).toLocaleString();
+  return {
+    State: stateOf(job),
+    Reason: reasonOf(job),
+    Job: job.id,
+    Execution: job.executionId,
+    Type: job.jobType,
+    Organisation: job.orgId,
+    Requires: Object.keys(job.requires).length === 0 ? null : JSON.stringify(job.requires),
+    Runner: job.runnerName,
+    Created: local(job.createdAt),
+    Started: local(job.startedAt),
+    Finished: local(job.finishedAt),
+  };
+}

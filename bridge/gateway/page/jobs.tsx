@@ -1,0 +1,75 @@
+/** The list of all jobs, a page at a time. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import type { JobPage } from '../src/core/history.ts';
+import { read } from './calls.ts';
+import { CancelJob, JobName } from './job-details.tsx';
+import { usePolled } from './polling.ts';
+import { Cell, List } from './table.tsx';
+import { age, reasonOf, stateOf } from './words.ts';
+
+const FILTERS = ['All', 'Waiting', 'Running', 'Finished', 'Succeeded', 'Failed', 'Cancelled'];
+const PAGE_SIZE = 25;
+/** A search gets short pages from the API. This many make one here. */
+const MAX_REQUESTS = 10;
+
+export function Jobs({ find, now }: { find: string; now: number }): JSX.Element {
+  const [filter, setFilter] = useState('All');
+  const query = String(new URLSearchParams({ find, state: filter === 'All' ? '' : filter.toLowerCase() }));
+  const [paged, setPaged] = useState({ query, cursors: [] as string[] });
+  const cursors = paged.query === query ? paged.cursors : [];
+  const cursor = cursors.at(-1) ?? '';
+  const { value, problem } = usePolled(`${query} ${cursor}`, () => loadPage(query, cursor));
+  const next = value?.next ?? null;
+  const none = next === null ? 'No job matches.' : 'No match so far. "Older" searches further back.';
+  return (
+    <List
+      title="Jobs"
+      part={{ total: 0, list: value?.jobs ?? [] }}
+      empty={value === undefined ? 'Loading …' : none}
+      heads={{ Job: '27%', Runner: '15%', State: '10%', Reason: '33%', Age: '7%', '': '8%' }}
+      row={(job) => (
+        <tr key={job.id}>
+          <Cell name="Job">
+            <JobName job={job} />
+          </Cell>
+          <Cell name="Runner">{job.runnerName}</Cell>
+          <Cell name="State">{stateOf(job)}</Cell>
+          <Cell name="Reason">
+            <span class={job.error === null ? 'soft' : 'bad'}>{reasonOf(job)}</span>
+          </Cell>
+          <Cell name="Age">{age(job.createdAt, now)}</Cell>
+          <Cell name="">{job.finishedAt === null && <CancelJob job={job} disabled={job.cancel !== null} />}</Cell>
+        </tr>
+      )}
+    >
+      <nav aria-label="Filter and pages">
+        {FILTERS.map((one) => (
+          <button key={one} type="button" class="quiet" aria-pressed={one === filter} onClick={() => setFilter(one)}>
+            {one}
+          </button>
+        ))}
+        <span class="bad">{problem}</span>
+        {cursors.length > 0 && (
+          <button type="button" class="quiet" onClick={() => setPaged({ query, cursors: cursors.slice(0, -1) })}>
+            Newer
+          </button>
+        )}
+        {next !== null && (
+          <button type="button" class="quiet" onClick={() => setPaged({ query, cursors: [...cursors, next] })}>
+            Older
+          </button>
+        )}
+      </nav>
+    </List>
+  );
+}
+
+async function loadPage(query: string, cursor: string): Promise<JobPage> {
+  let page: JobPage = { jobs: [], next: cursor };
+  for (let sent = 0; sent < MAX_REQUESTS && page.next !== null && page.jobs.length < PAGE_SIZE; sent += 1) {
+    const more: JobPage = await read(`jobs?${query}&limit=${PAGE_SIZE - page.jobs.length}&cursor=${page.next}`);
+    page = { jobs: [...page.jobs, ...more.jobs], next: more.next };
+  }
+  return page;
+}

@@ -1,0 +1,56 @@
+/** The table that every list of the dashboard uses. */
+import type { ComponentChildren, JSX } from 'preact';
+import type { Part } from '../src/core/fleet.ts';
+
+export function List<T>({
+  title,
+  part,
+  empty,
+  heads,
+  row,
+  children,
+}: {
+  title: string;
+  part: Part<T>;
+  empty: string;
+  /** Names of the columns, with their widths. They are fixed, so that nothing jumps when the rows change. */
+  heads: Readonly<Record<string, string>>;
+  row: (one: T) => ComponentChildren;
+  /** Controls above the table. */
+  children?: ComponentChildren;
+}): JSX.Element {
+  const { total, list } = part;
+  return (
+    <section aria-label={title}>
+      <h2>
+        {title} <small>{total > list.length ? `${list.length} of ${total.toLocaleString('en')}` : total || ''}</small>
+      </h2>
+      {children}
+      {list.length === 0 ? (
+        <p class="soft">{empty}</p>
+      ) : (
+        <table>
+          <thead>
+            <tr>
+              {Object.entries(heads).map(([head, width]) => (
+                <th key={head} scope="col" style={{ width }}>
+                  {head}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>{list.map(row)}</tbody>
+        </table>
+      )}
+    </section>
+  );
+}
+
+/** `name` repeats the head of the column where there is no room for heads. */
+export function Cell({ name, children }: { name: string; children?: ComponentChildren }): JSX.Element {
+  return (
+    <td data-name={name}>
+      <div>{children}</div>
+    </td>
+  );
+}

@@ -1,0 +1,87 @@
+/** The jobs of a gateway, for a terminal. */
+import { formatMoment } from '../terminal/amounts.js';
+import { cut, table } from '../terminal/table.js';
+
+interface Problem {
+  readonly op?: string | null;
+  readonly code: string;
+  readonly message: string;
+}
+
+export interface GatewayJob extends Readonly<Record<string, unknown>> {
+  readonly id: string;
+  readonly name: string | null;
+  readonly state: string;
+  readonly jobType: string;
+  readonly executionId: string;
+  readonly runnerName: string | null;
+  readonly createdAt: string;
+  readonly startedAt: string | null;
+  readonly finishedAt: string | null;
+  readonly cancel: { readonly why: string } | null;
+  readonly error: Problem | null;
+  readonly waiting: { readonly message: string } | null;
+}
+
+export interface DetailedJob extends GatewayJob {
+  readonly requires: object;
+  readonly failures: readonly (Problem & { readonly log: string | null })[];
+}
+
+const MAX_NAME_WIDTH = 40;
+const MAX_REASON_WIDTH = 120;
+
+/** The first line has the heads. */
+export function jobTable(jobs: readonly GatewayJob[]): string[] {
+  const rows = jobs.map((job) => [
+    job.id.slice(0, 8),
+    cut(job.name ?? job.executionId, MAX_NAME_WIDTH),
+    stateOf(job),
+    when(job.createdAt),
+    cut(job.runnerName ?? '', MAX_NAME_WIDTH),
+    reasonOf(job),
+  ]);
+  return table(['job', 'name', 'state', 'created', 'runner', 'reason'], rows, MAX_REASON_WIDTH).map((line) =>
+    line.trimEnd(),
+  );
+}
+
+export function jobLines(job: DetailedJob): string[] {
+  const facts = {
+    job: job.id,
+    name: job.name,
+    state: stateOf(job),
+    reason: reasonOf(job),
+    type: job.jobType,
+    execution: job.executionId,
+    requires: Object.keys(job.requires).length === 0 ? '' : JSON.stringify(job.requires),
+    runner: job.runnerName,
+    created: when(job.createdAt),
+    started: when(job.startedAt),
+    finished: when(job.finishedAt),
+  };
+  const lines = Object.entries(facts).flatMap(([term, text]) => (text ? `${term.padEnd(11)}${text}` : []));
+  for (const failure of job.failures) {
+    const log = failure.log?.trimEnd().split('\n') ?? [];
+    lines.push('', problemText(failure), ...log.map((line) => `  ${line}`));
+  }
+  return lines;
+}
+
+function stateOf({ state, cancel, finishedAt }: GatewayJob): string {
+  if (cancel !== null && finishedAt === null) return 'stopping';
+  return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
+}
+
+function reasonOf({ error, waiting, cancel }: GatewayJob): string {
+  if (error !== null) return problemText(error);
+  return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
+}
+
+function problemText({ op, code, message }: Problem): string {
+  return `${op ?? ''} ${code}: ${message}`.trim();
+}
+
+function when(time: string | null): string {
+  return time === null ? '' : formatMoment(new Date(time));
+}

@@ -1,0 +1,25 @@
+/** `reelhost gateway release`, and runners by the names that people type. */
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { print, printJson } from '../terminal/terminal.js';
+import { findDevice } from './devices.js';
+import { askGateway, type GatewayPlace } from './owner-access.js';
+
+/** @param wanted a key (`pool:NAME`), a pool worker's name, or a joined host's name or the beginning of its id */
+export async function runnerKeyOf(wanted: string, place: GatewayPlace): Promise<string> {
+  if (wanted === '') throw new CommandError(ExitCode.usage, 'the name of the runner is empty');
+  if (/^(?:device|pool):/.test(wanted)) return wanted;
+  const worker = `pool:${wanted}`;
+  const path = `/fleet?most=1000&find=${encodeURIComponent(worker)}`;
+  const { machines } = await askGateway<{ machines: { list: { key: string }[] } }>(place, 'GET', path);
+  return machines.list.some(({ key }) => key === worker)
+    ? worker
+    : `device:${(await findDevice(wanted, place)).deviceId}`;
+}
+
+export async function release(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
+  const key = await runnerKeyOf(wanted, options);
+  const released = await askGateway(options, 'DELETE', `/runners/${encodeURIComponent(key)}/quarantine`);
+  if (options.json === true) printJson({ schema: 'reelhost.runner-released/1', ...released });
+  else print(`${wanted} is out of quarantine.`);
+  return ExitCode.done;
+}
