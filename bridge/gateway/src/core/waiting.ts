@@ -71,7 +71,8 @@ function unmetBy(lacks: readonly (readonly string[])[]): Waiting {
     nowhere.length > 0
       ? `no connected runner has ${unmet}`
       : `no connected runner meets all requirements together; the closest lacks ${unmet}`;
-  return { ...blocked('unmet', message), unmet };
+  const fix = unmet.includes('maxOutputBytes') ? "; raise --max-output-bytes of the runners' executors" : '';
+  return { ...blocked('unmet', message + fix), unmet };
 }
 
 function blocked(reason: Waiting['reason'], message: string): Waiting {
