@@ -2,10 +2,10 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseGraph } from '@reelhost/media/filtergraph';
 import fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { judgeArgv } from '../argv-judge.js';
-import { parseGraph } from '../core/argv/filtergraph.js';
 import { renameInGraph } from './graph-names.js';
 import { NewNames, realPath } from './local-names.js';
 

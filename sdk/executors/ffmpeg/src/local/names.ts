@@ -7,9 +7,9 @@
  */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
 import { checkAvOption } from '../core/argv/av-options.js';
 import { type GivenFile, type GivenOption, splitFfmpeg } from '../core/argv/command-line.js';
-import { MAX_GRAPH_CHARACTERS } from '../core/argv/filtergraph.js';
 import { outputKind } from '../core/argv/format-policy.js';
 import { STATS_PARAMETER, splitTeeTarget } from '../core/argv/local-policy.js';
 import { extensionOf } from '../core/argv/path-rules.js';

@@ -3,9 +3,9 @@
  * says in its error message which filter name or which option it read. Ours must have read the same.
  */
 import { spawnSync } from 'node:child_process';
+import { parseGraph } from '@reelhost/media/filtergraph';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseGraph } from './filtergraph.js';
 
 const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
 const RUNS = Number(process.env['REELHOST_FUZZ_RUNS'] ?? 300);

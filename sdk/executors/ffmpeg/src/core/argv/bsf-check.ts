@@ -2,8 +2,9 @@
  * Checks chains of bitstream filters: `name=key=value:key=value,name2`, quoted as av_get_token does. The names come
  * from the tables. No option of a bitstream filter names a file, so values need only be printable.
  */
+
+import { type Cursor, readToken } from '@reelhost/media/filtergraph';
 import { BSFS } from './tables/names.js';
-import { type Cursor, readToken } from './token.js';
 import type { Problem } from './verdict.js';
 
 const KNOWN = new Set(BSFS);

@@ -1,7 +1,7 @@
+import { parseGraph } from '@reelhost/media/filtergraph';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ArgvVerdict, checkArgv } from './check.js';
-import { parseGraph } from './filtergraph.js';
 import { type MemoryEntries, memorySession } from './memory-session.js';
 import { pathProblem } from './path-rules.js';
 

@@ -3,7 +3,7 @@
  * av_get_token. Allows only directives that cannot change how a file is opened. `option` could set any demuxer option,
  * even the protocol whitelist.
  */
-import { type Cursor, readToken } from './token.js';
+import { type Cursor, readToken } from '@reelhost/media/filtergraph';
 import { valueProblem } from './value-types.js';
 import type { Problem } from './verdict.js';
 

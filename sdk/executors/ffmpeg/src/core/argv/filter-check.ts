@@ -2,6 +2,9 @@
  * Checks a parsed filtergraph. Every filter and every option must be known. A value without a name belongs to the
  * option that the running ffmpeg would set. Files must exist in the session. Everything unknown is refused.
  */
+
+import type { Pair } from '@reelhost/media/filtergraph';
+import { type GraphFilter, parseGraph } from '@reelhost/media/filtergraph';
 import { utf8Bytes } from '@reelhost/sdk/unicode';
 import type { Demand } from './demand.js';
 import {
@@ -14,11 +17,9 @@ import {
   REVIEWED_TEXT,
 } from './filter-review.js';
 import { type FilterTable, filterTable, GENERIC_OPTIONS, hasOptionIn, isTextType } from './filter-table.js';
-import { type GraphFilter, parseGraph } from './filtergraph.js';
 import { demuxerProblem } from './format-policy.js';
 import { localFileOptions } from './local-policy.js';
 import type { SessionPaths } from './session-paths.js';
-import type { Pair } from './token.js';
 import { typedValueProblem } from './value-types.js';
 import type { Problem } from './verdict.js';
 

@@ -4,22 +4,7 @@
  * open a hole.
  */
 
-/** How a filter option's value reaches the disk. */
-export type FileUse =
-  /** An existing file that the filter reads as plain data (font, LUT, text). */
-  | 'read'
-  /** An existing file that the filter opens as media: sniffed for playlists. */
-  | 'read-media'
-  /** An existing folder of the session. */
-  | 'read-directory'
-  /** A file the filter writes. */
-  | 'write'
-  /** A file the filter writes; `-` is standard output. */
-  | 'write-or-stdout'
-  /** Text beside the file options of a filter for local jobs. */
-  | 'text'
-  /** The name of a demuxer. */
-  | 'demuxer';
+export { FILE_OPTIONS, type FileUse } from '@reelhost/media/filtergraph';
 
 /** Filters that are always refused, with the reason. */
 export const REFUSED_FILTERS: Readonly<Record<string, string>> = {
@@ -73,28 +58,6 @@ export const REFUSED_FILTERS: Readonly<Record<string, string>> = {
 
 /** Families of filters that open devices or compile programs. */
 export const REFUSED_FILTER_FAMILIES = /_(opencl|vulkan|vaapi|d3d11|d3d12|amf)$/;
-
-/** Options that name files, and how the filter uses the file. Other names of the same option are listed too. */
-export const FILE_OPTIONS: Readonly<Record<string, Readonly<Record<string, FileUse>>>> = {
-  movie: { filename: 'read-media', format_name: 'demuxer', f: 'demuxer' },
-  amovie: { filename: 'read-media', format_name: 'demuxer', f: 'demuxer' },
-  subtitles: { filename: 'read-media', f: 'read-media', fontsdir: 'read-directory' },
-  ass: { filename: 'read-media', f: 'read-media', fontsdir: 'read-directory' },
-  drawtext: { fontfile: 'read', textfile: 'read' },
-  lut3d: { file: 'read' },
-  lut1d: { file: 'read' },
-  curves: { psfile: 'read' },
-  selectivecolor: { psfile: 'read' },
-  showcqt: { fontfile: 'read' },
-  metadata: { file: 'write-or-stdout' },
-  ametadata: { file: 'write-or-stdout' },
-  psnr: { stats_file: 'write-or-stdout', f: 'write-or-stdout' },
-  ssim: { stats_file: 'write-or-stdout', f: 'write-or-stdout' },
-  ssim360: { stats_file: 'write-or-stdout', f: 'write-or-stdout' },
-  xpsnr: { stats_file: 'write-or-stdout', f: 'write-or-stdout' },
-  vidstabdetect: { result: 'write' },
-  vidstabtransform: { input: 'read' },
-};
 
 /** Files that a filter uses when the argv names none: the option and its default. */
 export const DEFAULT_FILES: Readonly<Record<string, { option: string; name: string }>> = {

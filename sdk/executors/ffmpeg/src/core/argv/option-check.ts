@@ -2,6 +2,8 @@
  * Checks the value of one option and returns the words to run for it. The text of a filter script goes onto the command
  * line: ffmpeg then runs exactly the checked text, also in versions without the script options.
  */
+
+import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
 import { checkAvOption } from './av-options.js';
 import { bsfProblem } from './bsf-check.js';
 import type { GivenOption } from './command-line.js';
@@ -9,7 +11,6 @@ import { decodeUtf8 } from './concat-list.js';
 import type { Demand } from './demand.js';
 import { encoderParamsProblem } from './encoder-params.js';
 import { checkGraph } from './filter-check.js';
-import { MAX_GRAPH_CHARACTERS } from './filtergraph.js';
 import { demuxerProblem, outputKind } from './format-policy.js';
 import { STATS_PARAMETER, STREAM_OUTPUTS } from './local-policy.js';
 import type { ModelOption } from './model.js';

@@ -4,7 +4,6 @@
  */
 
 import { type Cursor, type Pair, readPairs, readToken, skipBlanks } from './token.js';
-import type { Problem } from './verdict.js';
 
 /** One filter of a graph. */
 export type GraphFilter = {
@@ -22,7 +21,9 @@ export type GraphFilter = {
 };
 
 /** A parsed graph, or the reason why the text is none. */
-export type Graph = { ok: true; filters: GraphFilter[]; labels: string[] } | { ok: false; problem: Problem };
+export type Graph =
+  | { ok: true; filters: GraphFilter[]; labels: string[] }
+  | { ok: false; problem: { rule: string; message: string } };
 
 /** Longest filtergraph text in characters. */
 export const MAX_GRAPH_CHARACTERS = 65_536;
