@@ -46,7 +46,11 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['pino'] },
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
-  { dir: 'sdk/engine', ours: ['@reelhost/media', '@reelhost/reelbolt-protocol'], onlyExternal: [] },
+  {
+    dir: 'sdk/engine',
+    ours: ['@reelhost/chunked', '@reelhost/media', '@reelhost/reelbolt-protocol'],
+    onlyExternal: [],
+  },
   { dir: 'sdk/compat/log', ours: ['@reelhost/daemon'], onlyExternal: [] },
   { dir: 'sdk/compat/bridge-protocol', ours: ['@reelhost/reelbolt-protocol'], onlyExternal: ['zod'] },
   { dir: 'sdk/python', ours: [] },

@@ -6,17 +6,24 @@
  * the first has ended. Different executions never wait for each other.
  */
 import { randomUUID } from 'node:crypto';
-import type { SessionContext, SessionEvent } from './context.js';
+import type { ChunkPlan, ChunkRunner } from '@reelhost/chunked';
+import type { SessionContext } from './context.js';
+import { type ChunkRunnerOptions, FleetChunkRunner, type RemoteChunk } from './encode/chunk-runner.js';
+import { encode } from './encode/encode.js';
+import type { Fleet } from './encode/job-group.js';
+import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
 import { GatewayAway } from './errors.js';
 import { type FileStore, gatewayFiles } from './file-store.js';
 import { GatewayApi } from './gateway-api.js';
-import { type JobOrder, oneLine, type Target } from './job.js';
+import { type JobOrder, oneLine } from './job.js';
 import { Journal } from './journal.js';
-import { Keepalive } from './keepalive.js';
+import { ABANDON_AFTER_SEC, Keepalive } from './keepalive.js';
 import { Lookahead } from './lookahead.js';
 import { MediaSession } from './media-session.js';
 import { Places } from './places.js';
+import { findRoute } from './routing.js';
 import { CANCEL_WITHIN_MS, type Session } from './session.js';
+import type { WorkOptions } from './work-options.js';
 import { WorkspaceSession } from './workspace-session.js';
 
 /** A gateway and who asks it. */
@@ -31,46 +38,9 @@ export interface EngineOptions {
   readonly files?: FileStore;
 }
 
-/** All have defaults. */
-export interface WorkOptions {
-  /** The name in the gateway's lists, cut to 256 characters. Default: that of the first staged file. */
-  readonly name?: string;
-  /**
-   * Names this piece of work. Keep it, and an engine that died goes on where it was. By default it is new each time, and
-   * nobody can go on.
-   */
-  readonly executionId?: string;
-  /** Names a part of the execution. */
-  readonly stepId?: string;
-  /** The folder of the store for the files of this work. Default: the execution. */
-  readonly projectId?: string;
-  /** Only an organisation's own computers, or only the gateway's pool. Default: see `orgId`. */
-  readonly target?: Target;
-  /** Stops the work at once, on the other computer too. */
-  readonly signal?: AbortSignal;
-  /** Hears what happens, with progress about once a second. */
-  readonly onEvent?: (event: SessionEvent) => void;
-  /** A fixed limit for the wait in the gateway's queue. Default: none, see `stalledAfterSec`. */
-  readonly startWithinSec?: number;
-  /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */
-  readonly stalledAfterSec?: number;
-  /** The gateway ends the job this long after it last heard from this process. Default 45; never with an `executionId`. */
-  readonly abandonAfterSec?: number;
-  /** How long the session may live. Default and maximum: four hours. */
-  readonly timeoutSec?: number;
-  /** The largest file that may come back. Default 4 GiB. */
-  readonly maxOutputBytes?: number;
-  /**
-   * What a runner must have: the lists `encoders`, `hardwareEncoders`, `filters`, `ops` and `labels`, and `ffmpegVersion`
-   * (`'5.1'`, `'>=6'`), `os`, `arch`, `fontsetVersion`, `runtimeImageDigest`. Any other name causes a warning.
-   */
-  readonly requires?: Readonly<Record<string, unknown>>;
-}
-
 /** The organisation of computers that joined without naming one. */
 const DEFAULT_ORG = 'default';
 const MAX_TIMEOUT_SEC = 14_400;
-const ABANDON_AFTER_SEC = 45;
 const WARN_AGAIN_MS = 600_000;
 
 /** One gateway, for any amount of work at the same time. */
@@ -109,6 +79,36 @@ export class Engine {
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
       return await finished(new MediaSession(context, places), work).finally(() => places.clean(this.files));
     });
+  }
+
+  /**
+   * Runs an ffmpeg command or a preset on the fleet, from local files to local files, in chunks or in one piece.
+   * @throws EngineError
+   */
+  encode(request: EncodeRequest, options: EncodeOptions = {}): Promise<EncodeResult> {
+    return encode(this.#fleet, request, options);
+  }
+
+  /** The fleet as a runner for `encodeChunks` of `@reelhost/chunked`. Most programs want `encode`. */
+  chunkRunner(plan: ChunkPlan, options: ChunkRunnerOptions): ChunkRunner<RemoteChunk> {
+    return new FleetChunkRunner(this.#fleet, plan, options);
+  }
+
+  get #fleet(): Fleet {
+    return {
+      api: this.#api,
+      files: this.files,
+      media: (work, options) => this.media(work, options),
+      route: (options, patience) => {
+        const { order, mayMove } = this.#context(options, {
+          jobType: 'video.compile',
+          executionId: '',
+          stepId: '',
+          spec: {},
+        });
+        return findRoute(this.#api, order, mayMove, patience);
+      },
+    };
   }
 
   /** Runs work in a Remotion project. @throws EngineError, and whatever `work` throws */
@@ -151,12 +151,22 @@ export class Engine {
       maxOutputBytes = 4 * 1024 ** 3,
       abandonAfterSec = options.executionId === undefined ? ABANDON_AFTER_SEC : undefined,
     } = options;
-    const { signal, onEvent, startWithinSec, stalledAfterSec = 3_600, requires = {} } = options;
+    const { signal, onEvent, startWithinSec, stalledAfterSec = 3_600, requires = {}, avoidRunners } = options;
     const name = options.name === undefined ? undefined : oneLine(options.name);
     const orgId = this.#orgId ?? DEFAULT_ORG;
     return {
       api: this.#api,
-      order: { ...job, name, orgId, target, timeoutSec, maxOutputBytes, requires, abandonAfterSec },
+      order: {
+        ...job,
+        name,
+        orgId,
+        target,
+        timeoutSec,
+        maxOutputBytes,
+        requires,
+        abandonAfterSec,
+        ...(avoidRunners && { avoidRunners }),
+      },
       mayMove: this.#orgId === undefined && options.target === undefined,
       purpose: 'work',
       startWithinMs: startWithinSec === undefined ? undefined : startWithinSec * 1_000,

@@ -1,7 +1,10 @@
 /** Video work for the computers behind a gateway. Begin with {@link Engine}. */
 
 export type { SessionEvent } from './context.js';
-export { Engine, type EngineOptions, type WorkOptions } from './engine.js';
+export type { ChunkRunnerOptions, RemoteChunk } from './encode/chunk-runner.js';
+export { type LocalTools, localTools } from './encode/local-tools.js';
+export type { EncodeOptions, EncodeProgress, EncodeRequest, EncodeResult } from './encode/request.js';
+export { Engine, type EngineOptions } from './engine.js';
 export {
   Cancelled,
   EngineError,
@@ -25,4 +28,5 @@ export type { PresetOptions, PresetResult } from './preset.js';
 export type { Probe, ProbeStream } from './probe.js';
 export type { Digest } from './transfer.js';
 export type { StageOptions } from './transfer-session.js';
+export type { WorkOptions } from './work-options.js';
 export type { CommandEnd, WorkspaceEntry, WorkspaceSession } from './workspace-session.js';

@@ -1,6 +1,7 @@
 /** Tells the gateway which jobs this process still wants. The gateway ends the others as abandoned. */
 import type { GatewayApi } from './gateway-api.js';
 
+export const ABANDON_AFTER_SEC = 45;
 const MAX_INTERVAL_MS = 10_000;
 const CALLS_PER_PERIOD = 4;
 const IDS_PER_CALL = 1_000;

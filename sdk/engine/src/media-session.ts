@@ -66,6 +66,13 @@ export class MediaSession extends TransferSession {
     return await this.#ffmpeg(this.#program('ffmpeg', label, argv, options), !onlyMeasures(argv));
   }
 
+  /** Like `ffmpeg`, but asks for the arguments on each runner, with its ffmpeg version if the gateway knows it. */
+  ffmpegFor(argvFor: (version: string | undefined) => readonly string[], options: RunOptions = {}): Promise<string> {
+    const { label = 'ffmpeg', timeoutSec = this.maxSec } = options;
+    const args = async (): Promise<Json> => ({ argv: argvFor(await this.placement.ffmpegVersion()), timeoutSec });
+    return this.#ffmpeg({ op: 'ffmpeg', label, args, timeoutSec }, true);
+  }
+
   /**
    * Encodes `input` with a preset of `reelhost run`, such as `web-1080p`, and verifies `output`. Both are names in the
    * session. The extension of `output` decides the container.
@@ -87,10 +94,7 @@ export class MediaSession extends TransferSession {
         const { exitCode, stdout = '', stderrTail = '' } = result;
         return { exitCode: Number(exitCode), stdout: String(stdout), stderrTail: String(stderrTail) };
       },
-      ffmpeg: (argvFor) => {
-        const args = async (): Promise<Json> => ({ argv: argvFor(await this.placement.ffmpegVersion()), timeoutSec });
-        return this.#ffmpeg({ op: 'ffmpeg', label, args, timeoutSec }, true);
-      },
+      ffmpeg: (argvFor) => this.ffmpegFor(argvFor, { label, timeoutSec }),
     };
     return runPreset(runner, { ...options, preset, input, output });
   }

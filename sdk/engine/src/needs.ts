@@ -8,6 +8,16 @@ export interface Need {
   readonly names: readonly string[];
 }
 
+/** The encoders of a command that a build or a host may lack. Other names are built in, or name a codec. */
+export function encodersOf(argv: readonly string[]): { onGpu: string[]; libraries: string[] } {
+  const outputs = argv.slice(argv.lastIndexOf('-i') + 1);
+  const codecs = outputs.filter((_word, at) => /^-(?:c|[vas]?codec)(?::|$)/.test(outputs[at - 1] ?? ''));
+  return {
+    onGpu: codecs.filter((name) => /_(?:nvenc|qsv|vaapi|videotoolbox)$/.test(name)),
+    libraries: codecs.filter((name) => name.startsWith('lib')),
+  };
+}
+
 /** `answer` is that of the gateway. A wrong guess costs one move: the work never moves twice for the same need. */
 export function needOf(op: string, { argv }: Json, answer: Json): Need | undefined {
   const { code } = (answer['error'] ?? {}) as Json;
@@ -15,9 +25,7 @@ export function needOf(op: string, { argv }: Json, answer: Json): Need | undefin
   if (code === 'unsupported_op') return { list: 'ops', names: [op] };
   if (op !== 'ffmpeg' || exitCode === 0 || !Array.isArray(argv)) return undefined;
   if (code !== undefined && code !== 'argv_not_allowed') return undefined;
-  const outputs = argv.slice(argv.lastIndexOf('-i') + 1).map(String);
-  const codecs = outputs.filter((_word, at) => /^-(?:c|[vas]?codec)(?::|$)/.test(outputs[at - 1] ?? ''));
-  const onGpu = codecs.filter((name) => /_(?:nvenc|qsv|vaapi|videotoolbox)$/.test(name));
+  const { onGpu, libraries } = encodersOf(argv.map(String));
   const reason = failureReason(String(stderrTail)) ?? '';
   const [, what, name = ''] =
     /(Unknown encoder|No such filter|Unrecognized option):? '([\w:-]{1,64})'/.exec(reason) ?? [];
@@ -26,7 +34,6 @@ export function needOf(op: string, { argv }: Json, answer: Json): Need | undefin
   if (onGpu.length > 0) return { list: 'hardwareEncoders', names: onGpu };
   if (what === 'Unknown encoder') return { list: 'encoders', names: [name] };
   // ffmpeg rejects the private options of a missing library before it looks for the encoder.
-  const libraries = codecs.filter((codec) => codec.startsWith('lib'));
   return what !== undefined && libraries.length > 0 ? { list: 'encoders', names: libraries } : undefined;
 }
 

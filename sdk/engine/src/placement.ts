@@ -18,7 +18,7 @@ const MAX_LOST = 4;
 /** The likelier it is that the input causes a fault, the fewer runners it is tried on. */
 const MAX_MOVES: Readonly<Record<Fault, number>> = { host: 32, suspect: 8, unsuited: 3, input: 0 };
 /** The gateway's limit. */
-const MAX_AVOIDED = 32;
+export const MAX_AVOIDED = 32;
 /** How long work on a sick runner waits for others that are expected back. */
 const EXPECT_WITHIN_MS = 300_000;
 const EXPECT_EVERY_MS = 2_000;

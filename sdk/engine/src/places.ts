@@ -72,6 +72,13 @@ export class Places {
     await this.store.remove([key]);
   }
 
+  /** Moves an object among the files of this execution. @returns its new key */
+  async keep(key: string, bytes: number): Promise<string> {
+    const kept = this.newKey();
+    await this.#move(key, kept, bytes);
+    return kept;
+  }
+
   async #move(from: string, to: string, bytes: number): Promise<void> {
     try {
       await this.store.move(from, to);
@@ -122,7 +129,7 @@ async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promi
 }
 
 /** The store's copy is removed next, so the new name must survive a power cut. Not every system can flush a folder. */
-async function flushFolder(path: string): Promise<void> {
+export async function flushFolder(path: string): Promise<void> {
   try {
     const folder = await open(path, 'r');
     await folder.sync().finally(() => folder.close());

@@ -10,6 +10,8 @@ export interface Prospect {
   /** `busy`: matching runners take work. `unavailable`: they are paused, draining or quarantined. */
   readonly reason: (typeof REASONS)[number];
   readonly message: string;
+  /** How many runners could take the job now. */
+  readonly runners: number;
   readonly freeSlots: number;
 }
 
@@ -80,5 +82,5 @@ export async function expectsRunners(api: GatewayApi, { orgId }: JobOrder, patie
 function guess(runners: readonly ListedRunner[]): Prospect {
   const freeSlots = runners.reduce((sum, runner) => sum + runner.freeSlots, 0);
   const reason = runners.length === 0 ? 'no_runner' : 'busy';
-  return { reason, message: `${runners.length} runners are busy or do not match`, freeSlots };
+  return { reason, message: `${runners.length} runners are busy or do not match`, runners: runners.length, freeSlots };
 }

@@ -36,18 +36,24 @@ export abstract class TransferSession extends Session {
 
   /**
    * Sends a file of the session to its place. It arrives once and whole, also if the computer is lost meanwhile.
+   * With `isLast` the session closes before the download, so that the runner need not wait for it.
    * @throws OpFailed output_too_large, publish_failed, FileDiffers, StoreFailed
    */
   async publish(
     path: string,
     to: Destination,
-    options: { contentType?: string; label?: string } = {},
+    options: { contentType?: string; label?: string; isLast?: boolean } = {},
   ): Promise<Digest> {
     const { contentType = 'application/octet-stream', label = `publish ${path}` } = options;
-    return await this.sent(to, label, (putUrl) => ({
-      op: 'publish',
-      args: async (jobId) => ({ path, putUrl: await putUrl(jobId), maxBytes: this.#maxOutputBytes, contentType }),
-    }));
+    return await this.sent(
+      to,
+      label,
+      (putUrl) => ({
+        op: 'publish',
+        args: async (jobId) => ({ path, putUrl: await putUrl(jobId), maxBytes: this.#maxOutputBytes, contentType }),
+      }),
+      options.isLast,
+    );
   }
 
   /** Runs an op that ends with a PUT, and delivers the object. */
@@ -55,6 +61,7 @@ export abstract class TransferSession extends Session {
     to: Destination,
     label: string,
     step: (putUrl: (jobId: string) => Promise<string>) => Omit<Step, 'label'>,
+    isLast = false,
   ): Promise<Digest> {
     this.#published += 1;
     const number = this.#published;
@@ -75,6 +82,11 @@ export abstract class TransferSession extends Session {
         // A bucket cannot limit an upload, so the limit is checked again before a byte is read.
         if (digest.bytes > this.#maxOutputBytes) {
           throw new FileDiffers(`the runner has sent ${digest.bytes} bytes, more than maxOutputBytes`);
+        }
+        if (isLast) {
+          // A gateway may clear a job's staging folder when the job ends.
+          key = await this.places.keep(key, digest.bytes);
+          await this.close();
         }
         await this.places.deliver(key, digest, to, this.moving(label, 'download'));
         return digest;

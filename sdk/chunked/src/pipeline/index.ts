@@ -1,0 +1,160 @@
+/** A whole chunked encode that resumes from a folder: plan, chunks and audio, join. The caller runs the programs. */
+import { rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { readCommand } from '../command.js';
+import { NotChunkable } from '../not-chunkable.js';
+import type { StreamingFfprobe } from '../packets.js';
+import { type ChunkPlan, type ChunkRequest, planChunks } from '../plan.js';
+import { type ChunkRunner, encodeChunks, type ScheduleOptions } from '../schedule.js';
+import { audioArgv, concatList, joinArgv } from '../steps.js';
+import { verifyJoined } from '../verify.js';
+import { expectSpace, expectSuccess, flush, type StepEnd } from './disk.js';
+import { stampOf } from './stamp.js';
+import { type LoggedChunk, WorkFolder } from './work-folder.js';
+
+export { expectSuccess, type LoggedChunk, type StepEnd };
+
+export interface PipelineOrder extends ChunkRequest {
+  /** Where relative paths start, also for the programs. */
+  readonly cwd?: string | undefined;
+  /** For this encode alone. The caller removes it. */
+  readonly workDir: string;
+  /** Where the join writes: a temporary name with the output's extension. */
+  readonly output: string;
+  /** The files that filters read. A change counts as a change of the input. */
+  readonly alsoReads?: readonly string[];
+  readonly signal?: AbortSignal | undefined;
+  readonly ffprobe: StreamingFfprobe;
+  step(kind: 'audio' | 'join', argv: readonly string[], signal: AbortSignal): Promise<StepEnd>;
+  /** `stamp` changes with the command and the input. */
+  runner(plan: ChunkPlan, stamp: string): ChunkRunner<LoggedChunk>;
+  /** May throw to reject a step. */
+  checkLog?(log: string): void;
+  onPlan?(plan: ChunkPlan, reused: number): void;
+  readonly onProgress?: ScheduleOptions<LoggedChunk>['onProgress'] | undefined;
+}
+
+export interface PipelineResult {
+  readonly plan: ChunkPlan;
+  /** Chunks that earlier runs had finished. */
+  readonly reused: number;
+  /** The logs of all steps. */
+  readonly log: string;
+}
+
+/** The next run starts from the beginning. */
+export class InputChanged extends Error {
+  override readonly name = 'InputChanged';
+  readonly code = 'input_changed';
+}
+
+/** Raise it when the plan or the record changes its form. */
+const FORMAT = 1;
+/** The output's size is unknown at first, so the first check assumes at most 2 Mbit/s. The one before the join is exact. */
+const ASSUMED_BYTES_PER_SEC = 250_000;
+
+/** @throws NotChunkable, InputChanged, an Error with the code ENOSPC, and whatever the callbacks throw */
+export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResult> {
+  const { cwd = '.', chunkSec, isPreset = false, alsoReads = [] } = order;
+  const { input, container, options } = readCommand(order.argv);
+  const files = [input.replace(/^file:/, ''), ...alsoReads].map((path) => resolve(cwd, path));
+  const stamp = (): Promise<string> => stampOf([FORMAT, container, options, chunkSec, isPreset], files);
+  const folder = await WorkFolder.open(resolve(cwd, order.workDir), await stamp());
+  const expectUnchanged = async (): Promise<void> => {
+    if ((await stamp()) !== folder.stamp) throw new InputChanged(`${input} changed during the encode; run it again`);
+  };
+  try {
+    const plan = folder.found[0]?.plan ?? (await planChunks(order, order.ffprobe));
+    if (folder.found.length === 0) await folder.add({ plan });
+    return await new Pipeline(order, folder, plan, input, expectUnchanged).run();
+  } catch (error) {
+    if (error instanceof NotChunkable) await Promise.all([expectUnchanged(), expectSpace(folder.path, 0)]);
+    throw error;
+  }
+}
+
+class Pipeline {
+  readonly #stop = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #audio: string;
+
+  constructor(
+    private readonly order: PipelineOrder,
+    private readonly folder: WorkFolder,
+    private readonly plan: ChunkPlan,
+    private readonly input: string,
+    private readonly expectUnchanged: () => Promise<void>,
+  ) {
+    this.#signal = AbortSignal.any([this.#stop.signal, ...(order.signal ? [order.signal] : [])]);
+    this.#audio = `audio.${plan.audioExtension}`;
+  }
+
+  async run(): Promise<PipelineResult> {
+    const { order, folder, plan } = this;
+    const finished = folder.found.flatMap(({ chunk }) => chunk ?? []);
+    const reused = new Set(finished.map(({ index }) => index)).size;
+    const sourceBytes = plan.chunks.reduce((sum, { part }) => sum + part.bytes, 0);
+    await expectSpace(
+      folder.path,
+      Math.min(sourceBytes, plan.durationSec * ASSUMED_BYTES_PER_SEC) * (1 - reused / plan.chunks.length),
+    );
+    const runner = order.runner(plan, folder.stamp);
+    order.onPlan?.(plan, reused);
+    const both = [this.#encodeVideo(runner, finished), this.#encodeAudio()] as const;
+    const [chunks, audioLog] = await Promise.all(both).catch(async (error: unknown) => {
+      this.#stop.abort(order.signal?.reason);
+      await Promise.allSettled(both);
+      throw error;
+    });
+    const logs = [...chunks.map(({ log }) => log), audioLog, await this.#join(chunks)];
+    return { plan, reused, log: logs.join('\n') };
+  }
+
+  #encodeVideo(runner: ChunkRunner<LoggedChunk>, finished: readonly LoggedChunk[]): Promise<LoggedChunk[]> {
+    const { onProgress } = this.order;
+    const recording: ChunkRunner<LoggedChunk> = {
+      capacity: (avoid) => runner.capacity(avoid),
+      encode: async (attempt) => {
+        const chunk = await runner.encode(attempt);
+        await this.expectUnchanged();
+        this.order.checkLog?.(chunk.log);
+        await this.folder.add({ chunk });
+        return chunk;
+      },
+    };
+    return encodeChunks(this.plan, recording, { finished, signal: this.#signal, ...(onProgress && { onProgress }) });
+  }
+
+  async #encodeAudio(): Promise<string> {
+    const earlier = this.folder.found.find(({ audio }) => audio !== undefined)?.audio;
+    const argv = audioArgv(this.plan, { input: this.input, output: join(this.order.workDir, this.#audio) });
+    if (earlier !== undefined || argv === undefined) return earlier?.log ?? '';
+    const log = await this.#step('audio', argv);
+    await this.folder.add({ audio: { file: this.#audio, log } });
+    return log;
+  }
+
+  async #join(chunks: readonly LoggedChunk[]): Promise<string> {
+    const { plan, input, folder } = this;
+    const { cwd = '.', workDir, output, ffprobe } = this.order;
+    const [list, audio, path] = [join(workDir, 'list.txt'), join(workDir, this.#audio), resolve(cwd, output)];
+    let bytes = 0;
+    for (const { file } of chunks) bytes += (await stat(join(folder.path, file))).size;
+    // An interrupted join must not take the space of this one.
+    await rm(path, { force: true });
+    await expectSpace(dirname(path), bytes);
+    await writeFile(resolve(cwd, list), concatList(plan, chunks));
+    const log = await this.#step('join', joinArgv(plan, { input, list, audio, output }));
+    await Promise.all([verifyJoined(plan, output, ffprobe), flush(path)]);
+    return log;
+  }
+
+  async #step(kind: 'audio' | 'join', argv: readonly string[]): Promise<string> {
+    const end = await this.order.step(kind, argv, this.#signal);
+    this.#signal.throwIfAborted();
+    expectSuccess(`the ${kind} step`, end);
+    await this.expectUnchanged();
+    this.order.checkLog?.(end.stderrTail);
+    return end.stderrTail;
+  }
+}

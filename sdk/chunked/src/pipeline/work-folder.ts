@@ -1,0 +1,68 @@
+/** What an encode has finished, as lines of JSON. A file is flushed before its line, and a torn line is ignored. */
+import { appendFile, mkdir, readFile, rm, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import type { ChunkPlan } from '../plan.js';
+import type { FinishedChunk } from '../results.js';
+import { flush } from './disk.js';
+
+export interface LoggedChunk extends FinishedChunk {
+  /** The end of ffmpeg's log. */
+  readonly log: string;
+}
+
+interface Entry {
+  readonly plan?: ChunkPlan;
+  readonly chunk?: LoggedChunk;
+  readonly audio?: { readonly file: string; readonly log: string };
+}
+
+type Line = Entry & { readonly stamp: string; readonly bytes?: number };
+
+const RECORD = 'finished.jsonl';
+
+export class WorkFolder {
+  /** The entries of earlier runs whose files are intact. */
+  readonly found: Entry[] = [];
+  #last: Promise<unknown> = Promise.resolve();
+
+  private constructor(
+    readonly path: string,
+    readonly stamp: string,
+  ) {}
+
+  /** Removes the results of another stamp. Files that it has not recorded stay. */
+  static async open(path: string, stamp: string): Promise<WorkFolder> {
+    await mkdir(path, { recursive: true });
+    const folder = new WorkFolder(path, stamp);
+    const text = await readFile(join(path, RECORD), { encoding: 'utf8', flag: 'a+' });
+    for (const line of text.split('\n').flatMap(parsed)) {
+      const file = folder.#fileOf(line);
+      const bytes = file && (await stat(file).catch(() => undefined))?.size;
+      if (line.stamp === stamp && bytes === line.bytes) folder.found.push(line);
+      else if (line.stamp !== stamp && file !== undefined) await rm(file, { force: true });
+    }
+    if (folder.found.length === 0) await rm(join(path, RECORD));
+    return folder;
+  }
+
+  async add(entry: Entry): Promise<void> {
+    const file = this.#fileOf(entry);
+    const line = JSON.stringify({ ...entry, stamp: this.stamp, bytes: file && (await flush(file)) });
+    const written = this.#last.then(() => appendFile(join(this.path, RECORD), `\n${line}`, { flush: true }));
+    this.#last = written.catch(() => undefined);
+    await written;
+  }
+
+  #fileOf({ chunk, audio }: Entry): string | undefined {
+    const { file } = chunk ?? audio ?? {};
+    return file && join(this.path, basename(file));
+  }
+}
+
+function parsed(line: string): Line[] {
+  try {
+    return [JSON.parse(line) as Line];
+  } catch {
+    return [];
+  }
+}

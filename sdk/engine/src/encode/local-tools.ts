@@ -1,0 +1,53 @@
+/** ffmpeg and ffprobe on the host that has the input. They plan, cut, verify and join. */
+import { spawn } from 'node:child_process';
+import type { StepEnd } from '@reelhost/chunked/pipeline';
+import { Refused } from '../errors.js';
+
+/** Each resolves when its program has ended, also after an abort. */
+export interface LocalTools {
+  ffmpeg(argv: readonly string[], signal?: AbortSignal): Promise<StepEnd>;
+  ffprobe(argv: readonly string[], onStdout: (text: string) => void, signal?: AbortSignal): Promise<StepEnd>;
+}
+
+/** A local program is not installed. */
+export class ToolMissing extends Refused {}
+
+const MAX_LOG_LENGTH = 64 * 1024;
+
+/** Runs these programs without a sandbox. Default: `REELHOST_FFMPEG` and `REELHOST_FFPROBE`, or those on the PATH. */
+export function localTools(options: { ffmpeg?: string; ffprobe?: string; cwd?: string | undefined } = {}): LocalTools {
+  const {
+    ffmpeg = process.env['REELHOST_FFMPEG'] || 'ffmpeg',
+    ffprobe = process.env['REELHOST_FFPROBE'] || 'ffprobe',
+    cwd,
+  } = options;
+  const run = (
+    program: string,
+    argv: readonly string[],
+    onStdout: (text: string) => void,
+    signal?: AbortSignal,
+  ): Promise<StepEnd> =>
+    new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const child = spawn(program, argv, { cwd, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
+      let stderrTail = '';
+      child.on('error', (error: NodeJS.ErrnoException) => {
+        if (!signal?.aborted)
+          reject(error.code === 'ENOENT' ? new ToolMissing(`${program} is not installed on this host`) : error);
+      });
+      child.stdout.setEncoding('utf8').on('data', onStdout);
+      child.stderr.setEncoding('utf8').on('data', (text: string) => {
+        stderrTail = (stderrTail + text).slice(-MAX_LOG_LENGTH);
+      });
+      child.on('close', (exitCode, killedBy) => {
+        // A killed program says nothing about the input, so it must not cause a fallback.
+        if (exitCode === null || signal?.aborted)
+          reject(signal?.reason ?? new Error(`${program} was ended by ${killedBy}`));
+        else resolve({ exitCode, stderrTail });
+      });
+    });
+  return {
+    ffmpeg: (argv, signal) => run(ffmpeg, argv, () => undefined, signal),
+    ffprobe: (argv, onStdout, signal) => run(ffprobe, argv, onStdout, signal),
+  };
+}

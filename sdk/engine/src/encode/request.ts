@@ -1,0 +1,50 @@
+/** The arguments and the result of `engine.encode`. */
+import type { Notice } from '@reelhost/media';
+import type { GroupOptions } from './job-group.js';
+import type { LocalTools } from './local-tools.js';
+
+/** A preset of `reelhost run`. It replaces an existing output. */
+export interface PresetRequest {
+  readonly preset: string;
+  readonly input: string;
+  readonly output: string;
+  readonly allowDamaged?: boolean;
+}
+
+/** A preset, or an ffmpeg command with local paths. A command needs `-y` to replace an output. */
+export type EncodeRequest = PresetRequest | { readonly argv: readonly string[] };
+
+export interface EncodeProgress {
+  /** From 0 to 1. */
+  readonly share: number;
+  readonly finished: number;
+  /** 1 for an encode in one piece. */
+  readonly chunks: number;
+}
+
+/** All have defaults. */
+export interface EncodeOptions extends GroupOptions {
+  /** The length of a chunk, from 1. Default: 60 for a preset on an input over ten minutes, otherwise `'off'`. */
+  readonly chunkSec?: number | 'off' | undefined;
+  /** Finished chunks stay in a subfolder of it until the output is complete, so that the same call resumes. Default: none stay. */
+  readonly workDir?: string;
+  /** Only chunks need them. Default: `localTools({ cwd })`. */
+  readonly tools?: LocalTools;
+  /** Redirects an output. Whatever is at the returned path is replaced. */
+  readonly placeOutput?: (path: string) => string;
+  readonly onProgress?: (progress: EncodeProgress) => void;
+  /** Hears at once why the encode runs in one piece. */
+  readonly onFallback?: (why: string) => void;
+}
+
+export interface EncodeResult {
+  /** Absolute paths. */
+  readonly outputs: readonly string[];
+  readonly notices: readonly Notice[];
+  /** The end of ffmpeg's log, for a command in one piece. */
+  readonly log: string;
+  /** 1 for an encode in one piece. */
+  readonly chunks: number;
+  /** Why it ran in one piece, although chunks were wanted. */
+  readonly fallback?: string;
+}

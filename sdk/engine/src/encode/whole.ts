@@ -1,0 +1,84 @@
+/** Runs a command or a preset in one job: stage its inputs, encode, publish its outputs. */
+import { statSync } from 'node:fs';
+import { basename } from 'node:path';
+import { MediaError, PRESETS } from '@reelhost/media';
+import type { SessionEvent } from '../context.js';
+import { MediaRejected, Refused } from '../errors.js';
+import type { MediaSession } from '../media-session.js';
+import { type Fleet, JobGroup } from './job-group.js';
+import { requirementsOf, SessionNames } from './remote-command.js';
+import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
+
+/** A request that can go to the fleet. */
+export interface WholeEncode {
+  readonly names: SessionNames;
+  readonly requires: Readonly<Record<string, readonly string[]>>;
+  run(session: MediaSession): Promise<Pick<EncodeResult, 'log' | 'notices'>>;
+}
+
+const ENCODE = 'ffmpeg';
+
+/** Refuses what would fail or destroy a file, before anything is uploaded. @throws Refused, MediaRejected */
+export function prepareWhole(request: EncodeRequest, { cwd, placeOutput }: EncodeOptions): WholeEncode {
+  const names = new SessionNames(cwd);
+  const whole = translate(request, names);
+  const mayReplace = 'preset' in request || request.argv.includes('-y') || placeOutput !== undefined;
+  const inputs = [...names.inputs.values()].map((path) => statSync(path));
+  for (const path of names.outputs.values()) {
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found === undefined) continue;
+    if (inputs.some(({ dev, ino }) => dev === found.dev && ino === found.ino))
+      throw new Refused(`the output ${path} is also an input`);
+    if (!found.isFile()) throw new Refused(`the output ${path} is not a file`);
+    if (!mayReplace) throw new Refused(`${path} exists; add -y to replace it`);
+  }
+  return whole;
+}
+
+function translate(request: EncodeRequest, names: SessionNames): WholeEncode {
+  if ('argv' in request) {
+    const argv = names.command(request.argv);
+    const run: WholeEncode['run'] = async (session) => ({
+      log: await session.ffmpeg(argv, { label: ENCODE }),
+      notices: [],
+    });
+    return { names, requires: requirementsOf(argv), run };
+  }
+  const { preset, allowDamaged = false } = request;
+  const { encoders } = PRESETS.find(({ name }) => name === preset) ?? {};
+  if (encoders === undefined) {
+    const known = PRESETS.map(({ name }) => name).join(', ');
+    throw new MediaRejected(new MediaError('unknown_preset', `there is no preset "${preset}"; there are: ${known}`));
+  }
+  const [input, output] = [names.input(request.input), names.output(request.output)];
+  const options = { allowDamaged, inputName: basename(request.input), label: ENCODE };
+  const run: WholeEncode['run'] = async (session) => ({
+    log: '',
+    notices: (await session.preset(preset, input, output, options)).notices,
+  });
+  return { names, requires: { encoders }, run };
+}
+
+export async function encodeWhole(
+  fleet: Fleet,
+  { names, requires, run }: WholeEncode,
+  options: EncodeOptions,
+): Promise<EncodeResult> {
+  const { onProgress, placeOutput = (path: string) => path } = options;
+  const outputs = [...names.outputs].map(([name, path]) => ({ name, path: placeOutput(path) }));
+  const [title = ENCODE] = [...names.inputs.values(), ...names.outputs.values()];
+  const onEvent = (event: SessionEvent): void => {
+    if (event.type !== 'progress' || event.label !== ENCODE || event.percent === undefined) return;
+    onProgress?.({ share: event.percent / 100, finished: 0, chunks: 1 });
+  };
+  const work: WholeEncode['run'] = async (session) => {
+    for (const [name, path] of names.inputs) await session.stage(path, name, { label: `stage ${basename(path)}` });
+    const result = await run(session);
+    for (const output of outputs)
+      await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
+    return result;
+  };
+  const result = await new JobGroup(fleet, basename(title), options).run(undefined, work, { requires, onEvent });
+  onProgress?.({ share: 1, finished: 1, chunks: 1 });
+  return { ...result, outputs: outputs.map(({ path }) => path), chunks: 1 };
+}
