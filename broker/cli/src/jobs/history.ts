@@ -33,6 +33,8 @@ export interface OpEntry {
   /** Why it failed. */
   readonly reason: string | null;
   readonly progress: Progress | null;
+  /** The code or exception class of its last error. */
+  readonly errorType?: string | undefined;
   /** Only while it waits. */
   readonly waiting?: Waiting | undefined;
 }
@@ -231,6 +233,7 @@ function opOf(job: Fields): OpEntry {
     startedAt: timeOf(job['started_at']),
     endedAt: timeOf(job['completed_at']),
     reason,
+    errorType: textOf(fieldsOf(listOf(job['errors'])[0])['type']) ?? undefined,
     waiting: waitingOf(job['waiting']),
     progress:
       job['progress'] === undefined

@@ -22,10 +22,12 @@ export function withoutHost(job: JobEntry): JobEntry {
 }
 
 /** The state, with what it waits for, how far it is, or why it failed. */
-export function stateText({ state, reason, progress, waiting }: OpEntry): string {
+export function stateText({ state, reason, errorType = '', progress, waiting }: OpEntry): string {
   if (state === 'waiting' && waiting) return waitText(waiting);
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
-  return reason === null ? state : `${state}: ${withShortIds(reason)}`;
+  // The message of an exception, such as Python's KeyError, may say little without its class.
+  const kind = /^[A-Z]/.test(errorType) && !reason?.startsWith(errorType) ? `${errorType}: ` : '';
+  return reason === null ? state : `${state}: ${kind}${withShortIds(reason)}`;
 }
 
 /** Without the time that it waited for others. */

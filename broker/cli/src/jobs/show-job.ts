@@ -71,6 +71,12 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   section('traceback', textOf(details?.error?.['traceback']));
   if (isWhole || job.state === 'failed')
     section('standard output', textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']));
+  const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
+  for (const [at, { stdout, stderr }] of iterations.entries()) {
+    if (!isWhole && at < iterations.length - 1) continue;
+    section(`iteration ${at + 1}, standard output`, textOf(stdout));
+    section(`iteration ${at + 1}, standard error`, textOf(stderr));
+  }
   const logged = lines.map(logLine).join('\n');
   section('log', logged);
   for (const [at, op] of job.ops.entries()) {
@@ -79,7 +85,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const isShown = lines.length > 0 && logged.includes(stderr?.trim().split('\n').at(-1) ?? '');
     if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
   }
-  if (isWhole && lines.length === 0 && !ofOps.some((op) => op?.stderr)) print('', 'no program of it has left a log');
+  if (isWhole && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
+    print('', 'no program of it has left a log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
   if (details !== undefined && job.from === 'local') {
@@ -123,7 +130,7 @@ function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] 
     after: job.after.map((id) => shortId({ id })).join(' '),
     uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
-    result: job.resultJson && (job.task === LOCAL_RUN_TASK ? brief(JSON.parse(job.resultJson)) : job.resultJson),
+    result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
     error: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
     details: error?.['details'] !== undefined && brief(error['details']),
   };

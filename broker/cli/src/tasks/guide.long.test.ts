@@ -39,6 +39,7 @@ it.runIf(requires('python', 'system-ffmpeg', 'program:tar'))(
     expect(out).toMatch(/result +\{"silentSeconds":\[1,2\]\}/);
     expect(out).toMatch(/Traceback.*pauses\.py.*FileNotFoundError/s);
     expect(out).toMatch(/nightly +pack +30 3 \* \* \* Europe\/Berlin/);
+    expect(out).toContain('failed: FileNotFoundError: ');
     expect(err).toContain('dependency_failed');
     expect((await user.run('jobs', /^job (\w+)/m.exec(out)[1])).out).toContain('2 of 4 seconds are silent');
 

@@ -63,7 +63,9 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
     if (absent.some(isNew)) continue;
     const declared = parts.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
     const names = [...new Set([...served.keys(), ...declared])].filter((name) => !INTERNAL.test(name)).sort();
-    const advice = declared.includes(task) ? 'see: reelhost status' : adviceFor(task, names);
+    const late = `not connected: ${absent.map(({ name }) => name).join(', ')} (see: reelhost status)`;
+    const guess = isLoading && (declared.includes(task) || names.length === 0) ? [] : [adviceFor(task, names)];
+    const advice = [...(isLoading ? [late] : []), ...guess].join('; ');
     const warning = `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`;
     return { warning, isUnknown: !isLoading, required: [] };
   }
