@@ -62,6 +62,8 @@ export type WorkEvent =
   | { readonly kind: 'brokerWedged'; readonly isFull: boolean }
   /** Free bytes while they are below the host's reserve, else null. */
   | { readonly kind: 'spaceChanged'; readonly lowSpace: number | null }
+  /** A job holds the whole host or waits for it, or none does any more. */
+  | { readonly kind: 'hostChanged'; readonly isHostTaken: boolean }
   | { readonly kind: 'runtimesChanged'; readonly runtimes: readonly RegisteredRuntime[] }
   | { readonly kind: 'brokerProbed'; readonly jobId: string; readonly epoch: number; readonly alive: boolean }
   | { readonly kind: 'sessionOpened'; readonly ref: SessionRef; readonly dir: string }

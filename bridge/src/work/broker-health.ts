@@ -7,10 +7,15 @@ import { PASSING, within } from './broker-replies.js';
 const PROBE_TIMEOUT_MS = 4_000;
 
 /** `full`: it cannot write its journal. `lowSpace`: its free bytes while they are below the reserve, else null. */
-export type BrokerHealth = { readonly state: 'alive' | 'full' | 'silent'; readonly lowSpace: number | null };
+export type BrokerHealth = {
+  readonly state: 'alive' | 'full' | 'silent';
+  readonly lowSpace: number | null;
+  readonly isHostTaken?: boolean;
+};
 
 /** An older broker may lack each of them. */
 type Stats = {
+  readonly host_taken?: boolean;
   readonly journal?: { readonly degraded?: unknown } | null;
   readonly space?: { readonly low?: boolean; readonly free_bytes?: number } | null;
 };
@@ -21,9 +26,10 @@ export type Inspected = { readonly session_id: string; readonly labels?: { reado
 export async function probeBroker(client: BrokerClient | null): Promise<BrokerHealth> {
   if (client === null || !client.isConnected) return { state: 'silent', lowSpace: null };
   try {
-    const { journal, space } = ((await within(client.inspect('stats'), PROBE_TIMEOUT_MS)).data ?? {}) as Stats;
+    const { journal, space, host_taken } = ((await within(client.inspect('stats'), PROBE_TIMEOUT_MS)).data ??
+      {}) as Stats;
     const lowSpace = space?.low === true ? (space.free_bytes ?? 0) : null;
-    return { state: journal?.degraded == null ? 'alive' : 'full', lowSpace };
+    return { state: journal?.degraded == null ? 'alive' : 'full', lowSpace, isHostTaken: host_taken === true };
   } catch (error) {
     const isAlive = error instanceof BrokerError && !PASSING.has(error.code);
     return { state: isAlive ? 'alive' : 'silent', lowSpace: null };

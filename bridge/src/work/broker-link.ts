@@ -59,6 +59,7 @@ export class BrokerLink {
   #client: BrokerClient | null = null;
   #isStopped = false;
   #isReady = false;
+  #isHostTaken = false;
   #lowSpace: number | null = null;
   #probing: Promise<BrokerHealth> | null = null;
   #timer: NodeJS.Timeout | null = null;
@@ -184,7 +185,11 @@ export class BrokerLink {
     this.#probing ??= probeBroker(this.#client).finally(() => {
       this.#probing = null;
     });
-    const { state, lowSpace } = await this.#probing;
+    const { state, lowSpace, isHostTaken } = await this.#probing;
+    if (isHostTaken !== undefined && isHostTaken !== this.#isHostTaken) {
+      this.#isHostTaken = isHostTaken;
+      this.options.emit({ kind: 'hostChanged', isHostTaken });
+    }
     if (state !== 'silent' && lowSpace !== this.#lowSpace) {
       this.#lowSpace = lowSpace;
       this.options.emit({ kind: 'spaceChanged', lowSpace });

@@ -164,6 +164,9 @@ function statsText(core: Core): string {
     connections: core.peers.size,
     runtimes,
     in_flight: inFlight,
+    host_taken:
+      core.claims.some(({ needs }) => needs.exclusive) ||
+      [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),
     sessions_open: core.sessions.size,
     counters: core.counters,
     limits: Object.fromEntries([...LIMIT_KEYS].map(([name, key]) => [name, core.settings[key]])),

@@ -63,7 +63,9 @@ describe('resources', () => {
     const later = h.submit('t');
     h.ask('cancel', { job_id: first });
     expect(h.job(later).waiting).toMatchObject({ reason: 'host', jobs: [whole] });
-    expect([h.started(), h.finish(first), h.finish(whole)]).toEqual([[first], [whole], [later]]);
+    expect([h.started(), h.stats.host_taken]).toEqual([[first], true]);
+    expect([h.finish(first), h.stats.host_taken]).toEqual([[whole], true]);
+    expect([h.finish(whole), h.stats.host_taken]).toEqual([[later], false]);
   });
 
   it('are not kept from a job by prefetched ones that fill its slot', () => {

@@ -62,6 +62,9 @@ function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void 
       log(turn, 'error', input.isFull ? 'broker.full' : 'broker.wedged');
       state.broker = input.isFull ? 'full' : 'wedged';
       return;
+    case 'hostChanged':
+      // Heartbeats keep the claim of a benchmark that waits for the host.
+      return;
     case 'spaceChanged':
       state.isLowOnSpace = input.lowSpace !== null;
       return;

@@ -481,6 +481,17 @@ describe('ops', () => {
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
   });
 
+  it('while another job needs the whole host, new jobs are rejected and held jobs continue', () => {
+    const rig = new Rig({ slots: 2 }).connected().held().running('op-1').mark();
+    rig.input({ kind: 'hostChanged', isHostTaken: true });
+    expect(statusOf(rig.state, rig.now)).toMatchObject({ healthy: true, freeSlots: 0 });
+    rig.assign({ jobId: `${JOB}1` }, 'assign-9');
+    expect(rig.of('reject')).toMatchObject([{ id: 'assign-9', payload: { reason: 'busy' } }]);
+    rig.input({ kind: 'hostChanged', isHostTaken: false }).settled('op-1');
+    expect(rig.of('op.response')).toMatchObject([{ payload: { ok: true } }]);
+    expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
+  });
+
   it('an op of a job that is not held is not run', () => {
     const rig = new Rig().connected().op('op-1');
     expect(rig.did('openSession')).toEqual([]);

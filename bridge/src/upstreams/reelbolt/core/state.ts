@@ -237,6 +237,7 @@ export class BridgeState {
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
   /** Free bytes on the disk of the state directory while they are below the host's reserve, else null. */
   lowSpace: number | null = null;
+  isHostTaken = false;
   capabilities = NO_CAPABILITIES;
   /** Those in the last `hello`, to compare them with the present ones. */
   declared = NO_CAPABILITIES;

@@ -81,6 +81,9 @@ function apply(turn: Turn, input: Input): void {
       log(turn, 'error', input.isFull ? 'broker.full' : 'broker.wedged');
       state.broker = input.isFull ? 'full' : 'wedged';
       return;
+    case 'hostChanged':
+      state.isHostTaken = input.isHostTaken;
+      return;
     case 'spaceChanged':
       if ((input.lowSpace === null) !== (state.lowSpace === null)) {
         log(turn, 'warn', input.lowSpace === null ? 'space.enough' : 'space.low', { freeBytes: input.lowSpace });

@@ -119,6 +119,7 @@ export function stopReasonOf(state: BridgeState): Refusal | null {
   }
   if (state.lowSpace !== null) return { reason: 'busy', message: lowSpaceText(state.lowSpace) };
   if (state.broker !== 'ready') return { reason: 'busy', message: 'the local broker is not available' };
+  if (state.isHostTaken) return { reason: 'busy', message: 'another job needs the whole host' };
   return null;
 }
 
