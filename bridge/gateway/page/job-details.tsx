@@ -4,6 +4,7 @@ import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { FailureDetail, JobSummary } from '../src/core/history.ts';
 import { Act } from './act.tsx';
 import { read } from './calls.ts';
+import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
 import { reasonOf, stateOf } from './words.ts';
 
@@ -26,15 +27,16 @@ export function WithJobDetails({ children }: { children: ComponentChildren }): J
 
 export function JobName({ job }: { job: Named }): JSX.Element {
   const open = useContext(OpenJob);
+  const { part } = membershipOf(job) ?? {};
   return (
-    <>
+    <div class={part === undefined ? '' : 'member'}>
       <button type="button" class="link" aria-label={`Details: ${titleOf(job)}`} onClick={() => open(job)}>
-        {titleOf(job)}
+        {part ?? titleOf(job)}
       </button>
       <small title={job.id}>
         {job.id.slice(0, 8)} {job.jobType}
       </small>
-    </>
+    </div>
   );
 }
 

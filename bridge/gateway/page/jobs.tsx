@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { JobPage } from '../src/core/history.ts';
 import { read } from './calls.ts';
+import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
 import { usePolled } from './polling.ts';
 import { Cell, List } from './table.tsx';
@@ -25,6 +26,7 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
   return (
     <List
       title="Jobs"
+      groups={grouped}
       part={{ total: 0, list: value?.jobs ?? [] }}
       empty={value === undefined ? 'Loading …' : none}
       heads={{ Job: '27%', Runner: '15%', State: '10%', Reason: '33%', Age: '7%', '': '8%' }}

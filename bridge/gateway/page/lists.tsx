@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import type { Failure, Machine, Part, QueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';
+import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
 import { Cell, List } from './table.tsx';
 import { advice, age, count, doing, pace, STATES } from './words.ts';
@@ -10,6 +11,7 @@ export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.El
   return (
     <List
       title="Running"
+      groups={grouped}
       part={part}
       empty="No job is running."
       heads={{ Job: '27%', Runner: '15%', Activity: '17%', Progress: '26%', Since: '7%', '': '8%' }}
@@ -173,6 +175,7 @@ export function Failures({ part, now }: { part: Part<Failure>; now: number }): J
   return (
     <List
       title="Recent failures"
+      groups={grouped}
       part={part}
       empty="Nothing has failed."
       heads={{ Job: '27%', Runner: '15%', Reason: '50%', Ago: '8%' }}

@@ -1,6 +1,7 @@
 /** The table that every list of the dashboard uses. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { Part } from '../src/core/fleet.ts';
+import type { Group } from './groups.ts';
 
 export function List<T>({
   title,
@@ -8,6 +9,7 @@ export function List<T>({
   empty,
   heads,
   row,
+  groups,
   children,
 }: {
   title: string;
@@ -16,10 +18,20 @@ export function List<T>({
   /** Names of the columns, with their widths. They are fixed, so that nothing jumps when the rows change. */
   heads: Readonly<Record<string, string>>;
   row: (one: T) => ComponentChildren;
+  /** Puts rows under headings. */
+  groups?: (list: readonly T[]) => readonly Group<T>[];
   /** Controls above the table. */
   children?: ComponentChildren;
 }): JSX.Element {
   const { total, list } = part;
+  const rowsOf = (group: Group<T>): ComponentChildren[] => [
+    group.title !== undefined && (
+      <tr key={group.key} class="group">
+        <th colSpan={Object.keys(heads).length}>{group.title}</th>
+      </tr>
+    ),
+    ...group.rows.map(row),
+  ];
   return (
     <section aria-label={title}>
       <h2>
@@ -39,7 +51,7 @@ export function List<T>({
               ))}
             </tr>
           </thead>
-          <tbody>{list.map(row)}</tbody>
+          <tbody>{groups?.(list).flatMap(rowsOf).filter(Boolean) ?? list.map(row)}</tbody>
         </table>
       )}
     </section>

@@ -1,0 +1,34 @@
+/** Jobs belong together if their executions are `GROUP:…` and their names `TITLE / PART`, with the same group and title. */
+
+export interface Member {
+  readonly name: string | null;
+  readonly executionId: string;
+}
+
+export interface Group<T> {
+  readonly key: string;
+  /** Undefined for a job of its own. */
+  readonly title: string | undefined;
+  readonly rows: T[];
+}
+
+const SEPARATOR = ' / ';
+
+export function membershipOf({ name, executionId }: Member): { key: string; title: string; part: string } | undefined {
+  const [colon, slash] = [executionId.lastIndexOf(':'), name?.lastIndexOf(SEPARATOR) ?? -1];
+  if (name === null || colon <= 0 || slash <= 0) return undefined;
+  const title = name.slice(0, slash);
+  return { key: `${executionId.slice(0, colon)}\n${title}`, title, part: name.slice(slash + SEPARATOR.length) };
+}
+
+/** Each group stands where its first row stood. */
+export function grouped<T extends Member>(rows: readonly T[]): Group<T>[] {
+  const groups = new Map<string, Group<T>>();
+  for (const [at, row] of rows.entries()) {
+    const { key = String(at), title } = membershipOf(row) ?? {};
+    const group = groups.get(key) ?? { key, title, rows: [] };
+    groups.set(key, group);
+    group.rows.push(row);
+  }
+  return [...groups.values()];
+}
