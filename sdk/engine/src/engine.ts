@@ -98,6 +98,7 @@ export class Engine {
     return {
       api: this.#api,
       files: this.files,
+      warn: (text) => this.#warn(text),
       media: (work, options) => this.media(work, options),
       route: (options, patience) => {
         const { order, mayMove } = this.#context(options, {

@@ -46,6 +46,7 @@ export interface Failure {
   readonly op?: string | undefined;
 }
 
+export const ABANDONED = 'the gateway did not hear from this program for too long';
 const MAX_TEXT_LENGTH = 256;
 const MAX_MESSAGE_LENGTH = 1_000;
 
@@ -94,7 +95,7 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
   // An idle session gives its place to others. Its owner did not ask for that.
   if (why === 'idle_timeout') return new JobLost('it was idle for too long');
-  if (why === 'abandoned') return new JobLost('the gateway did not hear from this program for too long');
+  if (why === 'abandoned') return new JobLost(ABANDONED);
   return new Cancelled(`the work was stopped: ${String(why ?? reason ?? message ?? 'its session was closed')}`);
 }
 

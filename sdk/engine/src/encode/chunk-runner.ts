@@ -9,6 +9,7 @@ import {
   type ChunkRunner,
   cutArgv,
   encodeArgv,
+  frameCount,
   NotChunkable,
   type StreamingFfprobe,
   verifyChunk,
@@ -140,7 +141,13 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
     };
     let host = '';
     const onEvent = (event: SessionEvent): void => {
-      if (event.type === 'progress' && event.label === ENCODE) attempt.onProgress((event.percent ?? 0) / 100);
+      if (event.type === 'progress' && event.label === ENCODE) {
+        // A runner cannot tell the length of a trimmed output, so it reports frames and no percentage.
+        const frames = Number(/\bframe (\d+)/.exec(event.detail ?? '')?.[1] ?? 0);
+        attempt.onProgress(
+          event.percent === undefined ? Math.min(1, frames / frameCount(plan, chunk)) : event.percent / 100,
+        );
+      }
       if (event.type !== 'opened') return;
       host = event.runnerId ?? '';
       attempt.onStart(host);

@@ -4,10 +4,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { SessionEvent } from '../context.js';
-import { GatewayAway, StoreFailed } from '../errors.js';
+import { GatewayAway, SessionLost, StoreFailed } from '../errors.js';
 import { type FileStore, removeAll } from '../file-store.js';
 import type { GatewayApi, Json, Patience } from '../gateway-api.js';
-import { cancelJob } from '../job.js';
+import { ABANDONED, cancelJob } from '../job.js';
 import { ABANDON_AFTER_SEC } from '../keepalive.js';
 import type { MediaSession } from '../media-session.js';
 import type { Route } from '../routing.js';
@@ -17,6 +17,7 @@ import type { WorkOptions } from '../work-options.js';
 export interface Fleet {
   readonly api: GatewayApi;
   readonly files: FileStore;
+  warn(text: string): void;
   media<T>(work: (session: MediaSession) => Promise<T>, options: WorkOptions): Promise<T>;
   route(options: WorkOptions, patience: Patience): Promise<Route>;
 }
@@ -33,8 +34,13 @@ export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'stepId'
 
 const FIRST_ANSWER_WITHIN_MS = 600_000;
 const MAX_TITLE_LENGTH = 200;
-/** When a host wakes from sleep, all deadlines have passed and the network is still down. */
-const MAX_TRIES = 3;
+const MAX_TRIES = 8;
+
+/** When a host wakes, all deadlines have passed, its jobs are abandoned, and the network is still down. */
+function maySleepExplain(error: unknown): error is Error {
+  if (error instanceof SessionLost) return error.message.endsWith(ABANDONED);
+  return error instanceof GatewayAway || (error instanceof StoreFailed && error.status === undefined);
+}
 
 export class JobGroup {
   readonly #id: string;
@@ -73,15 +79,16 @@ export class JobGroup {
     const name = part === undefined ? title : `${title} / ${part}`;
     const onEvent = (event: SessionEvent): void => {
       own.onEvent?.(event);
-      this.options.onEvent?.(event, part ?? title);
+      if (this.options.onEvent !== undefined) this.options.onEvent(event, part ?? title);
+      // A program that listens to nothing would seem to hang.
+      else if (event.type === 'waiting' && !event.why.includes('busy')) this.fleet.warn(`the work waits: ${event.why}`);
     };
     for (let tries = 1; ; tries += 1) {
       const executionId = `${this.#id}:${randomUUID()}`;
       try {
         return await this.fleet.media(work, this.optionsFor({ ...own, name, executionId, onEvent }));
       } catch (error) {
-        const mayPass = error instanceof GatewayAway || (error instanceof StoreFailed && error.status === undefined);
-        if (!mayPass || tries === MAX_TRIES) throw error;
+        if (!maySleepExplain(error) || tries === MAX_TRIES) throw error;
         onEvent({ type: 'lost', why: error.message });
       }
     }
