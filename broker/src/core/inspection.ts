@@ -20,6 +20,7 @@ import { spaceView } from './new-work.js';
 import { runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
+import { takenSlots } from './sharing/coordinators.js';
 import { resourcesView, waitingView } from './sharing/waiting.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 
@@ -147,7 +148,7 @@ function statsText(core: Core): string {
   let inFlight = 0;
   let runtimes = 0;
   for (const peer of core.peers.values()) {
-    inFlight += peer.inFlight;
+    inFlight += takenSlots(core, peer);
     if (peer.mode === 'worker' || peer.mode === 'embedded') runtimes++;
   }
   const { durability, finished, ...journal } = core.world.facts();

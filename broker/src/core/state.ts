@@ -63,6 +63,8 @@ export class Core {
   readonly executions = new Map<string, Execution>();
   /** By execution id. */
   readonly holds = new Map<string, Hold>();
+  /** The executions that only wait for other jobs. */
+  readonly coordinators = new Set<Execution>();
   /** What waiting jobs kept from later ones in the last round of dispatching. */
   claims: { readonly job: Job; readonly needs: Needs }[] = [];
   policy: Policy;

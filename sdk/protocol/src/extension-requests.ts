@@ -144,6 +144,7 @@ export function readProgress(value: JsonValue | undefined): ProgressReport | str
     progress.detail = detail;
   }
   if (value['held'] === true) progress.held = true;
+  if (value['coordinating'] === true) progress.coordinating = true;
   return progress;
 }
 

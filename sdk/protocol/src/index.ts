@@ -50,7 +50,7 @@ export {
   usesFault,
 } from './host-policy.js';
 export type { DemandView, HolderView, ResourcesView, WaiterView, WaitingView } from './inspection-views.js';
-export { isJobId, occurrenceJobId, submissionJobId } from './job-ids.js';
+export { isJobId, occurrenceJobId, partsQueue, submissionJobId, wholeOfQueue } from './job-ids.js';
 export { sameJson } from './json/equality.js';
 export {
   type Encodable,

@@ -24,3 +24,15 @@ export function occurrenceJobId(scheduleId: string, dueMs: number): string {
 export function isJobId(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{32}$/.test(value) && value !== ALL_ZERO;
 }
+
+const PARTS = 'part-of:';
+
+/** The queue for the parts of a job. They wait at its place, so begun work ends before later work begins. */
+export function partsQueue(jobId: string): string {
+  return `${PARTS}${jobId}`;
+}
+
+/** The id of the job whose parts are in this queue; undefined for any other queue. */
+export function wholeOfQueue(queue: string): string | undefined {
+  return queue.startsWith(PARTS) ? queue.slice(PARTS.length) : undefined;
+}

@@ -120,6 +120,8 @@ export interface ProgressReport {
   readonly detail?: string;
   /** The work stands still, so its time limit waits until a report without this. */
   readonly held?: boolean;
+  /** From now on the job only waits for other jobs, and frees its slot and resources. Repeat it every few seconds. */
+  readonly coordinating?: boolean;
 }
 
 interface ExecutionRef {

@@ -227,6 +227,8 @@ export class ExecutorRuns {
   #sendProgress(order: Execute, report: ProgressReport): void {
     if (!this.limits.extension || !this.#outlet.mayReport()) return;
     const { reservation_id, execution_id } = order;
+    if (report.coordinating === true && order.session_id === undefined)
+      this.perform(this.table.coordinates(execution_id));
     const progress = report as unknown as JsonObject;
     this.#outlet.send(encode('progress', this.#outlet.requestId(), { reservation_id, execution_id, progress }));
   }

@@ -141,6 +141,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     this.state = 'stopping';
     tasks.clear();
     if (this.#link.phase === 'up') this.#sendTaskKeys('unregister_tasks', withdrawn);
+    this.#runs.perform(table.stopCoordinators());
     // Only the end of this process can end a stuck handler, so nothing waits for one.
     await this.#until(() => table.unfinished === stuck.size, graceMs);
     interrupt();

@@ -171,13 +171,14 @@ export class Run {
 
   #noteProgress(report: ProgressReport): void {
     if (this.#ended) return;
-    const { stage, percent, detail, held } = report;
+    const { stage, percent, detail, held, coordinating } = report;
     this.#hold(held === true);
     this.#progress = {
       stage: String(stage).slice(0, 200),
       ...(percent === undefined || Number.isNaN(percent) ? {} : { percent: Math.min(100, Math.max(0, percent)) }),
       ...(detail === undefined ? {} : { detail: String(detail).slice(0, 1_000) }),
       ...(held === true && { held }),
+      ...(coordinating === true && { coordinating }),
     };
     if (this.#progressTimer === undefined) this.#flushProgress();
   }

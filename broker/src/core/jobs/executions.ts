@@ -45,6 +45,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   if (connection !== null) connection.inFlight--;
   execution.connection = null;
   core.executions.delete(execution.executionId);
+  core.coordinators.delete(execution);
   // With a connection, the executor itself has reported the end.
   if (connection !== null) releaseHold(core, execution.executionId);
   else awaitEnd(core, keepLeftover(core, execution));

@@ -5,7 +5,7 @@
  * running execution then keeps its slot.
  */
 
-import { BROKER_FAILURES, type BrokerFailure } from '@reelhost/protocol';
+import { BROKER_FAILURES, type BrokerFailure, wholeOfQueue } from '@reelhost/protocol';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import {
   hasFailed,
@@ -143,7 +143,7 @@ export function jobDue(core: Core, job: Job): void {
 }
 
 export function makeReady(core: Core, job: Job): void {
-  core.lanes.append(job, routeOf(core, job));
+  core.lanes.append(job, routeOf(core, job), core.jobs.get(wholeOfQueue(job.definition.queue) ?? ''));
   core.dispatchWanted = true;
 }
 

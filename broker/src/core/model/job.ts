@@ -198,7 +198,7 @@ export function lastAttempt(job: Job): number {
 /** The order of all due jobs, whatever their task: the highest priority first, then the oldest. */
 export function runsBefore(a: Job, b: Job): boolean {
   const lead = a.definition.priority - b.definition.priority;
-  return lead === 0 ? a.order < b.order : lead > 0;
+  return lead === 0 ? (a.order - b.order || a.seq - b.seq) < 0 : lead > 0;
 }
 
 /** Its executor died twice. An executor runs one such job at a time, so the culprit does not end its neighbours too. */

@@ -75,10 +75,6 @@ export function pinKey(runtimeId: string, pid: number | null): string {
   return pid === null ? runtimeId : `${runtimeId}\0${pid}`;
 }
 
-export function freeSlots(peer: Peer): number {
-  return peer.maxConcurrency - peer.inFlight;
-}
-
 /** How long an executor may be silent in a job; 0 for the broker's default. */
 export function allowedSilenceMs(peer: Pick<Peer, 'rules' | 'silenceMs'>): number {
   return peer.rules.max_silence_ms ?? peer.silenceMs;

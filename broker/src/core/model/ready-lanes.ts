@@ -39,10 +39,10 @@ export class ReadyLanes {
     return this.#byTask;
   }
 
-  /** Adds a job behind all others of its priority. */
-  append(job: Job, route: Route): void {
+  /** Adds a job behind all others of its priority, or at the place of the job that it is a part of. */
+  append(job: Job, route: Route, whole?: Job): void {
     if (job.isInLane) return;
-    job.order = ++this.#order;
+    job.order = whole?.order ?? ++this.#order;
     this.insert(job, route);
   }
 

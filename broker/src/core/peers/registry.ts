@@ -7,6 +7,7 @@ import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
 import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
+import { takenSlots } from '../sharing/coordinators.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -79,7 +80,9 @@ export function runtimesText(core: Core, prefix = '', withJobs = false): string 
 }
 
 function jobsText(core: Core, peer: Peer): string {
-  const running = [...core.executions.values()].filter((each) => each.connection === peer && each.phase !== 'detached');
+  const running = [...core.executions.values()].filter(
+    (each) => each.connection === peer && each.phase !== 'detached' && !core.coordinators.has(each),
+  );
   return JSON.stringify(
     running.map((each) => ({ job_id: each.job.id, task: each.job.definition.task, repeatable: isRepeatable(each) })),
   );
@@ -97,7 +100,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     software: peer.software,
     pid: peer.pid,
     max_concurrency: peer.maxConcurrency,
-    in_flight: peer.inFlight,
+    in_flight: takenSlots(core, peer),
     extension: peer.extension,
     silent_ms: peer.silentSince === null ? null : Math.round(core.now.mono - peer.silentSince),
   });

@@ -12,6 +12,7 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import { beginCoordinating, freeSlots } from '../sharing/coordinators.js';
 import { releaseHold } from '../sharing/holds.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { withdraw } from './registry.js';
@@ -157,7 +158,7 @@ function isRefusal(report: FailureReport): boolean {
 
 /** Nothing ran, so it costs no attempt: the job goes back to the head of its line. */
 function takeRefusal(core: Core, execution: Execution, peer: Peer, report: FailureReport): void {
-  if (report.type !== 'TaskNotRegistered' && peer.inFlight > peer.maxConcurrency) {
+  if (report.type !== 'TaskNotRegistered' && freeSlots(core, peer) < 0) {
     // The job has waited there beyond the slots, and those before it are slow.
     peer.quickTasks.delete(execution.job.definition.task);
     return endExecution(core, execution, { to: 'available' });
@@ -178,6 +179,7 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   const execution = core.executions.get(id);
   if (execution?.connection !== peer || execution.phase === 'detached' || reservation !== reservationOf(id)) return;
   execution.started = true;
+  if (request.progress.coordinating === true) beginCoordinating(core, execution);
   holdTimeLimit(core, execution, request.progress.held === true);
   publishProgress(core, execution.job, JSON.stringify(request.progress));
 }

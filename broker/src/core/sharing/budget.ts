@@ -25,7 +25,8 @@ export class Budget {
   lack(needs: Needs | null): 'host' | 'resource' | null {
     if (this.#isHostTaken) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && this.core.executions.size + this.core.holds.size > 0) return 'host';
+    if (needs.exclusive && this.core.executions.size + this.core.holds.size > this.core.coordinators.size)
+      return 'host';
     return this.scarce(needs).length > 0 ? 'resource' : null;
   }
 

@@ -4,13 +4,14 @@
  * runtime id. If no slot is free, a quick job may wait at an executor that asked for it. So the executor is never idle
  * while the disk has its last report.
  */
-import { usesFault } from '@reelhost/protocol';
+import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
-import { freeSlots, type Peer } from '../model/peer.js';
+import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Core } from '../state.js';
 import type { Budget } from './budget.js';
+import { freeSlots, takenPlaces } from './coordinators.js';
 import { isDraining, needsOn } from './policy.js';
 
 /** From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. */
@@ -36,7 +37,7 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     obstacle ??= endsSession(job) ? null : budget.lack(needs);
     if (obstacle === 'slot') budget.awaited.add(peer);
     if (obstacle === null) {
-      if (best.obstacle !== null || comesBefore(peer, best.peer)) best = { obstacle, peer, needs };
+      if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
     } else if (best.obstacle !== null && OBSTACLES.indexOf(obstacle) > OBSTACLES.indexOf(best.obstacle)) {
       best = { obstacle, peer, needs };
     }
@@ -64,7 +65,7 @@ function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null): Obs
   if (sessionId !== null) return null;
   if (isDraining(core, peer)) return 'stopping';
   if (isPausedFor(core, job, peer)) return 'paused';
-  return (core.executing.get(queue) ?? 0) >= queueLimit(core, queue) ? 'queue' : null;
+  return takenPlaces(core, queue) >= queueLimit(core, queue) ? 'queue' : null;
 }
 
 export function isPausedFor(core: Core, { definition }: Job, peer: Peer | null): boolean {
@@ -79,7 +80,8 @@ export function queueLimit({ settings }: Core, queue: string): number {
 /** Whether a slot is free, or the job may wait at the executor. */
 function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
   if (peer.refusingUntil > core.now.mono) return false;
-  const free = freeSlots(peer);
+  if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
+  const free = freeSlots(core, peer);
   if (isSuspect(job)) {
     return (
       free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isSuspect(other.job))
@@ -89,9 +91,9 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
 }
 
-function comesBefore(a: Peer, b: Peer): boolean {
-  const isFree = freeSlots(a) > 0;
-  if (isFree !== freeSlots(b) > 0) return isFree;
+function comesBefore(core: Core, a: Peer, b: Peer): boolean {
+  const isFree = freeSlots(core, a) > 0;
+  if (isFree !== freeSlots(core, b) > 0) return isFree;
   if (a.inFlight !== b.inFlight) return a.inFlight < b.inFlight;
   return a.runtimeId < b.runtimeId;
 }

@@ -63,7 +63,8 @@ export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): 
 export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;
   if (peer === null) return;
-  const renewed = termsOf(core, job, peer, mergeNeeds(before.needs, needsOn(core, job, peer)));
+  const needs = core.coordinators.has(execution) ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
+  const renewed = termsOf(core, job, peer, needs);
   const terms = { ...renewed, outlives: renewed.outlives || before.outlives };
   if (JSON.stringify(terms) === JSON.stringify(before)) return;
   execution.terms = terms;

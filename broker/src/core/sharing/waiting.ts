@@ -73,7 +73,8 @@ function rivals(
   isRival: (needs: Needs | null) => boolean,
 ): { message: string; jobs: string[] } {
   const holders = new Set<string>();
-  for (const { terms, job: other } of core.executions.values()) if (isRival(terms.needs)) holders.add(other.id);
+  for (const other of core.executions.values())
+    if (isRival(other.terms.needs) && !core.coordinators.has(other)) holders.add(other.job.id);
   for (const { run, jobId } of core.holds.values()) if (isRival(run.terms.needs)) holders.add(jobId);
   const ahead = core.claims
     .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))

@@ -65,6 +65,8 @@ interface Entry {
   orphaned: boolean;
   /** The broker has seen it in `hello.resume`, and believes that it runs. */
   resumed: boolean;
+  /** It runs without a slot. */
+  isCoordinating?: boolean;
 }
 
 /** An entry of `hello.resume`. */
@@ -134,7 +136,7 @@ export class ExecutionTable {
   finished(executionId: string, report: Report): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     if (entry === undefined || entry.state === 'finished') return [];
-    if (entry.state === 'running') this.#running -= 1;
+    if (entry.state === 'running' && entry.isCoordinating !== true) this.#running -= 1;
     if (entry.orphaned) {
       this.#entries.delete(executionId);
       return [{ type: 'forget', executionId }, ...this.#fill()];
@@ -142,6 +144,22 @@ export class ExecutionTable {
     entry.state = 'finished';
     entry.report = report;
     return [{ type: 'sendReport', execution: entry.order, report }, ...this.#fill()];
+  }
+
+  /** A run only waits for other jobs from now on, and frees its slot. */
+  coordinates(executionId: string): ExecutionEffect[] {
+    const entry = this.#entries.get(executionId);
+    if (entry?.state !== 'running' || entry.isCoordinating === true) return [];
+    entry.isCoordinating = true;
+    this.#running -= 1;
+    return this.#fill();
+  }
+
+  /** At a stop they get no grace: the jobs that they wait for would not start. */
+  stopCoordinators(): ExecutionEffect[] {
+    return [...this.#entries].flatMap(([id, { isCoordinating }]) =>
+      isCoordinating ? this.cancelled(id, 'stopping') : [],
+    );
   }
 
   /** The broker replied to the report. */

@@ -1,0 +1,30 @@
+import { partsQueue } from '@reelhost/protocol';
+import { expect, it } from 'vitest';
+import { SharedHost } from '../../tests/shared-host.js';
+
+function coordinate(h: SharedHost, id: string): string[] {
+  return h.finish(id, 'progress', { progress: { stage: 'parts', coordinating: true } });
+}
+
+it.each([{}, { uses: ['gpu'] }, { exclusive: true }])('gives the only slot and %j to the parts first', (needs) => {
+  const h = new SharedHost({}, { resources: { gpu: 1 }, executors: { t: needs } });
+  h.executor('t', { max_concurrency: 1 });
+  const [whole, later] = [h.submit('t'), h.submit('t')];
+  const [a, b, c] = [1, 2, 3].map(() => h.submit('t', { queue: partsQueue(whole) }));
+  expect([h.started(), coordinate(h, whole), coordinate(h, whole)]).toEqual([[whole], [a], []]);
+  h.reload({});
+  expect([h.finish(a), h.finish(b), h.finish(c)]).toEqual([[b], [c], [later]]);
+  const last = h.submit('t');
+  expect([h.finish(whole), h.finish(later)]).toEqual([[], [last]]);
+});
+
+it('lets an urgent whole-host job of a full queue run between two parts', () => {
+  const h = new SharedHost({ queueConcurrency: 1 }, {});
+  h.executor('t');
+  const whole = h.submit('t');
+  const [a, b] = [1, 2].map(() => h.submit('t', { queue: partsQueue(whole) }));
+  expect([h.started(), coordinate(h, whole)]).toEqual([[whole, a], []]);
+  const urgent = h.submit('t', { exclusive: true, priority: 1 });
+  expect(h.job(urgent).waiting).toMatchObject({ reason: 'host', jobs: [a] });
+  expect([h.finish(a), h.finish(urgent)]).toEqual([[urgent], [b]]);
+});

@@ -1,0 +1,36 @@
+/**
+ * A running job that only waits for other jobs gives up its slot, its resources and its place in the queue. Otherwise
+ * those jobs could wait for it in turn. The mark is not durable: the executor repeats it with its progress.
+ */
+import type { Execution } from '../model/execution.js';
+import type { Peer } from '../model/peer.js';
+import type { Core } from '../state.js';
+import { releaseHold } from './holds.js';
+
+/** Lasts until the execution ends. */
+export function beginCoordinating(core: Core, execution: Execution): void {
+  if (core.coordinators.has(execution) || execution.session !== null) return;
+  core.coordinators.add(execution);
+  releaseHold(core, execution.executionId);
+  execution.terms = { ...execution.terms, needs: null };
+  // Its parts do the work that could crash an executor, and each has its own count.
+  execution.job.interruptions = 0;
+  core.records.jobs.add(execution.job);
+  core.dispatchWanted = true;
+}
+
+export function takenSlots(core: Core, peer: Peer): number {
+  let taken = peer.inFlight;
+  for (const { connection } of core.coordinators) if (connection === peer) taken--;
+  return taken;
+}
+
+export function freeSlots(core: Core, peer: Peer): number {
+  return peer.maxConcurrency - takenSlots(core, peer);
+}
+
+export function takenPlaces(core: Core, queue: string): number {
+  let taken = core.executing.get(queue) ?? 0;
+  for (const { job, phase } of core.coordinators) if (phase !== 'detached' && job.definition.queue === queue) taken--;
+  return taken;
+}
