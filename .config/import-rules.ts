@@ -59,7 +59,14 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk'] },
   {
     dir: 'sdk/executors/ffmpeg',
-    ours: ['@reelhost/chunked', '@reelhost/media', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
+    ours: [
+      '@reelhost/chunked',
+      '@reelhost/media',
+      '@reelhost/daemon',
+      '@reelhost/engine',
+      '@reelhost/sdk',
+      '@reelhost/session-ops',
+    ],
   },
   { dir: 'sdk/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
   {

@@ -2,9 +2,11 @@
  * Calls the gateway's API for engines (`/internal/v1`). A call that got no answer is repeated, because every call is
  * idempotent: jobs by their key, ops by their opId.
  */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { explainStoreAnswer } from '@reelhost/media';
 import { Cancelled, GatewayAway, NotDeployed, Refused } from './errors.js';
+import { send } from './trust.js';
 
 /** A JSON object. */
 export type Json = Readonly<Record<string, unknown>>;
@@ -59,7 +61,7 @@ export class GatewayApi {
         this.#hasAnswered = true;
         const { error } = answer.body;
         if (error === 'internal_api_disabled') throw new NotDeployed(messageOf(answer));
-        if (answer.status === 401) throw new Refused('the gateway does not accept the token');
+        if (answer.status === 401) throw new Refused('the gateway does not accept the token', { cause: answer.status });
         if (!AWAY.has(answer.status)) return answer;
         last = `${answer.status} ${messageOf(answer)}`;
       } else last = String((answer.cause as Error | undefined)?.message ?? answer.message);
@@ -72,7 +74,7 @@ export class GatewayApi {
 
   async #try(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     try {
-      const response = await fetch(`${this.#base}${path}`, {
+      const response = await send(`${this.#base}${path}`, {
         method,
         headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
         ...(body !== undefined && { body: JSON.stringify(body) }),

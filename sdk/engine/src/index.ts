@@ -28,5 +28,6 @@ export type { PresetOptions, PresetResult } from './preset.js';
 export type { Probe, ProbeStream } from './probe.js';
 export type { Digest } from './transfer.js';
 export type { StageOptions } from './transfer-session.js';
+export { withCa } from './trust.js';
 export type { WorkOptions } from './work-options.js';
 export type { CommandEnd, WorkspaceEntry, WorkspaceSession } from './workspace-session.js';

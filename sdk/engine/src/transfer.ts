@@ -2,10 +2,12 @@
  * Moves the bytes of one file between this process and the store. A broken download goes on where it stopped. A wrong
  * file never arrives whole: its last part is held back until the digest is right.
  */
+
 import { createHash } from 'node:crypto';
 import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
 import { FileDiffers, StoreFailed } from './errors.js';
 import { sleep, textOf, throwIfCancelled } from './gateway-api.js';
+import { send } from './trust.js';
 
 /** Size and SHA-256 (lower-case hex) of a file. */
 export interface Digest {
@@ -139,7 +141,7 @@ async function request(
   init: RequestInit & { duplex?: 'half' },
 ): Promise<Response | Error> {
   try {
-    return await fetch(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
+    return await send(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
   } catch (error) {
     throwIfCancelled(signal);
     return error as Error;

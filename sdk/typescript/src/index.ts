@@ -9,6 +9,7 @@ export {
   type JsonValue,
   jobTypeOfTask,
   type ProgressReport,
+  partsQueue,
   RawJson,
   RESOURCE_NAME,
   type ResourcesView,

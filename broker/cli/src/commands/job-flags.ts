@@ -1,6 +1,6 @@
 /** The flags that all commands which make jobs share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseDurationMs } from '../terminal/amounts.js';
+import { parseChunkSec, parseDurationMs } from '../terminal/amounts.js';
 
 /** Adds priority, resources and timeout. */
 export function withJobFlags(command: Command): Command {
@@ -31,4 +31,20 @@ function addResources(list: string, before: Record<string, number> = {}): Record
     return [name, Number(amount)];
   });
   return { ...before, ...Object.fromEntries(entries) };
+}
+
+/** Adds the flags for chunks and the fleet. */
+export function withDistributionFlags(command: Command): Command {
+  const options = [
+    new Option(
+      '--chunk <duration>',
+      'encode in resumable chunks of this length, or off (presets: 60s for over 10 minutes)',
+    ).argParser(parseChunkSec),
+    new Option('--gateway <url>', "encode on this gateway's runners").conflicts(['unchecked', 'dryRun']),
+    new Option('--token-file <file>', 'with --gateway: its internal token (default: REELHOST_TOKEN)'),
+    new Option('--ca-file <file>', 'with --gateway: the certificate of its private CA'),
+    new Option('--org <name>', "with --gateway: use this organisation's runners"),
+  ];
+  for (const option of options) command.addOption(option.conflicts('task'));
+  return command;
 }

@@ -4,7 +4,7 @@ import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
 import type { WatchOptions } from '../watch/watch.js';
 import type { CommandMaker, Places } from './command-maker.js';
-import { afterFlag, withJobFlags } from './job-flags.js';
+import { afterFlag, withDistributionFlags, withJobFlags } from './job-flags.js';
 import { declareTaskCommands } from './task-commands.js';
 
 interface JobsFlags {
@@ -34,7 +34,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .action(async (words: string[], options: RunOptions) => {
       maker.end(await (await import('../run/run.js')).run(words, options));
     });
-  withJobFlags(run).addOption(afterFlag());
+  withJobFlags(withDistributionFlags(run)).addOption(afterFlag());
 
   declareTaskCommands(maker);
 
@@ -66,7 +66,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .action(async (folder: string, words: string[], options: WatchOptions) => {
       maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
     });
-  withJobFlags(watch);
+  withJobFlags(withDistributionFlags(watch));
 
   maker
     .command('presets', 'What the presets of "run" and "watch" are for.')

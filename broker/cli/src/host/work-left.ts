@@ -30,7 +30,7 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   if (activity === null && code !== 'broker_not_running') {
     throw new CommandError(ExitCode.unhealthy, `the broker does not tell what runs: ${reason}; see: reelhost status`);
   }
-  const running = activity?.running ?? [];
+  const running = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
   // A job that was cancelled or timed out works on until its executor has stopped it.
   const stopping = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);

@@ -1,5 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
+
 import { dirname } from 'node:path';
+import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -50,6 +52,8 @@ export async function cancel(
 /** Also closes an idle session that no bridge holds. */
 async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string): Promise<Cancellation> {
   const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
+  if (job.endedAt !== null && job.from === 'local' && (await removeChunks(stateDir, job.id)))
+    return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
   if (job.endedAt !== null) return refused(`it has ended already (${job.state})`);
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
@@ -60,6 +64,7 @@ async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string):
   try {
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, { waitMs: CANCEL_WITHIN_MS })));
     const stopped = replies.every((reply) => reply.stopped !== false);
+    if (stopped && job.from === 'local') await removeChunks(stateDir, job.id);
     const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
     return {
       id: job.id,

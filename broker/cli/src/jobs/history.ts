@@ -5,7 +5,9 @@
  * gateway's job is a session here, and each of its ops is a job of that session. The broker's lists have all that an
  * entry needs, so a page of them answers for many entries.
  */
+
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { wholeOfQueue } from '@reelhost/protocol';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
@@ -52,6 +54,8 @@ export interface JobEntry {
   readonly endedAt: string | null;
   readonly reason: string | null;
   readonly failedOps: number;
+  /** Set among the running jobs: it only waits for its parts, and none runs on this host. */
+  readonly isIdle?: true;
   readonly ops: readonly OpEntry[];
 }
 
@@ -97,7 +101,7 @@ export async function readHistory(
   const wantsMore = (job: Fields): boolean => {
     // Failed jobs are sorted by their end, all others by their beginning.
     const at = numberOf(job[failed ? 'completed_at' : 'created_at']) ?? 0;
-    if (at >= until) return true;
+    if (at >= until || (at >= since && wholeOf(job) !== undefined)) return true;
     if (at >= since) {
       const known = groups.get(keyOf(job));
       if (known === undefined) groups.set(keyOf(job), [job]);
@@ -125,19 +129,27 @@ export async function readHistory(
 /** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
 export async function readActivity(client: Broker, since: number): Promise<Activity> {
   const running = new Map<string, Fields[]>();
+  const withParts = new Set<string>();
   for await (const page of newestJobs(client, () => PAGE, 'executing')) {
-    for (const job of page) running.set(keyOf(job), [...(running.get(keyOf(job)) ?? []), job]);
+    for (const job of page) {
+      const whole = wholeOf(job);
+      if (whole === undefined) running.set(keyOf(job), [...(running.get(keyOf(job)) ?? []), job]);
+      else withParts.add(whole);
+    }
   }
   const failed = new Set<string>();
   for await (const page of newestJobs(client, () => MOST_COUNTED, 'failed')) {
     const today = page.filter((job) => (numberOf(job['completed_at']) ?? 0) >= since);
-    for (const job of today) failed.add(keyOf(job));
+    for (const job of today) if (wholeOf(job) === undefined) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
   }
   const waiting = await client.inspect('jobs', { limit: MOST_COUNTED, state: 'available' });
   const awaited = new Set(listOf(waiting.data).map((job) => String(fieldsOf(job)['task'])));
   return {
-    running: [...running.values()].map(entryOf).reverse(),
+    running: [...running].reverse().map(([key, jobs]) => {
+      const isIdle = fieldsOf(jobs[0]?.['progress'])['coordinating'] === true && !withParts.has(key);
+      return { ...entryOf(jobs), ...(isIdle && { isIdle }) };
+    }),
     failedToday: Math.min(failed.size, MOST_COUNTED),
     awaited: [...awaited],
   };
@@ -145,7 +157,10 @@ export async function readActivity(client: Broker, since: number): Promise<Activ
 
 /** The entries whose id, here or at the gateway, begins with `id`. The id of an op stands for this op alone. */
 export async function findEntries(client: Broker, id: string): Promise<JobEntry[]> {
-  const found = await jobsOf(client, id);
+  const all = await jobsOf(client, id);
+  // A part is not listed, so it must not make the id of a listed job ambiguous.
+  const listed = all.filter((job) => wholeOf(job) === undefined);
+  const found = listed.length > 0 ? listed : all;
   const ops = found.filter((job) => String(job['id']).startsWith(id));
   if (ops.length > 0) return ops.map((op) => entryOf([{ ...op, session_id: undefined, session: undefined }]));
   if (found.length > 0) return [entryOf(found)];
@@ -155,6 +170,11 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
     jobsOf(client, String(session['session_id'])),
   );
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
+}
+
+/** The job that this one is a part of, such as the video of a chunk. */
+function wholeOf(job: Fields): string | undefined {
+  return wholeOfQueue(textOf(job['queue']) ?? '');
 }
 
 /** A gateway's job is a session here. */

@@ -26,8 +26,8 @@ export function ffmpegExitCode(outcome: JobOutcome): number | null {
 export function resultOf(outcome: JobOutcome): object {
   if (outcome.state !== 'completed')
     return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
-  const { outputs, omittedOutputs, durationMs, notices, plan } = fieldsOf(outcome.result);
-  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan };
+  const { outputs, omittedOutputs, durationMs, notices, plan, chunks } = fieldsOf(outcome.result);
+  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks };
 }
 
 /** The same as text. */
@@ -35,7 +35,9 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     // At a low log level the errors are all that was shown, and need no pointer.
-    const notices = noticesOf(result).filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none');
+    const notices = noticesOf(result)
+      .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
+      .filter(({ code }) => code !== 'one_piece' || !isLogShown);
     if (tellPresetResult({ ...result, notices })) return;
     if (summary !== 'none') (summary === 'stdout' ? print : remark)(summaryOf(result));
     return;
@@ -44,7 +46,7 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
   const left = kind === 'unchecked' ? 'what ffmpeg has written stays' : 'no output was written';
   if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
-  if (type === 'ffmpeg_failed' && log !== '' && !isLogShown) remark(log.trimEnd());
+  if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) remark(log.trimEnd());
   remark(`reelhost: ${message}`);
   const isRefused = type === 'argv_not_allowed' && !MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
   if (kind === 'command' && (isRefused || WITHHELD.test(log))) {

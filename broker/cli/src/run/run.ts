@@ -2,8 +2,10 @@
  * `reelhost run -- ffmpeg …`: the same command, as a job that outlives the terminal. Shows how far it is, and ends with
  * 0 when the output is there. Ctrl-C cancels the job. A closed terminal does not.
  */
+
 import { existsSync, statSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
+import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile } from '@reelhost/daemon/local-run';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -12,6 +14,7 @@ import { asCommandError } from '../jobs/broker-access.js';
 import { type JobFlags, jobOptions } from '../tasks/job-options.js';
 import { showWaits } from '../tasks/wait-notes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { type DistributionFlags, distributionOf } from './distribution.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { openHost, untilLost } from './local-host.js';
 import { LogFollower } from './log-follower.js';
@@ -19,14 +22,14 @@ import { ffmpegExitCode, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { type PresetFlags, presetCommand, presetOrder } from './presets.js';
 import { ProgressLine } from './progress-line.js';
-import { hasSource, isQuiet } from './streams.js';
+import { hasSource, isQuiet, streamsOf } from './streams.js';
 import { type Command, newJobId, stateDirOf, submit } from './submit.js';
 
 const CANCEL_WITHIN_MS = 10_000;
 const INTERRUPTED = 130;
 
 /** The options of `run`. */
-export interface RunOptions extends PathOptions, PresetFlags, JobFlags {
+export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
   readonly detach?: boolean;
   readonly unchecked?: boolean;
   /** An older output may be replaced. */
@@ -65,6 +68,9 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
   }
   refuseLostStreams(argv, options);
+  const distribution = distributionOf(options);
+  if (options.gateway !== undefined && Object.values(streamsOf(argv)).includes(true))
+    throw new CommandError(ExitCode.usage, '--gateway cannot pass standard input or output; name files');
   if (process.env['FFREPORT'] && options.unchecked !== true)
     remark('reelhost: FFREPORT needs --unchecked and is ignored');
   if (options.unchecked === true && preset !== undefined) remark('--unchecked has no effect on a preset');
@@ -75,7 +81,10 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     remark('and an unfinished output stays. Do this only with media and a command that you trust.');
   }
   const ffmpeg = meantFfmpeg(words[0] ?? '');
-  return runJob({ argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg }, options);
+  return runJob(
+    { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg, ...distribution },
+    options,
+  );
 }
 
 async function runJob(command: Command, options: RunOptions): Promise<number> {
@@ -111,6 +120,8 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       job = client.attach(id);
     }
     const { outcome, isCancelled } = ended;
+    // A job that waited for its next start has no handler to clean up.
+    if (isCancelled && outcome.state === 'cancelled') await removeChunks(stateDir, id);
     if (!isCancelled && !(await pipes.drained()) && outcome.state === 'completed')
       throw new CommandError(
         ExitCode.unhealthy,
@@ -167,9 +178,10 @@ async function follow(
   line: ProgressLine | undefined,
 ): Promise<Ended | undefined> {
   let isCancelled = false;
+  let stopped: Promise<unknown> | undefined;
   const cancel = (): void => {
     isCancelled = true;
-    void job.cancel({ waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
+    stopped = job.cancel({ waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
   };
   process.once('SIGINT', cancel).once('SIGTERM', cancel);
   const shown = (async () => {
@@ -177,7 +189,7 @@ async function follow(
   })().catch(() => undefined);
   line?.show(undefined, undefined);
   const outcome = await Promise.race([job.outcome, lost]);
-  if (outcome !== undefined) await shown;
+  if (outcome !== undefined) await Promise.all([shown, stopped]);
   process.off('SIGINT', cancel).off('SIGTERM', cancel);
   return outcome && { outcome, isCancelled };
 }

@@ -1,20 +1,24 @@
 /** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
+
 import { randomBytes } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import {
   type FoundFile,
+  jobFile,
   LOCAL_RUN_TASK,
   type LocalPipes,
   type PresetOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/local-run';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { JobOptions } from '../tasks/job-options.js';
+import type { Distribution } from './distribution.js';
 import { passedVariables } from './environment.js';
 
 /** What to run, and where. */
-export interface Command {
+export interface Command extends Distribution {
   /** The words after `ffmpeg`. */
   readonly argv: readonly string[];
   readonly cwd: string;
@@ -28,13 +32,15 @@ export interface Command {
 /** Enqueues a job. The same id again makes no second job. @throws CommandError, BrokerError */
 export async function submit(
   client: BrokerClient,
-  { argv, cwd, unchecked = false, found, preset, pipes, ffmpeg }: Command,
+  { argv, unchecked = false, token, ...command }: Command,
   id: string,
   options: JobOptions,
 ): Promise<JobHandle> {
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
-  const order = { schema: 'reelhost.run/1', argv, cwd, unchecked, preset, pipes, ffmpeg, ...user } as const;
-  writeLocalOrder(stateDirOf(client), id, found === undefined ? order : { ...order, found });
+  const { priority, uses, exclusive, timeoutMs } = options;
+  const terms = { priority, uses, exclusive, timeoutMs };
+  writeLocalOrder(stateDirOf(client), id, { schema: 'reelhost.run/1', argv, unchecked, ...command, ...user, terms });
+  if (token !== undefined) writeWhole(jobFile(stateDirOf(client), id, 'token'), token, { flush: true });
   const args = { title: titleOf(argv) };
   return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
 }

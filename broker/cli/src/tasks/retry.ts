@@ -1,5 +1,5 @@
 /** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
-import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
+import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { PathOptions } from '../host/paths.js';
@@ -99,6 +99,6 @@ async function renewOrder(client: BrokerClient, { id }: JobEntry): Promise<strin
   const order = readLocalOrder(stateDirOf(client), id);
   if (order === null) return 'its ffmpeg command is no longer kept; run it again';
   if (order.pipes !== undefined) return 'it used standard input or output; run the command again';
-  writeLocalOrder(stateDirOf(client), id, order);
+  renewLocalOrder(stateDirOf(client), id);
   return undefined;
 }

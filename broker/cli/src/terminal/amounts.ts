@@ -12,6 +12,13 @@ export function parseDurationMs(text: string): number {
   return Math.round(value);
 }
 
+/** The value of `--chunk`. @throws InvalidArgumentError */
+export function parseChunkSec(text: string): number | 'off' {
+  const seconds = text === 'off' ? text : /^\d/.test(text) ? parseDurationMs(text) / 1_000 : 0;
+  if (seconds !== 'off' && seconds < 1) throw new InvalidArgumentError('Give a duration from 1s, such as 60s, or off.');
+  return seconds;
+}
+
 /** A whole number from 1 to 10,000. @throws InvalidArgumentError */
 export function parseCount(text: string): number {
   const number = Number(text);

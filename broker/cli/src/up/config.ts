@@ -93,7 +93,13 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       ...(bridge.ca_file !== undefined && { ca_file: absolute(bridge.ca_file) }),
     },
     bencher: bencher && withAbsolutePaths(bencher, absolute),
-    watch: watch.map((one) => ({ ...one, folder: absolute(one.folder), out: one.out && absolute(one.out) })),
+    watch: watch.map((one) => ({
+      ...one,
+      folder: absolute(one.folder),
+      out: one.out && absolute(one.out),
+      token_file: one.token_file && absolute(one.token_file),
+      ca_file: one.ca_file && absolute(one.ca_file),
+    })),
     executor: executor.map(placed),
     task: task.map(placed),
   };

@@ -1,16 +1,19 @@
 /** The tables that say what a host runs and how it is shared: resources, executors, tasks and watched folders. */
+
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, readUses, usesFault } from '@reelhost/protocol';
 import { z } from 'zod';
 import { EXECUTOR_NAMES } from '../host/handover.js';
 import { PRESETS } from '../run/presets.js';
+import { parseChunkSec } from '../terminal/amounts.js';
 
 const DAY_SEC = 86_400;
 
 const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
 const Env = z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable'), Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
+const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
 
 /** Capacity by name. */
 export const Resources = z.record(
@@ -93,6 +96,13 @@ export const Watch = z
     args: z.record(z.string(), z.unknown(), 'must be a table, such as { file = "{in}" }').optional(),
     ext: z.array(Argument.min(1)).min(1).optional(),
     allow_damaged: z.boolean().default(false),
+    chunk: z.string(CHUNK).refine(isChunk, CHUNK).optional(),
+    gateway: z
+      .url({ protocol: /^https?$/, error: 'must be an address such as https://gateway.example.com' })
+      .optional(),
+    token_file: Argument.min(1).optional(),
+    ca_file: Argument.min(1).optional(),
+    org: Argument.min(1).optional(),
     subfolders: z.boolean().default(false),
     at_once: z.int().min(1).max(64).default(1),
     priority: z.int().min(-1_000_000).max(1_000_000).optional(),
@@ -100,7 +110,7 @@ export const Watch = z
     exclusive: z.boolean().default(false),
     timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
   })
-  .superRefine(({ preset, command, task, args, out, allow_damaged }, context) => {
+  .superRefine(({ preset, command, task, args, out, allow_damaged, ...rest }, context) => {
     if ([preset, command, task].filter((kind) => kind !== undefined).length !== 1) {
       return refuse(context, [], 'give either preset or command, or a task');
     }
@@ -108,6 +118,12 @@ export const Watch = z
       refuse(context, ['out'], 'is missing; name the folder for the results');
     if (task === undefined && args !== undefined) refuse(context, ['args'], 'belongs to a task only');
     if (task !== undefined && allow_damaged) refuse(context, ['allow_damaged'], 'does not apply to a task');
+    for (const key of ['chunk', 'gateway'] as const)
+      if (task !== undefined && rest[key] !== undefined) refuse(context, [key], 'does not apply to a task');
+    for (const key of ['token_file', 'ca_file', 'org'] as const)
+      if (rest.gateway === undefined && rest[key] !== undefined) refuse(context, [key], 'needs gateway');
+    if (rest.gateway !== undefined && rest.token_file === undefined)
+      refuse(context, ['token_file'], "is missing; name the file with the gateway's internal token");
   });
 
 export type ProcessConfig = z.infer<typeof Process>;
@@ -150,6 +166,15 @@ function adviceFor(uses: ResourceCounts, resources: ResourceCounts): string {
   if (unknown === undefined) return '';
   const meant = nearest(unknown, Object.keys(resources));
   return meant === undefined ? `; add "${unknown} = 1" to [resources]` : `; did you mean ${meant}?`;
+}
+
+function isChunk(text: string): boolean {
+  try {
+    parseChunkSec(text);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function refuse(context: z.RefinementCtx, path: (string | number)[], message: string): void {

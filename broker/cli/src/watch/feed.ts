@@ -1,8 +1,10 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
+
 import { mkdirSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { type DistributionFlags, distributionOf } from '../run/distribution.js';
 import { type HostChoice, openHost } from '../run/local-host.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../run/presets.js';
 import { withoutProgram } from '../run/run.js';
@@ -14,7 +16,7 @@ import { remark } from '../terminal/terminal.js';
 import type { Film } from './folder.js';
 
 /** The flags of `watch` that say what to do with a file. */
-export interface FeedFlags extends PresetFlags, JobFlags, HostChoice {
+export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, DistributionFlags {
   readonly out?: string;
   readonly task?: string;
   readonly args?: string;
@@ -52,6 +54,7 @@ export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
 function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
   const preset = presetOrder(flags);
+  const distribution = distributionOf(flags);
   if (flags.args !== undefined) throw usage('--args needs --task NAME');
   if (flags.out === undefined) throw usage('name the folder for the results: --out FOLDER');
   return {
@@ -60,7 +63,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     open: () => openHost(flags, remark),
     async submit(client, { id, film: { name, path, mark }, out, results }) {
       const argv = fillIn(template, path, join(out, stemOf(name)));
-      const command = { argv, cwd: out, found: { path, mark, results }, preset };
+      const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
       return submit(client, command, id, await jobOptions(client, flags));
     },
   };

@@ -13,6 +13,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -43,10 +44,35 @@ export interface LocalRunOrder {
   /** The user's group, which `newgrp` may have changed. */
   readonly gid?: number | undefined;
   /** The part of the user's environment that ffmpeg gets. */
-  readonly variables?: Readonly<Record<string, string>>;
+  readonly variables?: Readonly<Record<string, string>> | undefined;
   /** The ffmpeg that the user's shell would run, without links. It is compared, never started. */
   readonly ffmpeg?: string | undefined;
   readonly pipes?: LocalPipes | undefined;
+  /** Default: chunks only for a preset with a long input. */
+  readonly chunkSec?: number | 'off' | undefined;
+  readonly gateway?: GatewayOrder | undefined;
+  /** What the steps of a chunked encode inherit from the job. */
+  readonly terms?: StepTerms | undefined;
+  /** This job is a step of a chunked encode. It runs only while that job has its folder, and the input this mark. */
+  readonly step?: { readonly of: string; readonly input: string; readonly mark: string } | undefined;
+}
+
+/** The fleet that encodes. */
+export interface GatewayOrder {
+  readonly url: string;
+  /** Default: the job's own `token` file. */
+  readonly tokenFile?: string | undefined;
+  /** PEM certificates to trust. */
+  readonly ca?: string | undefined;
+  readonly org?: string | undefined;
+}
+
+/** Options of `enqueue`. */
+export interface StepTerms {
+  readonly priority?: number | undefined;
+  readonly uses?: readonly string[] | Readonly<Record<string, number>> | undefined;
+  readonly exclusive?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** The Unix sockets at which a waiting `reelhost run` serves its standard streams, and its process. */
@@ -111,7 +137,7 @@ export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRun
   const folder = openOrders(stateDir);
   removeOldOrders(folder);
   // Two watches of one folder order the same job.
-  writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
+  writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order), { flush: order.step === undefined });
 }
 
 /** Creates the private folder of the orders. @returns its path */
@@ -121,8 +147,24 @@ export function openOrders(stateDir: string): string {
 }
 
 /** A file that is kept as long as the job's order. */
-export function jobFile(stateDir: string, jobId: string, kind: 'log' | 'stdout' | 'report' | `${number}.list`): string {
+export function jobFile(
+  stateDir: string,
+  jobId: string,
+  kind: 'log' | 'stdout' | 'report' | 'token' | 'steps' | `${number}.list`,
+): string {
   return join(stateDir, FOLDER, `${jobId}.${kind}`);
+}
+
+/** Keeps the order of a job that runs for days from expiring. */
+export function renewLocalOrder(stateDir: string, jobId: string): void {
+  const paths = ['json', 'token', 'steps'].map((kind) => join(stateDir, FOLDER, `${jobId}.${kind}`));
+  for (const path of paths) if (existsSync(path)) utimesSync(path, new Date(), new Date());
+}
+
+/** Removes the order and files of a job that will not run again. */
+export function removeLocalOrder(stateDir: string, jobId: string): void {
+  for (const ending of ['.json', '.log', '.report', FINISHED])
+    rmSync(join(stateDir, FOLDER, jobId + ending), { force: true });
 }
 
 function removeOldOrders(folder: string): void {

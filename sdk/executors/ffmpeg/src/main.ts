@@ -78,6 +78,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   const services: MediaOwnServices = {
     ...first,
     gpu,
+    brokerSocket: options.socket,
     programLost: (program, message) => watch.report(programFault(program, message)),
     findFault: () => watch.check(),
     prepare: () => watch.prepare(),

@@ -57,9 +57,11 @@ export class CommandLog {
   #write(text: string): void {
     const lines = Buffer.from(withTypedNames(text, this.#names), 'latin1');
     this.spool.write(lines);
-    this.damage ??= lines
-      .toString()
-      .split(/[\r\n]/)
-      .find((line) => !/^(?:\s|Input #|Output #)/.test(line) && DAMAGE.test(line));
+    this.damage ??= damageIn(lines.toString());
   }
+}
+
+/** The first line about damaged input. */
+export function damageIn(log: string): string | undefined {
+  return log.split(/[\r\n]/).find((line) => !/^(?:\[info\] )?(?:\s|Input #|Output #)/.test(line) && DAMAGE.test(line));
 }

@@ -9,11 +9,13 @@
  * read-only → each output gets its final name (delivery.ts) → the folder is removed. A job that was interrupted begins
  * again, unless its outputs were complete.
  */
+
 import { existsSync, lstatSync, mkdtempSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
   type FoundFile,
@@ -33,11 +35,13 @@ import type { OpRun } from '@reelhost/session-ops/ops/op';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import { folderFiles } from '@reelhost/session-ops/session/folder-files';
 import { judgeArgv } from '../argv-judge.js';
+import { Coordinator, refuseStaleStep } from '../chunked/coordinator.js';
+import { LocalChunks } from '../chunked/local-chunks.js';
 import { EXIT_OPTIONS } from '../core/argv/command-line.js';
 import { releaseOf } from '../core/argv/version.js';
 import { isDiskFull } from '../core/disk-full.js';
 import type { MediaServices } from '../ops/services.js';
-import { runPreset } from '../preset/preset-run.js';
+import { type PresetEnd, runPreset } from '../preset/preset-run.js';
 import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
 import { realPath } from './local-names.js';
 import { type RenamedArgv, renameFiles, withTypedNames } from './names.js';
@@ -55,12 +59,24 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   if (order === null || sessionsDir === undefined) {
     throw new TaskError('not_local', 'this job was not ordered by the user of this executor, with "reelhost run"');
   }
-  const stateDir = dirname(sessionsDir);
-  const job = { order, stateDir, context, services };
+  return await runJob({ order, stateDir: dirname(sessionsDir), context, services });
+}
+
+function runJob(job: LocalJob): Promise<JsonObject> {
+  const coordinator = new Coordinator(job);
+  return coordinator.around(() => runOrder(coordinator));
+}
+
+async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
+  const { job } = coordinator;
+  const { order, stateDir, context, services } = job;
+  refuseStaleStep(job);
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
+    if (order.unchecked && typeof order.chunkSec === 'number')
+      coordinator.inOnePiece('--unchecked runs the command as typed');
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
-    return { ...end, ...report, outputs: [] };
+    return { ...end, ...coordinator.withNotices(report), outputs: [] };
   }
   const finished = readFinished(stateDir, context.jobId);
   if (await areComplete(finished)) {
@@ -70,7 +86,7 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   }
   const lists = mkdtempSync(join(services.environment['HOME'] ?? tmpdir(), 'lists-'));
   try {
-    return await runRenamed(job, renameFiles(withStdinFile(job), order.cwd, lists, services.programs.version));
+    return await runRenamed(coordinator, renameFiles(withStdinFile(job), order.cwd, lists, services.programs.version));
   } finally {
     await removeTree(lists);
   }
@@ -91,7 +107,8 @@ function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[]
   return argv.map((word, at) => (argv[at - 1] === '-i' && seeks(word) ? (pipes?.stdinFile ?? word) : word));
 }
 
-async function runRenamed(job: LocalJob, renamed: RenamedArgv): Promise<JsonObject> {
+async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promise<JsonObject> {
+  const { job } = coordinator;
   const { order, stateDir, context, services } = job;
   const { found, preset } = order;
   const { argv, names } = renamed;
@@ -111,6 +128,7 @@ async function runRenamed(job: LocalJob, renamed: RenamedArgv): Promise<JsonObje
   const beside = main === undefined || isDry ? services.environment['HOME'] : existing(dirname(main));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
   await sweepWorkFolders(stateDir);
+  if (order.step === undefined) await sweepChunks(stateDir);
   const forget = noteWorkFolder(stateDir, context.jobId, folder);
   try {
     const shown = prepareFolder(folder, verdict, names, services.sandbox);
@@ -122,19 +140,39 @@ async function runRenamed(job: LocalJob, renamed: RenamedArgv): Promise<JsonObje
     };
     checkInput();
     const command = { verdict, renamed, shown, run: runIn(folder, job) };
-    const files = { names, input: verdict.inputs[0] ?? '', output: verdict.outputs[0] ?? '', shown };
-    const end = await (preset === undefined
-      ? runOwnCommand(job, command)
-      : runPreset({ preset, ...files, run: command.run, checkInput }));
+    const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
       if (!isDiskFull(end.exitCode, stderrTail)) throw failure(end.exitCode, stderrTail);
       throw new TaskError('disk_full', `no room is left on the disk of ${dirname(folder)}`);
     }
-    return { ...(await deliver(job, command, end.report)), exitCode: 0, stderrTail, durationMs: end.durationMs };
+    return {
+      ...(await deliver(job, command, coordinator.withNotices(end.report))),
+      exitCode: 0,
+      stderrTail,
+      durationMs: end.durationMs,
+    };
   } finally {
     await removeTree(folder).then(forget, () => undefined);
   }
+}
+
+/** On the fleet, in chunks or in one piece. The outputs are in the work folder afterwards. */
+async function encode(coordinator: Coordinator, command: PreparedCommand, checkInput: () => void): Promise<PresetEnd> {
+  const { job } = coordinator;
+  const { gateway, preset } = job.order;
+  if (gateway !== undefined) {
+    const { runOnFleet } = await import('../chunked/fleet-run.js');
+    return runOnFleet({ coordinator, command, gateway, checkInput, runHere: runJob });
+  }
+  const { verdict, renamed, shown, run } = command;
+  const chunks = new LocalChunks(coordinator, command, checkInput);
+  const files = { names: renamed.names, input: verdict.inputs[0] ?? '', output: verdict.outputs[0] ?? '', shown };
+  const end =
+    preset === undefined
+      ? ((await chunks.encodeCommand()) ?? (await runOwnCommand(job, command)))
+      : await runPreset({ preset, ...files, run, checkInput, chunks });
+  return chunks.count === undefined ? end : { ...end, report: { ...end.report, chunks: chunks.count } };
 }
 
 /** @returns the report, with the outputs and the notices of their delivery */

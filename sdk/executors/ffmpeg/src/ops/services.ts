@@ -17,6 +17,8 @@ export interface MediaOwnServices {
   environment: Readonly<Record<string, string>>;
   /** Who may use the graphics processor, and its render node. */
   gpu: GpuSettings;
+  /** Where a chunked encode enqueues its steps. */
+  brokerSocket?: string | undefined;
   /** A program cannot be started any more: its tasks are withdrawn. */
   programLost(program: 'ffmpeg' | 'ffprobe', message: string): void;
   /** Restores what the system has cleaned away. It may replace the fields above, so call it before reading them. */

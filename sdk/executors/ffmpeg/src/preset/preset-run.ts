@@ -40,6 +40,14 @@ export interface PresetJob {
   readonly run: OpRun<MediaServices>;
   /** Throws if the input was swapped. Called before each program, because each opens it anew. */
   checkInput(): void;
+  readonly chunks: PresetChunks;
+}
+
+/** Takes the encode over if chunks are wanted. Both get the real paths. */
+export interface PresetChunks {
+  /** Undefined: encode it here. */
+  encodePreset(request: PlanRequest, plan: Plan): Promise<Encoded | undefined>;
+  foretell(plan: Plan): Promise<void>;
 }
 
 /** How the encode ended. `report` goes into the job's result. */
@@ -77,9 +85,10 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
       allowDamaged: preset.allowDamaged === true,
       temporaryPrefix: 'reelhost-cover-',
     };
-    if (preset.dryRun === true) return dryRun(request, names);
+    const real = { ...request, input: realPath(names, input), output: realPath(names, output) };
+    if (preset.dryRun === true) return await dryRun(real, job);
     const plan = planPreset(request);
-    const { log, ...end } = await encodeAll(plan, job);
+    const { log, ...end } = (await job.chunks.encodePreset(real, plan)) ?? (await encodeAll(plan, job));
     stderrTail = end.stderrTail;
     if (end.exitCode !== 0) {
       const fault = plan.allowDamaged || isDiskFull(end.exitCode, stderrTail) ? undefined : inputFault(plan, log);
@@ -90,16 +99,23 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
     return { ...end, report: reportOf([...plan.notices, ...found]) };
   } catch (error) {
     if (!(error instanceof MediaError)) throw error;
-    const advice = error.isSalvageable ? '; --allow-damaged encodes what is readable' : '';
-    const details = stderrTail === '' ? {} : { stderrTail: stderrTail.slice(-LOG_CHARACTERS) };
-    throw new TaskError(error.code, `${error.message}${advice}`, { details, cause: error });
+    throw presetFailure(error, stderrTail);
   }
 }
 
+/** The error of a job whose preset rejects its input or output. */
+export function presetFailure(error: MediaError, stderrTail: string): TaskError {
+  const advice = error.isSalvageable ? '; --allow-damaged encodes what is readable' : '';
+  const details = stderrTail === '' ? {} : { stderrTail: stderrTail.slice(-LOG_CHARACTERS) };
+  return new TaskError(error.code, `${error.message}${advice}`, { details, cause: error });
+}
+
 /** Plans with the real paths, so that the printed commands run anywhere. */
-function dryRun(request: PlanRequest, names: LocalNames): PresetEnd {
-  const paths = { input: realPath(names, request.input), output: realPath(names, request.output) };
-  const { argv, before, notices, expected } = planPreset({ ...request, ...paths });
+async function dryRun(request: PlanRequest, job: PresetJob): Promise<PresetEnd> {
+  const paths = { input: request.input, output: request.output };
+  const planned = planPreset(request);
+  await job.chunks.foretell(planned);
+  const { argv, before, notices, expected } = planned;
   const plan = {
     ...paths,
     before: before.map((command) => command.argv),
@@ -114,7 +130,8 @@ function reportOf(notices: readonly Notice[]): JsonObject {
   return { notices: notices.map(({ code, message }) => ({ code, message })) };
 }
 
-type Encoded = Omit<PresetEnd, 'report'> & { readonly log: string };
+/** `log` is what verification reads. */
+export type Encoded = Omit<PresetEnd, 'report'> & { readonly log: string };
 
 async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Promise<Encoded> {
   for (const command of before) {

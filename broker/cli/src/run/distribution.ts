@@ -1,0 +1,62 @@
+/** Turns the flags of `run` and `watch` that say how and where to encode into fields of the job's order. */
+import { readFileSync, statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { expandHome } from '../host/paths.js';
+
+export interface DistributionFlags {
+  /** Seconds. */
+  readonly chunk?: number | 'off';
+  readonly gateway?: string;
+  readonly tokenFile?: string;
+  readonly caFile?: string;
+  readonly org?: string;
+}
+
+export interface Distribution extends Pick<LocalRunOrder, 'chunkSec' | 'gateway'> {
+  /** A token that the job cannot read from the user's own file. It is kept apart from the order. */
+  readonly token?: string | undefined;
+}
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** @throws CommandError usage */
+export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, org }: DistributionFlags): Distribution {
+  if (gateway === undefined) {
+    if ((tokenFile ?? caFile ?? org) !== undefined) throw usage('--token-file, --ca-file and --org need --gateway URL');
+    return { chunkSec };
+  }
+  const url = URL.canParse(gateway) ? new URL(gateway) : undefined;
+  if (
+    url === undefined ||
+    !/^https?:$/.test(url.protocol) ||
+    `${url.username}${url.password}${url.search}${url.hash}` !== ''
+  )
+    throw usage('--gateway must be an address such as https://gateway.example.com, without a password or query');
+  const path = tokenFile === undefined ? undefined : resolve(expandHome(tokenFile));
+  const token = (path === undefined ? (process.env['REELHOST_TOKEN'] ?? '') : read(path, '--token-file')).trim();
+  if (!/^[ -~]+$/.test(token))
+    throw usage(
+      "--gateway needs the gateway's internal token, on one line: give --token-file FILE or set REELHOST_TOKEN",
+    );
+  const ca = caFile === undefined ? undefined : read(expandHome(caFile), '--ca-file').match(CERTIFICATE)?.join('\n');
+  if (caFile !== undefined && ca === undefined) throw usage(`--ca-file: ${caFile} has no PEM certificate`);
+  // `<(pass show gateway)` can be read only once, and only here.
+  const isLasting = path !== undefined && !/^\/(?:dev|proc)\//.test(path) && statSync(path).isFile();
+  const target = { url: url.href.replace(/\/$/, ''), ca, org };
+  return isLasting ? { chunkSec, gateway: { ...target, tokenFile: path } } : { chunkSec, gateway: target, token };
+}
+
+/** The path is not repeated: it may be the token itself, given by mistake. */
+function read(path: string, flag: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw usage(`the file of ${flag} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}

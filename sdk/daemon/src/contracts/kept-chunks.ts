@@ -1,0 +1,85 @@
+/**
+ * Remembers where each chunked encode keeps its temporary files. Unlike a work folder, this folder outlives its
+ * executor. It goes when the job succeeds, fails for good or is cancelled, and at the latest with the job's order.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { removeTree } from '../fs/folder-tree.js';
+import { readOwnedFile } from '../fs/owned-file.js';
+import { writeWhole } from '../fs/whole-file.js';
+import { readLocalOrder, workFolderName } from './local-run.js';
+
+interface Note {
+  readonly folder: string;
+  /** Equal for jobs with the same command. */
+  readonly command: string;
+  /** Its job has failed, so the next one with that command takes the folder over. */
+  readonly isFree: boolean;
+}
+
+const NOTES = 'chunks';
+const FOLDER = /^\.reelhost-[0-9a-f]{32}-chunks$/;
+
+/** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
+export function openChunkFolder(stateDir: string, jobId: string, parent: string, command: string): string {
+  mkdirSync(join(stateDir, NOTES), { recursive: true, mode: 0o700 });
+  for (const other of notedJobs(stateDir)) {
+    const note = readNote(stateDir, other);
+    if (note?.isFree !== true || note.command !== command || existsSync(join(stateDir, NOTES, jobId))) continue;
+    renameSync(join(stateDir, NOTES, other), join(stateDir, NOTES, jobId));
+  }
+  const folder =
+    chunkFolderOf(stateDir, jobId) ?? join(parent, `${workFolderName(randomBytes(16).toString('hex'))}-chunks`);
+  writeNote(stateDir, jobId, { folder, command, isFree: false });
+  if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
+  return folder;
+}
+
+/** Undefined if the job has none. Beside a shared output, somebody else could have put a link in its place. */
+export function chunkFolderOf(stateDir: string, jobId: string): string | undefined {
+  const folder = readNote(stateDir, jobId)?.folder;
+  if (folder === undefined || !existsSync(folder)) return undefined;
+  return lstatSync(folder).isDirectory() ? folder : undefined;
+}
+
+/** Keeps the chunks of a failed job for a retry, or for the same command. */
+export function freeChunks(stateDir: string, jobId: string): void {
+  const note = readNote(stateDir, jobId);
+  if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true });
+}
+
+/** If its disk is away, the note stays for {@link sweepChunks}. @returns whether a folder was removed */
+export async function removeChunks(stateDir: string, jobId: string): Promise<boolean> {
+  const note = readNote(stateDir, jobId);
+  if (note === undefined || !existsSync(dirname(note.folder))) return false;
+  const folder = chunkFolderOf(stateDir, jobId);
+  if (folder !== undefined) await removeTree(folder).catch(() => undefined);
+  if (chunkFolderOf(stateDir, jobId) !== undefined) return false;
+  rmSync(join(stateDir, NOTES, jobId), { force: true });
+  return folder !== undefined;
+}
+
+/** Removes the chunks of jobs that can no longer be retried. */
+export async function sweepChunks(stateDir: string): Promise<void> {
+  for (const jobId of notedJobs(stateDir))
+    if (readLocalOrder(stateDir, jobId) === null) await removeChunks(stateDir, jobId);
+}
+
+function notedJobs(stateDir: string): string[] {
+  const names = existsSync(join(stateDir, NOTES)) ? readdirSync(join(stateDir, NOTES)) : [];
+  return names.filter((name) => /^[0-9a-f]{32}$/.test(name));
+}
+
+function writeNote(stateDir: string, jobId: string, note: Note): void {
+  writeWhole(join(stateDir, NOTES, jobId), JSON.stringify(note), { flush: true });
+}
+
+function readNote(stateDir: string, jobId: string): Note | undefined {
+  try {
+    const note = JSON.parse(readOwnedFile(join(stateDir, NOTES, jobId))) as Note;
+    return FOLDER.test(basename(note.folder)) ? note : undefined;
+  } catch {
+    return undefined;
+  }
+}

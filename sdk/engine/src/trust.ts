@@ -1,0 +1,42 @@
+/** A private CA for some work only. Node's `fetch` takes one only for the whole process, and only at its start. */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { pipeline, Readable } from 'node:stream';
+import { createSecureContext, rootCertificates } from 'node:tls';
+
+/** As in `fetch`. */
+const SILENCE_MS = 300_000;
+const agents = new AsyncLocalStorage<Agent>();
+
+/** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
+export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {
+  if (ca === undefined) return work();
+  const agent = new Agent({ keepAlive: true, secureContext: createSecureContext({ ca: [...rootCertificates, ca] }) });
+  return agents.run(agent, work).finally(() => agent.destroy());
+}
+
+/** `fetch`, for a body that is text or a stream. Inside {@link withCa} it follows no redirect. */
+export function send(url: string, init: RequestInit): Promise<Response> {
+  const agent = agents.getStore();
+  if (agent === undefined || !url.startsWith('https:')) return fetch(url, init);
+  const { method, body, signal } = init;
+  const headers = Object.fromEntries(new Headers(init.headers));
+  if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body));
+  return new Promise<IncomingMessage>((resolve, reject) => {
+    const call = request(url, { agent, method, headers, signal: signal ?? undefined, timeout: SILENCE_MS }, resolve);
+    call.on('error', reject).on('timeout', () => call.destroy(new Error('it does not answer')));
+    if (body instanceof ReadableStream) pipeline(Readable.from(body), call, () => undefined);
+    else call.end(body);
+  }).then((answer) => responseOf(url, answer));
+}
+
+function responseOf(url: string, answer: IncomingMessage): Response {
+  const { statusCode: status = 500 } = answer;
+  const headers = Object.entries(answer.headers).map(([name, value]): [string, string] => [name, String(value)]);
+  const isEmpty = [204, 205, 304].includes(status);
+  if (isEmpty) answer.resume();
+  const response = new Response(isEmpty ? null : ReadableStream.from<Uint8Array>(answer), { status, headers });
+  return Object.defineProperty(response, 'url', { value: url });
+}

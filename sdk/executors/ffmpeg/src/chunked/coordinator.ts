@@ -1,0 +1,133 @@
+/**
+ * The life of a local job that leaves its encoding to other jobs, here (local-chunks.ts) or on the fleet (fleet-run.ts).
+ * It starts as an ordinary job and gives up its slot with its first step. Its folder of chunks survives everything that
+ * a second try could cure.
+ */
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { chunkFolderOf, freeChunks, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
+import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { Spool } from '../local/command-log.js';
+import { realPath } from '../local/local-names.js';
+import type { LocalJob, PreparedCommand } from '../local/own-command.js';
+import { Reporter } from './reporter.js';
+import { digest, StepJobs } from './step-jobs.js';
+
+/** The chunks are of no more use. */
+const FINAL = /^(?:ffmpeg_failed|output_mismatch|input_(?!missing)\w+)$/;
+
+/** A coordinator's folder, and how it orders a command that writes there. */
+export interface Workplace {
+  readonly folder: string;
+  orderOf(argv: readonly string[]): LocalRunOrder;
+}
+
+export class Coordinator {
+  readonly reporter: Reporter;
+  readonly steps: StepJobs;
+  /** For the job's result. */
+  readonly notices: JsonObject[] = [];
+  /** What `reelhost run` shows at once. */
+  readonly log: Spool;
+
+  constructor(readonly job: LocalJob) {
+    this.reporter = new Reporter(job.context);
+    this.steps = new StepJobs(job, this.reporter);
+    this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
+  }
+
+  /** Runs the whole job, and cleans up after it. A job without chunks passes through. */
+  async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
+    const { stateDir, context } = this.job;
+    try {
+      const result = await work();
+      await this.discard();
+      rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
+      return result;
+    } catch (error) {
+      const folder = chunkFolderOf(stateDir, context.jobId);
+      if (folder === undefined) throw error;
+      if (!context.signal.aborted) throw await this.#afterFailure(asTaskError(error, folder), folder);
+      if (await this.steps.isCancelled()) await this.discard();
+      throw error;
+    } finally {
+      this.reporter.end();
+      await this.steps.close();
+    }
+  }
+
+  open({ verdict, renamed, run }: PreparedCommand): Workplace {
+    const { order, stateDir, context } = this.job;
+    const { argv, cwd, preset, chunkSec, gateway, variables } = order;
+    const command = digest([argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway !== undefined]);
+    const input = realPath(renamed.names, verdict.inputs[0] ?? '');
+    const step = { of: context.jobId, input, mark: markAt(input) };
+    const plain = { ...order, preset: undefined, gateway: undefined, chunkSec: undefined, step };
+    return {
+      folder: openChunkFolder(stateDir, context.jobId, dirname(run.sessionDir), command),
+      orderOf: (words) => ({ ...plain, argv: words, variables: preset === undefined ? variables : undefined }),
+    };
+  }
+
+  /** Says why there are no chunks. */
+  inOnePiece(why: string): void {
+    const message = `encoding in one piece: ${why}`;
+    this.notices.push({ code: 'one_piece', message });
+    this.log.write(Buffer.from(`note: ${message}\n`));
+  }
+
+  withNotices(report: JsonObject): JsonObject {
+    return { ...report, notices: [...this.notices, ...((report['notices'] ?? []) as JsonObject[])] };
+  }
+
+  /** Ends all steps and removes their files. */
+  async discard(): Promise<void> {
+    await this.steps.cancelAll();
+    await removeChunks(this.job.stateDir, this.job.context.jobId);
+    this.steps.forget();
+  }
+
+  async #afterFailure(error: unknown, folder: string): Promise<unknown> {
+    const { stateDir, context } = this.job;
+    await this.steps.cancelAll();
+    const hasChunks = readdirSync(folder, { recursive: true }).some((name) => /\.(?:mp4|mov)$/.test(String(name)));
+    if (!hasChunks || (error instanceof TaskError && !error.retryable && FINAL.test(error.code))) {
+      await this.discard();
+      return error;
+    }
+    try {
+      freeChunks(stateDir, context.jobId);
+    } catch {
+      // The state directory is on the full disk. A retry still finds the chunks.
+    }
+    if (!(error instanceof TaskError)) return error;
+    const id = context.jobId.slice(0, 8);
+    const advice = `finished chunks are kept: "reelhost retry ${id}" resumes, "reelhost cancel ${id}" removes them`;
+    return new TaskError(error.code, `${error.message}; ${advice}`, { retryable: error.retryable, cause: error });
+  }
+}
+
+/** A step may start before its coordinator is back, or after its end. @throws TaskError */
+export function refuseStaleStep({ order: { step }, stateDir }: LocalJob): void {
+  if (step === undefined) return;
+  if (chunkFolderOf(stateDir, step.of) === undefined)
+    throw new TaskError('output_folder', 'the folder of the chunks is gone');
+  if (!existsSync(step.input)) throw new TaskError('input_missing', `there is no file ${step.input}`);
+  if (markAt(step.input) !== step.mark)
+    throw new TaskError('input_changed', `${step.input} changed during the encode; run it again`);
+}
+
+function markAt(path: string): string {
+  return markOf(statSync(path, { bigint: true }));
+}
+
+function asTaskError(cause: unknown, folder: string): unknown {
+  const { code, message, path, errno } = cause as NodeJS.ErrnoException;
+  if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk_full') {
+    const text = errno === undefined ? message : `no room is left on the disk of ${dirname(path ?? folder)}`;
+    return new TaskError('disk_full', text.replace(/\/\.reelhost-\w+-chunks/g, ''), { cause });
+  }
+  if (code === 'ENOENT') return new TaskError('input_missing', `there is no file ${path}`, { cause });
+  return code === 'input_changed' ? new TaskError(code, message, { cause }) : cause;
+}

@@ -1,0 +1,176 @@
+/** Sends a command or a preset to a gateway's runners, and leaves the outputs in the job's work folder. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { extname, join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import {
+  type GatewayOrder,
+  jobFile,
+  type LocalRunOrder,
+  removeLocalOrder,
+  renewLocalOrder,
+} from '@reelhost/daemon/local-run';
+import {
+  type EncodeOptions,
+  type EncodeRequest,
+  type EncodeResult,
+  Engine,
+  EngineError,
+  MediaRejected,
+  ProgramFailed,
+  withCa,
+} from '@reelhost/engine';
+import { MediaError } from '@reelhost/media';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { Spool } from '../local/command-log.js';
+import { realPath } from '../local/local-names.js';
+import type { LocalJob, PreparedCommand } from '../local/own-command.js';
+import { failure } from '../local/refusals.js';
+import { type PresetEnd, presetFailure } from '../preset/preset-run.js';
+import type { Coordinator, Workplace } from './coordinator.js';
+import { sandboxedProbe } from './sandboxed-probe.js';
+import { SIGNALLED, type StepEnd } from './step-jobs.js';
+
+export interface FleetJob {
+  readonly coordinator: Coordinator;
+  readonly command: PreparedCommand;
+  readonly gateway: GatewayOrder;
+  checkInput(): void;
+  /** Runs a local job in this process, without the broker. */
+  runHere(job: LocalJob): Promise<JsonObject>;
+}
+
+/** Faults of the network or the fleet, which say nothing about the video. */
+const PASSING = ['gateway_away', 'store_failed', 'session_lost', 'no_runner'];
+const UNAUTHORIZED = 401;
+const TRY_AGAIN_MS = 5_000;
+/** Exists once a runner has taken work, so address and token were right. */
+const REACHED = 'reached';
+
+/** @throws TaskError */
+export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
+  const { coordinator, command } = fleet;
+  const { argv, preset } = coordinator.job.order;
+  const { verdict, renamed, run } = command;
+  const startedAt = performance.now();
+  const place = coordinator.open(command);
+  const paths = verdict.outputs.map((name) => realPath(renamed.names, name));
+  const placed = new Map<string, string>();
+  const placeOutput = (path: string): string => {
+    const at = paths.indexOf(path);
+    const name = verdict.outputs[at];
+    if (name === undefined)
+      throw new TaskError('refused', `${path} cannot be written by a runner; name it by a plain path`);
+    const temporary = join(place.folder, `output-${at}${extname(name)}`);
+    placed.set(temporary, name);
+    return temporary;
+  };
+  const files = { input: realPath(renamed.names, verdict.inputs[0] ?? ''), output: paths[0] ?? '' };
+  const request =
+    preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
+  const result = await encodePatiently(fleet, place, request, { ...optionsOf(fleet, place), placeOutput });
+  fleet.checkInput();
+  for (const path of result.outputs) await rename(path, join(run.sessionDir, placed.get(path) ?? ''));
+  coordinator.log.write(Buffer.from(result.log));
+  const notices = result.notices.map(({ code, message }) => ({ code, message }));
+  const report = { notices, ...(result.chunks > 1 && { chunks: result.chunks }) };
+  return { exitCode: 0, stderrTail: result.log, durationMs: Math.round(performance.now() - startedAt), report };
+}
+
+/** A gateway that has worked is waited for: after a reboot or a sleep, the network comes later than this job. */
+async function encodePatiently(
+  fleet: FleetJob,
+  place: Workplace,
+  request: EncodeRequest,
+  options: EncodeOptions,
+): Promise<EncodeResult> {
+  const { job, reporter } = fleet.coordinator;
+  const { url, ca, org } = fleet.gateway;
+  for (;;) {
+    const access = { gateway: url, token: tokenOf(job, fleet.gateway), ...(org !== undefined && { orgId: org }) };
+    try {
+      fleet.checkInput();
+      return await withCa(ca, () => new Engine(access).encode(request, options));
+    } catch (error) {
+      if (!(error instanceof EngineError)) throw error;
+      if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
+      if (error.code !== 'gateway_away' || !existsSync(join(place.folder, REACHED))) throw asTaskError(error);
+      reporter.waitingFor = `the fleet: ${error.message}`;
+      reporter.begin();
+      await wait(TRY_AGAIN_MS, undefined, { signal: job.context.signal });
+    }
+  }
+}
+
+function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
+  const { coordinator, command, checkInput } = fleet;
+  const { job, reporter, steps } = coordinator;
+  const { cwd, chunkSec } = job.order;
+  const { signal, jobId } = job.context;
+  return {
+    ...{ cwd, chunkSec, signal, group: jobId, workDir: place.folder },
+    tools: {
+      ffprobe: sandboxedProbe(cwd, command.run, checkInput),
+      // A cut only copies packets. In the queue it would keep a runner idle.
+      ffmpeg: (argv, stop = signal) =>
+        argv.includes('-frames:v') || argv.at(-1) === '-'
+          ? runAtOnce(fleet, place.orderOf(argv), stop)
+          : steps.run(place.orderOf(argv), stop),
+    },
+    onFallback: (why) => coordinator.inOnePiece(why),
+    onProgress(progress) {
+      reporter.showChunks(progress);
+      reporter.begin();
+    },
+    onEvent(event) {
+      reporter.begin();
+      if (event.type === 'waiting') reporter.waitingFor = `the fleet: ${event.why}`;
+      if (event.type !== 'opened') return;
+      reporter.waitingFor = undefined;
+      renewLocalOrder(job.stateDir, jobId);
+      new Spool(join(place.folder, REACHED)).write(Buffer.from('\n'));
+    },
+  };
+}
+
+async function runAtOnce(
+  { coordinator: { job }, runHere }: FleetJob,
+  order: LocalRunOrder,
+  signal: AbortSignal,
+): Promise<StepEnd> {
+  const context = { ...job.context, jobId: randomBytes(16).toString('hex'), signal, progress: () => undefined };
+  try {
+    return { exitCode: 0, stderrTail: String((await runHere({ ...job, order, context }))['stderrTail']) };
+  } catch (error) {
+    if (!(error instanceof TaskError) || error.code !== 'ffmpeg_failed') throw error;
+    const exitCode = Number(error.details?.['exitCode']);
+    if (SIGNALLED.includes(exitCode)) throw new TaskError(error.code, error.message, { retryable: true });
+    return { exitCode, stderrTail: String(error.details?.['stderrTail']) };
+  } finally {
+    removeLocalOrder(job.stateDir, context.jobId);
+  }
+}
+
+function tokenOf(
+  { stateDir, context }: LocalJob,
+  { tokenFile = jobFile(stateDir, context.jobId, 'token') }: GatewayOrder,
+): string {
+  try {
+    const token = readFileSync(tokenFile, 'utf8').trim();
+    // An error about a bad header would quote it.
+    if (/^[ -~]+$/.test(token)) return token;
+  } catch (cause) {
+    throw new TaskError('token_missing', `the token file ${tokenFile} cannot be read`, { cause });
+  }
+  throw new TaskError('token_missing', `${tokenFile} must hold the token on one line`);
+}
+
+function asTaskError(cause: EngineError): TaskError {
+  if (cause instanceof ProgramFailed) return failure(cause.exitCode, cause.output);
+  if (cause instanceof MediaRejected && cause.cause instanceof MediaError) return presetFailure(cause.cause, '');
+  const advice = /certificate/.test(cause.message) ? '; for a private CA add --ca-file FILE' : '';
+  // A watch must not mark every file as failed because of a wrong token.
+  const retryable = PASSING.includes(cause.code) || cause.cause === UNAUTHORIZED;
+  return new TaskError(cause.code, cause.message + advice, { retryable, cause });
+}

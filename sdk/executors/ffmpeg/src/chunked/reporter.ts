@@ -1,0 +1,77 @@
+/** The one progress bar of a coordinator. Each report also tells the broker that the job needs no slot or time limit. */
+import { formatTime } from '../core/progress.js';
+import type { LocalJob } from '../local/own-command.js';
+
+/** What the broker says of a step. */
+interface StepView {
+  readonly waiting?: { readonly message: string };
+  readonly progress?: { readonly stage: string; readonly detail?: string };
+}
+
+const REPORT_EVERY_MS = 1_000;
+
+export class Reporter {
+  /** Why nothing moves on the fleet. */
+  waitingFor: string | undefined;
+  readonly #steps = new Set<() => Promise<unknown>>();
+  #timer: NodeJS.Timeout | undefined;
+  #obstacle: { stage: string; detail: string } | undefined;
+  #share = 0;
+  #text = 'starting';
+  /** Without the chunks of earlier runs and the time spent waiting. */
+  #pace: { from: number; ms: number } | undefined;
+
+  constructor(private readonly context: LocalJob['context']) {}
+
+  /** From then on the job has no slot, and must leave heavy work to steps. */
+  get isCoordinating(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  begin(): void {
+    if (this.isCoordinating) return;
+    this.#timer = setInterval(() => void this.#tick().catch(() => undefined), REPORT_EVERY_MS);
+    this.#report();
+  }
+
+  show(share: number, text: string): void {
+    if (this.#pace === undefined || share < this.#pace.from) this.#pace = { from: share, ms: 0 };
+    if (share > this.#share) this.waitingFor = undefined;
+    [this.#share, this.#text] = [share, text];
+    if (this.isCoordinating) this.#report();
+  }
+
+  showChunks({ share, finished, chunks }: { share: number; finished: number; chunks: number }): void {
+    if (chunks === 1) this.show(share, 'on the fleet');
+    else this.show(share, finished === chunks ? 'audio and join' : `${finished} of ${chunks} chunks`);
+  }
+
+  /** The slot is given up only now that a step is queued, or the next video would take it. */
+  awaitStep(inspect: () => Promise<unknown>): { end(): void } {
+    this.#steps.add(inspect);
+    this.begin();
+    return { end: () => this.#steps.delete(inspect) };
+  }
+
+  end(): void {
+    clearInterval(this.#timer);
+  }
+
+  async #tick(): Promise<void> {
+    this.#report();
+    const views = (await Promise.all([...this.#steps].map((inspect) => inspect()))) as StepView[];
+    const paused = views.find(({ progress }) => progress?.stage === 'paused')?.progress;
+    const why = (views.every(({ waiting }) => waiting) ? views[0]?.waiting?.message : undefined) ?? this.waitingFor;
+    if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
+    else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
+    if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
+  }
+
+  #report(): void {
+    const { from = 0, ms = 0 } = this.#pace ?? {};
+    const leftSec = Math.ceil(((ms / 1_000) * (1 - this.#share)) / (this.#share - from));
+    const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${this.#text}, ${formatTime(leftSec)} left` : this.#text;
+    const percent = Math.min(99, 100 * this.#share);
+    this.context.progress({ stage: 'ffmpeg', percent, detail, ...this.#obstacle, held: true, coordinating: true });
+  }
+}

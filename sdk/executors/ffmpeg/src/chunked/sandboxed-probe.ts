@@ -1,0 +1,52 @@
+/** ffprobe for any one file of the user, with streamed output and no time limit: a packet list can take minutes. */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { StringDecoder } from 'node:string_decoder';
+import type { StreamingFfprobe } from '@reelhost/chunked';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { TaskError } from '@reelhost/sdk';
+import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import type { OpRun } from '@reelhost/session-ops/ops/op';
+import { judgeArgv } from '../argv-judge.js';
+import { NewNames } from '../local/local-names.js';
+import { withTypedNames } from '../local/names.js';
+import { prepareFolder } from '../local/work-folder.js';
+import { execute, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
+import type { MediaServices } from '../ops/services.js';
+
+const NO_LIMIT = 0;
+/** Exit codes from here on mean a signal. */
+const SIGNALLED = 128;
+
+/** The file is the last word of each command. */
+export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInput: () => void): StreamingFfprobe {
+  return async (typed, onStdout) => {
+    const { environment, programs, sandbox } = run.services;
+    const names = new NewNames(cwd);
+    const file = typed.at(-1) ?? '';
+    const argv = typed.with(-1, names.file(names.pathOf(file), file));
+    const session = { cwd, given: names.given };
+    const verdict = await judgeArgv({ tool: 'ffprobe', argv, session, version: programs.version }, run.signal);
+    checkInput();
+    if (verdict.verdict === 'deny') return { exitCode: 1, stderrTail: withTypedNames(verdict.message, names) };
+    const scratch = mkdtempSync(join(environment['HOME'] ?? tmpdir(), 'probe-'));
+    try {
+      const sessionDir = join(scratch, 'work');
+      const files = prepareFolder(sessionDir, verdict, names, sandbox);
+      checkInput();
+      const [decoder, log] = [new StringDecoder(), new TailBuffer(STDERR_TAIL_BYTES)];
+      const sinks = {
+        onStdout: (chunk: Buffer) => onStdout(decoder.write(chunk)),
+        onStderr: (chunk: Buffer) => log.feed(chunk),
+      };
+      const { exitCode } = await execute('ffprobe', verdict.rebuild(), NO_LIMIT, { ...run, sessionDir }, sinks, {
+        files,
+      });
+      if (exitCode >= SIGNALLED) throw new TaskError('ffmpeg_failed', 'ffprobe was killed', { retryable: true });
+      return { exitCode, stderrTail: withTypedNames(Buffer.from(log.bytes()).toString(), names) };
+    } finally {
+      await removeTree(scratch);
+    }
+  };
+}

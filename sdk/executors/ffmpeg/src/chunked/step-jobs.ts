@@ -1,0 +1,175 @@
+/**
+ * Runs the ffmpeg commands of a chunked encode as ordinary local jobs: validated, sandboxed and delivered whole. The id
+ * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it.
+ */
+import { createHash } from 'node:crypto';
+import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import {
+  jobFile,
+  LOCAL_RUN_TASK,
+  type LocalRunOrder,
+  removeLocalOrder,
+  renewLocalOrder,
+  writeLocalOrder,
+} from '@reelhost/daemon/local-run';
+import {
+  BrokerClient,
+  BrokerError,
+  type JobHandle,
+  type JobOutcome,
+  type JsonObject,
+  type ProgressReport,
+  partsQueue,
+  TaskError,
+} from '@reelhost/sdk';
+import type { LocalJob } from '../local/own-command.js';
+import type { Reporter } from './reporter.js';
+
+export interface StepEnd {
+  readonly exitCode: number;
+  /** The whole log. */
+  readonly stderrTail: string;
+}
+
+/** Ends that say nothing about the command. After a power cut, the order of a step may be missing. */
+const HOST_FAULT = /^(?:interrupted_too_often|executor_lost|memory_limit|not_local|\w+_unavailable)$/;
+/** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
+export const SIGNALLED = [137, 143, 255];
+const MAX_JOBS_PER_STEP = 3;
+const BROKER_BUSY = ['request_timeout', 'unknown_outcome', 'unavailable', 'capacity'];
+const ASK_AGAIN_MS = 1_000;
+const CANCEL_WITHIN_MS = 5_000;
+
+export function digest(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
+}
+
+/** The steps of one job. */
+export class StepJobs {
+  #client: Promise<BrokerClient> | undefined;
+  readonly #list: string;
+
+  constructor(
+    private readonly job: LocalJob,
+    private readonly reporter: Reporter,
+  ) {
+    this.#list = jobFile(job.stateDir, job.context.jobId, 'steps');
+  }
+
+  /** The output is the last word of the command. @throws TaskError for any other failure than ffmpeg's own */
+  async run(
+    order: LocalRunOrder,
+    signal: AbortSignal,
+    onProgress?: (report: ProgressReport) => void,
+  ): Promise<StepEnd> {
+    const { stateDir, services } = this.job;
+    const key = [order.step, order.argv, order.terms, services.programs.version];
+    for (let serial = 0, faults = 0; ; serial += 1) {
+      const id = digest([key, serial]);
+      const handle = await this.#enqueue(id, order, signal);
+      const outcome = await this.#follow(handle, signal, onProgress);
+      const logFile = jobFile(stateDir, id, 'log');
+      const stderrTail = existsSync(logFile) ? readFileSync(logFile, 'utf8') : '';
+      const isOld = handle.job?.completedAt !== null;
+      if (isOld && (outcome.state !== 'completed' || !existsSync(order.argv.at(-1) ?? ''))) continue;
+      if (outcome.state === 'completed') return { exitCode: 0, stderrTail };
+      const { type, message, details, retryable } = outcome.error;
+      const exitCode = Number((details as JsonObject | undefined)?.['exitCode']);
+      if (HOST_FAULT.test(type) || SIGNALLED.includes(exitCode)) {
+        faults += 1;
+        if (faults >= MAX_JOBS_PER_STEP) throw new TaskError(type, message, { retryable: true });
+      } else if (type === 'ffmpeg_failed') return { exitCode, stderrTail };
+      else throw new TaskError(type, message, { retryable });
+    }
+  }
+
+  /** An abort alone does not tell: the broker also gives up an execution that was away too long, and starts another. */
+  async isCancelled(): Promise<boolean> {
+    const client = await this.#broker();
+    return client.isConnected && (await client.status(this.job.context.jobId)).state === 'cancelled';
+  }
+
+  /** Cancels the steps of this and earlier runs. */
+  async cancelAll(): Promise<void> {
+    for (const id of this.#ids().reverse()) {
+      const client = await this.#broker();
+      // The broker refuses for a step that has ended.
+      if (client.isConnected) await client.cancel(id, { waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
+    }
+  }
+
+  /** Removes their orders and logs. */
+  forget(): void {
+    for (const id of this.#ids()) removeLocalOrder(this.job.stateDir, id);
+    rmSync(this.#list, { force: true });
+  }
+
+  async close(): Promise<void> {
+    await (await this.#client?.catch(() => undefined))?.close();
+  }
+
+  #ids(): string[] {
+    return existsSync(this.#list) ? [...new Set(readFileSync(this.#list, 'utf8').match(/^[0-9a-f]{32}$/gm))] : [];
+  }
+
+  #broker(): Promise<BrokerClient> {
+    const { services, context } = this.job;
+    const options = {
+      socketPath: services.brokerSocket,
+      runtimeId: `chunks-${context.jobId}`,
+      onEvent: () => undefined,
+    };
+    this.#client ??= BrokerClient.connect({ ...options, connectTimeoutMs: 60_000 });
+    return this.#client;
+  }
+
+  async #enqueue(id: string, order: LocalRunOrder, signal: AbortSignal): Promise<JobHandle> {
+    const { stateDir, context } = this.job;
+    const client = await this.#broker();
+    signal.throwIfAborted();
+    appendFileSync(this.#list, `${id}\n`, { mode: 0o600 });
+    renewLocalOrder(stateDir, context.jobId);
+    writeLocalOrder(stateDir, id, order);
+    const args = { title: `a step of job ${context.jobId.slice(0, 8)}` };
+    for (;;) {
+      try {
+        return await client.enqueue({
+          ...order.terms,
+          id,
+          task: LOCAL_RUN_TASK,
+          queue: partsQueue(context.jobId),
+          args,
+        });
+      } catch (cause) {
+        if (!(cause instanceof BrokerError)) throw cause;
+        if (!BROKER_BUSY.includes(cause.code)) throw new TaskError(cause.code, cause.message, { cause });
+        await wait(ASK_AGAIN_MS, undefined, { signal });
+      }
+    }
+  }
+
+  async #follow(
+    handle: JobHandle,
+    signal: AbortSignal,
+    onProgress?: (report: ProgressReport) => void,
+  ): Promise<JobOutcome> {
+    const client = await this.#broker();
+    const step = this.reporter.awaitStep(async () => (await client.inspect('job', { id: handle.jobId })).data);
+    void (async () => {
+      for await (const report of handle.progress()) onProgress?.(report);
+    })().catch(() => undefined);
+    let abort = (): void => undefined;
+    try {
+      return await new Promise<JobOutcome>((resolve, reject) => {
+        handle.outcome.then(resolve, reject);
+        abort = () => reject(signal.reason);
+        signal.addEventListener('abort', abort);
+        signal.throwIfAborted();
+      });
+    } finally {
+      signal.removeEventListener('abort', abort);
+      step.end();
+    }
+  }
+}
