@@ -23,7 +23,7 @@ import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipe
 import { type PresetFlags, presetCommand, presetOrder } from './presets.js';
 import { ProgressLine } from './progress-line.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
-import { type Command, newJobId, stateDirOf, submit } from './submit.js';
+import { type Command, newJobId, stateDirOf, submit, unfinishedTwin } from './submit.js';
 
 const CANCEL_WITHIN_MS = 10_000;
 const INTERRUPTED = 130;
@@ -89,15 +89,20 @@ export async function run(words: readonly string[], options: RunOptions): Promis
 
 async function runJob(command: Command, options: RunOptions): Promise<number> {
   const isSilent = isQuiet(command.argv) && !process.stderr.isTTY;
-  const id = newJobId();
   let client = await openHost(options, isSilent ? () => undefined : remark);
   let pipes: Pipes | undefined;
   try {
     const stateDir = stateDirOf(client);
+    const begun = options.after === undefined ? await unfinishedTwin(client, command) : undefined;
+    const id = begun ?? newJobId();
+    if (begun !== undefined) remark(`job ${id.slice(0, 8)} has begun this command; it goes on`);
     const terms = await jobOptions(client, options);
     const argv = await savePipedLists(command.argv, stateDir, id);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);
-    let job = await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
+    let job =
+      begun !== undefined
+        ? client.attach(id)
+        : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
     if (options.detach === true) {
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id });
       else print(id);

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename, dirname } from 'node:path';
+import { jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
   jobFile,
@@ -43,6 +44,15 @@ export async function submit(
   if (token !== undefined) writeWhole(jobFile(stateDirOf(client), id, 'token'), token, { flush: true });
   const args = { title: titleOf(argv) };
   return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
+}
+
+/** After a reboot users type their command again. A second job would start from zero beside the one that resumes. */
+export async function unfinishedTwin(client: BrokerClient, command: Command): Promise<string | undefined> {
+  for (const id of jobsWithChunks(stateDirOf(client), command)) {
+    const job = await client.status(id).catch(() => undefined);
+    if (job?.completedAt === null) return id;
+  }
+  return undefined;
 }
 
 /** A random id. */

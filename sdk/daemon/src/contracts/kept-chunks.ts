@@ -2,13 +2,13 @@
  * Remembers where each chunked encode keeps its temporary files. Unlike a work folder, this folder outlives its
  * executor. It goes when the job succeeds, fails for good or is cancelled, and at the latest with the job's order.
  */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
-import { readLocalOrder, workFolderName } from './local-run.js';
+import { type LocalRunOrder, readLocalOrder, workFolderName } from './local-run.js';
 
 interface Note {
   readonly folder: string;
@@ -18,11 +18,14 @@ interface Note {
   readonly isFree: boolean;
 }
 
+type Command = Pick<LocalRunOrder, 'argv' | 'cwd' | 'preset' | 'chunkSec' | 'gateway'>;
+
 const NOTES = 'chunks';
 const FOLDER = /^\.reelhost-[0-9a-f]{32}-chunks$/;
 
 /** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
-export function openChunkFolder(stateDir: string, jobId: string, parent: string, command: string): string {
+export function openChunkFolder(stateDir: string, jobId: string, parent: string, order: Command): string {
+  const command = keyOf(order);
   mkdirSync(join(stateDir, NOTES), { recursive: true, mode: 0o700 });
   for (const other of notedJobs(stateDir)) {
     const note = readNote(stateDir, other);
@@ -64,6 +67,16 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
 export async function sweepChunks(stateDir: string): Promise<void> {
   for (const jobId of notedJobs(stateDir))
     if (readLocalOrder(stateDir, jobId) === null) await removeChunks(stateDir, jobId);
+}
+
+/** The jobs that have begun this very command in chunks or on a fleet. Some may have ended. */
+export function jobsWithChunks(stateDir: string, order: Command): string[] {
+  return notedJobs(stateDir).filter((jobId) => readNote(stateDir, jobId)?.command === keyOf(order));
+}
+
+function keyOf({ argv, cwd, preset, chunkSec, gateway }: Command): string {
+  const facts = [argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway?.url, gateway?.org];
+  return createHash('sha256').update(JSON.stringify(facts)).digest('hex');
 }
 
 function notedJobs(stateDir: string): string[] {

@@ -12,10 +12,11 @@ import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { Reporter } from './reporter.js';
-import { digest, StepJobs } from './step-jobs.js';
+import { StepJobs } from './step-jobs.js';
 
 /** The chunks are of no more use. */
 const FINAL = /^(?:ffmpeg_failed|output_mismatch|input_(?!missing)\w+)$/;
+const MAX_TRIES = 3;
 
 /** A coordinator's folder, and how it orders a command that writes there. */
 export interface Workplace {
@@ -41,7 +42,7 @@ export class Coordinator {
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
     const { stateDir, context } = this.job;
     try {
-      const result = await work();
+      const result = await this.#despiteKills(work);
       await this.discard();
       rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
       return result;
@@ -59,13 +60,12 @@ export class Coordinator {
 
   open({ verdict, renamed, run }: PreparedCommand): Workplace {
     const { order, stateDir, context } = this.job;
-    const { argv, cwd, preset, chunkSec, gateway, variables } = order;
-    const command = digest([argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway !== undefined]);
+    const { preset, variables } = order;
     const input = realPath(renamed.names, verdict.inputs[0] ?? '');
     const step = { of: context.jobId, input, mark: markAt(input) };
     const plain = { ...order, preset: undefined, gateway: undefined, chunkSec: undefined, step };
     return {
-      folder: openChunkFolder(stateDir, context.jobId, dirname(run.sessionDir), command),
+      folder: openChunkFolder(stateDir, context.jobId, dirname(run.sessionDir), order),
       orderOf: (words) => ({ ...plain, argv: words, variables: preset === undefined ? variables : undefined }),
     };
   }
@@ -86,6 +86,19 @@ export class Coordinator {
     await this.steps.cancelAll();
     await removeChunks(this.job.stateDir, this.job.context.jobId);
     this.steps.forget();
+  }
+
+  /** Steps have their own retries. This is for a killed probe or cut, which the coordinator runs itself. */
+  async #despiteKills(work: () => Promise<JsonObject>): Promise<JsonObject> {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await work();
+      } catch (error) {
+        const isKilled = error instanceof TaskError && error.code === 'memory_limit' && !error.retryable;
+        if (!isKilled || !this.reporter.isCoordinating || tries >= MAX_TRIES) throw error;
+        this.notices.length = 0;
+      }
+    }
   }
 
   async #afterFailure(error: unknown, folder: string): Promise<unknown> {
@@ -126,7 +139,11 @@ function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
   if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk_full') {
     const text = errno === undefined ? message : `no room is left on the disk of ${dirname(path ?? folder)}`;
-    return new TaskError('disk_full', text.replace(/\/\.reelhost-\w+-chunks/g, ''), { cause });
+    return new TaskError(
+      'disk_full',
+      `${text.replace(/\/\.reelhost-\w+-chunks/g, '')} (--chunk off needs half the space)`,
+      { cause },
+    );
   }
   if (code === 'ENOENT') return new TaskError('input_missing', `there is no file ${path}`, { cause });
   return code === 'input_changed' ? new TaskError(code, message, { cause }) : cause;

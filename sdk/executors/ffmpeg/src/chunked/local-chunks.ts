@@ -1,4 +1,5 @@
 /** Encodes a command or a preset in chunks on this host, and leaves the output in the job's work folder. */
+
 import { statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -17,6 +18,7 @@ import {
 } from '@reelhost/chunked';
 import { encodeInChunks, expectSuccess, type LoggedChunk } from '@reelhost/chunked/pipeline';
 import { failureReason, inputFault, type Plan, type PlanRequest, planPreset } from '@reelhost/media';
+import { MAX_LIST_ENTRIES } from '../core/argv/concat-list.js';
 import { damageIn } from '../local/command-log.js';
 import type { PreparedCommand } from '../local/own-command.js';
 import { otherProgram } from '../local/refusals.js';
@@ -133,6 +135,10 @@ export class LocalChunks implements PresetChunks {
         return judged(end, damage);
       },
       runner: (planned, stamp) => this.#runner(place, planned, { input, stamp, damage }),
+      onPlan({ chunks }) {
+        if (chunks.length > MAX_LIST_ENTRIES)
+          throw new NotChunkable(`${MAX_LIST_ENTRIES} chunks can be joined; try longer ones`);
+      },
       onProgress: (progress) => reporter.showChunks(progress),
     });
     this.count = plan.chunks.length;

@@ -3,7 +3,7 @@
  * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it.
  */
 import { createHash } from 'node:crypto';
-import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import {
   jobFile,
@@ -33,9 +33,12 @@ export interface StepEnd {
 }
 
 /** Ends that say nothing about the command. After a power cut, the order of a step may be missing. */
-const HOST_FAULT = /^(?:interrupted_too_often|executor_lost|memory_limit|not_local|\w+_unavailable)$/;
+const HOST_FAULT = /^(?:interrupted_too_often|executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
 /** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
 export const SIGNALLED = [137, 143, 255];
+/** ffmpeg 5 can exit with 0 after this. */
+const FULL = /: (?:No space left on device|Dis[ck] quota exceeded)$/m;
+const OUTPUT_LOST = { type: 'output_lost', message: 'a temporary file was removed', retryable: true, details: {} };
 const MAX_JOBS_PER_STEP = 3;
 const BROKER_BUSY = ['request_timeout', 'unknown_outcome', 'unavailable', 'capacity'];
 const ASK_AGAIN_MS = 1_000;
@@ -57,7 +60,7 @@ export class StepJobs {
     this.#list = jobFile(job.stateDir, job.context.jobId, 'steps');
   }
 
-  /** The output is the last word of the command. @throws TaskError for any other failure than ffmpeg's own */
+  /** The output is the command's last word. @throws TaskError for any other failure than ffmpeg's own */
   async run(
     order: LocalRunOrder,
     signal: AbortSignal,
@@ -72,9 +75,14 @@ export class StepJobs {
       const logFile = jobFile(stateDir, id, 'log');
       const stderrTail = existsSync(logFile) ? readFileSync(logFile, 'utf8') : '';
       const isOld = handle.job?.completedAt !== null;
-      if (isOld && (outcome.state !== 'completed' || !existsSync(order.argv.at(-1) ?? ''))) continue;
-      if (outcome.state === 'completed') return { exitCode: 0, stderrTail };
-      const { type, message, details, retryable } = outcome.error;
+      if (outcome.state === 'completed' && isIntact(outcome.result)) {
+        if (!FULL.test(stderrTail)) return { exitCode: 0, stderrTail };
+        rmSync(order.argv.at(-1) ?? '', { force: true });
+        if (!isOld) throw new TaskError('disk_full', "no room is left on the output's disk");
+      }
+      if (isOld) continue;
+      const { type, message, details, retryable } = outcome.state === 'completed' ? OUTPUT_LOST : outcome.error;
+      if (type === 'argv_not_allowed') return { exitCode: 1, stderrTail: `[error] ${message}` };
       const exitCode = Number((details as JsonObject | undefined)?.['exitCode']);
       if (HOST_FAULT.test(type) || SIGNALLED.includes(exitCode)) {
         faults += 1;
@@ -172,4 +180,9 @@ export class StepJobs {
       step.end();
     }
   }
+}
+
+function isIntact(result: unknown): boolean {
+  const { outputs } = result as { outputs: { path: string; bytes: number }[] };
+  return outputs.every(({ path, bytes }) => statSync(path, { throwIfNoEntry: false })?.size === bytes);
 }

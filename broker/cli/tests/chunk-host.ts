@@ -1,0 +1,105 @@
+/** A private host for tests of chunked encodes. Its ffmpeg can keep a ledger of chunks and wait at one of them. */
+
+import { execFile, execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { until } from '@reelhost/fixtures/harness';
+import { beeps, differences, numberedFrames, playback } from '@reelhost/fixtures/media';
+import { endLocalHost } from '../src/run/local-host.js';
+
+const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
+const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
+export const PATIENT = { timeoutMs: 120_000 };
+
+export class ChunkHost {
+  readonly dir = mkdtempSync(join(tmpdir(), 'rh-chunks-'));
+  readonly env: NodeJS.ProcessEnv = {
+    ...process.env,
+    REELHOST_HOME: this.path('h'),
+    REELHOST_CONFIG: this.path('config.toml'),
+  };
+
+  constructor(config = '[[executor]]\nname = "ffmpeg"\n') {
+    writeFileSync(this.path('config.toml'), config, { mode: 0o600 });
+    mkdirSync(this.path('out'));
+  }
+
+  path(name: string): string {
+    return join(this.dir, name);
+  }
+
+  /** A sandbox would hide the ledger. */
+  keepLedger(): void {
+    const script = `#!/bin/sh
+for last; do :; done
+case "$last" in *chunk-*) ;; *) exec '${FFMPEG}' "$@" ;; esac
+n=\${last##*chunk-}; n=\${n%%-*}
+echo "$n $$" >> '${this.path('ledger')}'
+while read -r from < '${this.path('hold')}' && [ "$n" -ge "$from" ]; do sleep 0.1; done
+if [ -e '${this.path('lossy')}' ]; then
+  for word; do shift; [ "$word" = "$last" ] && set -- "$@" -frames:v 3; set -- "$@" "$word"; done
+fi
+exec '${FFMPEG}' "$@"
+`;
+    writeFileSync(this.path('ffmpeg'), script, { mode: 0o755 });
+    Object.assign(this.env, { REELHOST_FFMPEG: this.path('ffmpeg'), REELHOST_SANDBOX: 'off' });
+  }
+
+  holdFrom(chunk: number): void {
+    writeFileSync(this.path('hold.new'), `${chunk}\n`);
+    renameSync(this.path('hold.new'), this.path('hold'));
+  }
+
+  /** The process ids of each start of this chunk. */
+  starts(chunk: number): number[] {
+    const lines = readFileSync(this.path('ledger'), 'utf8').split('\n');
+    return lines.filter((line) => line.startsWith(`${chunk} `)).map((line) => Number(line.split(' ')[1]));
+  }
+
+  async untilStarted(chunk: number, times = 1): Promise<void> {
+    await until(() => this.starts(chunk).length >= times, PATIENT);
+  }
+
+  /** With a keyframe each second. */
+  makeVideo(name: string, seconds: number): void {
+    this.ffmpeg(
+      ...`-f lavfi -i ${numberedFrames(seconds)} -f lavfi -i ${beeps(seconds)} -c:v libx264 -g 25`.split(' '),
+      name,
+    );
+  }
+
+  ffmpeg(...words: string[]): void {
+    execFileSync(FFMPEG, ['-v', 'error', '-y', ...words], { cwd: this.dir });
+  }
+
+  async differences(source: string, output: string): Promise<string[]> {
+    return differences(await playback(FFMPEG, this.path(source)), await playback(FFMPEG, this.path(output)));
+  }
+
+  hidden(folder = 'out'): string[] {
+    return readdirSync(this.path(folder)).filter((name) => name.startsWith('.'));
+  }
+
+  reelhost(line: string, ...more: string[]): Promise<{ code: unknown; out: string; err: string }> {
+    return new Promise((resolve) => {
+      execFile(
+        process.execPath,
+        [REELHOST, ...line.split(' '), ...more],
+        { cwd: this.dir, env: this.env },
+        (error, out, err) => resolve({ code: error === null ? 0 : error.code, out: out.trim(), err }),
+      );
+    });
+  }
+
+  kill(part: string): void {
+    const { parts } = JSON.parse(readFileSync(this.path('h/state/up.status.json'), 'utf8'));
+    process.kill(parts.find(({ name }: { name: string }) => name.startsWith(part)).pid, 'SIGKILL');
+  }
+
+  async close(): Promise<void> {
+    await endLocalHost(this.path('h/state'));
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+}
