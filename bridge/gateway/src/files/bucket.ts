@@ -3,6 +3,7 @@
  * so the endpoint must be an address that they reach.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { isTransientStoreAnswer } from '@reelhost/media';
 import { AwsV4Signer } from 'aws4fetch';
 import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
 import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE_SEC } from './file-store.js';
@@ -14,7 +15,6 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
 const MAX_MESSAGE_CHARS = 300;
-const TRANSIENT_CODES = ['InternalError', 'RequestTimeout', 'ServiceUnavailable', 'SlowDown'];
 /** Faults of the configuration, by the store's code. */
 const FIX_BY_CODE = new Map([
   ['AuthorizationHeaderMalformed', "set AWS_REGION to the bucket's region"],
@@ -87,7 +87,7 @@ export function openBucket(options: BucketOptions): FileStore {
   const call = async (method: string, url: string, headers: Record<string, string> = {}): Promise<string> => {
     let reply = await attempt(method, url, headers);
     for (const pauseMs of RETRY_PAUSES_MS) {
-      if (reply.status < 500 && reply.status !== 429 && !TRANSIENT_CODES.includes(reply.code)) break;
+      if (!isTransientStoreAnswer(reply.status, reply.text)) break;
       await pause(pauseMs * (1 + Math.random() / 2));
       reply = await attempt(method, url, headers);
     }
