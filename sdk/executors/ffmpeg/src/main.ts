@@ -19,6 +19,7 @@ import { sandboxAdvice } from './probe/advice.js';
 import { ProbeMemory } from './probe/probe-memory.js';
 import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
 import { programFault, ToolchainWatch } from './toolchain-watch.js';
+import { isHostTaken } from './whole-host.js';
 
 /** The executor as session-ops serves it. */
 export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> = {
@@ -63,6 +64,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   logToolchain(first, gpu, log);
   const subject = ({ code }: ExecutorFault): string => (code === 'sandbox_unavailable' ? 'sandbox' : 'ffmpeg');
   const watch = new ToolchainWatch(first, request, {
+    isHostTaken: () => isHostTaken(options.socket),
     faulted(fault) {
       const program = fault.code.replace('_unavailable', '');
       log.error({ event: `${subject(fault)}.lost`, program, reason: fault.message });

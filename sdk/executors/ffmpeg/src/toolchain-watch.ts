@@ -22,6 +22,8 @@ const CHECK_MS = 30_000;
 const FIRST_RETRY_MS = 1_000;
 
 export interface ToolchainListener {
+  /** While true, the periodic check waits: it would disturb a benchmark. */
+  isHostTaken(): Promise<boolean>;
   faulted(fault: ExecutorFault): void;
   /** `ended` is the fault that this toolchain ends, if there was one. */
   reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
@@ -78,7 +80,8 @@ export class ToolchainWatch {
     clearTimeout(this.#timer);
     if (this.#isClosed) return;
     const timer = setTimeout(async () => {
-      const fault = await this.check();
+      const isSkipped = (await this.listener.isHostTaken()) || this.#isClosed;
+      const fault = isSkipped ? this.#fault : await this.check();
       // A new fault has set a timer of its own.
       if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(CHECK_MS, delayMs * 2));
     }, delayMs);

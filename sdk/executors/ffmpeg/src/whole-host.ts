@@ -1,0 +1,19 @@
+/** Work that the executor starts by itself is no job, so the broker cannot hold it back for a benchmark. It asks. */
+import { BrokerClient, type ResourcesView } from '@reelhost/sdk';
+
+const ANSWER_MS = 5_000;
+
+/** Whether a job holds the whole host. False if the broker does not say. */
+export async function isHostTaken(socketPath: string | undefined): Promise<boolean> {
+  const timeouts = { connectTimeoutMs: ANSWER_MS, requestTimeoutMs: ANSWER_MS };
+  let client: BrokerClient | undefined;
+  try {
+    client = await BrokerClient.connect({ socketPath, reconnect: false, ...timeouts });
+    const { data } = await client.inspect('resources');
+    return (data as unknown as ResourcesView).host.holders.length > 0;
+  } catch {
+    return false;
+  } finally {
+    await client?.close();
+  }
+}
