@@ -89,7 +89,7 @@ const DETAILS: Readonly<Record<string, string>> = {
   'sandbox.back': 'the sandbox {sandbox} starts again',
   'scratch.restored': 'recreated its temporary files, which had been removed',
   'gpu.not_usable': 'the GPU encoder {encoder} does not work: {reason}',
-  'gpu.tried': 'encoders of the graphics processor that work here: {encoders}',
+  'gpu.tried': 'GPU encoders that work here: {encoders}',
   'op.started': 'job {jobId}: {op} began',
   'op.settled': 'job {jobId}: {op} is done after {ms}',
   'op.answered': 'job {jobId}: the gateway has the answer to op {opId}',

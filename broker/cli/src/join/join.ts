@@ -93,7 +93,7 @@ function gatewayAddress(text: string): URL {
     const advice = `use https://${url.host}. The gateway needs a certificate for that: reelhost gateway --tls-own`;
     throw new CommandError(
       ExitCode.usage,
-      `${url.origin} is not encrypted, and others could read the films: ${advice}`,
+      `${url.origin} is not encrypted, and others could read the videos: ${advice}`,
     );
   }
   return url;
@@ -169,7 +169,7 @@ function tellStore({ origin }: URL, { filesAt }: Paired): void {
   if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return;
   const { host, protocol } = new URL(filesAt);
   const entry = protocol === 'http:' ? `http://${host}` : host;
-  remark(`Films come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`);
+  remark(`Files come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`);
 }
 
 async function start(places: HostPaths, config: string, say: (text: string) => void): Promise<number> {

@@ -17,7 +17,7 @@ export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boole
   if (kinds.length === 0) return undefined;
   if (gpu.for === 'off' || (gpu.for === 'local' && !isLocal)) {
     const cure = isLocal ? 'set gpu = "local" in [[executor]], or use an encoder such as libx264' : 'use libx264';
-    throw refusal('gpu.off', `this host does not encode on its graphics processor for this job; ${cure}`);
+    throw refusal('gpu.off', `this host does not encode on its GPU for this job; ${cure}`);
   }
   const shown = kinds.map((kind) => {
     const devices = gpuDevices(kind, gpu.device);
