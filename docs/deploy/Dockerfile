@@ -10,7 +10,7 @@ RUN npm install --global /tmp/release/reelhost-*.tgz && rm -r /tmp/release \
   && install -d -o node -g node -m 700 /state
 USER node
 ENV REELHOST_STATE_DIR=/state/reelhost REELHOST_CONFIG=/etc/reelhost/worker.toml
-# A new volume for films gets the owner of this folder.
+# A new volume for the file store gets the owner of this folder.
 RUN umask 077 && mkdir -p /state/reelhost/gateway/files
-# What a killed program leaves behind needs a parent that buries it.
+# tini reaps the orphans of killed programs.
 ENTRYPOINT ["tini", "--", "reelhost"]

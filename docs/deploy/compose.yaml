@@ -1,4 +1,4 @@
-# Gateways, their database and workers on one computer. See docs/guides/deployment.md.
+# Gateways, their database and workers on one host. See docs/guides/deployment.md.
 name: reelhost
 
 x-ours: &ours
@@ -36,7 +36,7 @@ services:
       PGPASSWORD: ${PGPASSWORD}
     secrets: [pool-credential]
     read_only: true
-    # All gateways share the films. Everything else is in the database.
+    # All gateways share the file store. Everything else is in the database.
     tmpfs: ["/state/reelhost/gateway:uid=1000,mode=700"]
     volumes: ["films:/state/reelhost/gateway/files"]
     deploy: { replicas: 2 }
@@ -79,4 +79,5 @@ secrets:
 
 volumes:
   database:
+  # The file store. Renaming the volume would orphan the files of an existing deployment.
   films:

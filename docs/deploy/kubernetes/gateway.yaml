@@ -1,4 +1,4 @@
-# Gateways behind a Service. An Ingress before it brings TLS and must pass WebSockets and the Host header on.
+# Gateways behind a Service. An Ingress terminates TLS and must pass WebSockets and the Host header.
 # See docs/guides/deployment.md for the secret `reelhost`.
 apiVersion: apps/v1
 kind: Deployment
@@ -14,7 +14,7 @@ spec:
     metadata:
       labels: { app: reelhost-gateway }
     spec:
-      # 5 s until the Service has forgotten it, and 5 s in which it sends its runners away.
+      # 5 s to leave the Service's endpoints, and 5 s to disconnect its runners.
       terminationGracePeriodSeconds: 30
       securityContext:
         {
@@ -32,7 +32,7 @@ spec:
             - --host=0.0.0.0
             - --database=postgres://reelhost@database/reelhost
             - --public-url=https://gateway.example.com
-            - --bucket=https://films.example.com/films
+            - --bucket=https://s3.example.com/videos
             - --internal-token-file=/secrets/internal-token
             - --pool-credential-file=/secrets/pool-credential
             # The pods of the ingress. Write the range of your cluster.
