@@ -14,6 +14,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { expandHome, type HostPaths, hostPaths } from '../host/paths.js';
+import { runningUp } from '../host/running-up.js';
 import { LOCAL_HOST } from '../run/local-host-config.js';
 import { installService } from '../service/service.js';
 import { refuseUsedConfig, writeConfig } from '../setup/config-file.js';
@@ -21,6 +22,8 @@ import { checkComputer, deviceKey, gatewayEntry, tellComputer } from '../setup/s
 import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { readConfig, type UpConfig } from '../up/config.js';
+import { patienceOf } from '../up/patience.js';
+import { askUp } from '../up/requests.js';
 import { up } from '../up/up.js';
 import { findAuthority, type Paired, pair } from './pair.js';
 
@@ -79,7 +82,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
     say(`Start it: ${next}`);
     return ExitCode.done;
   }
-  return await start(places, config, say);
+  return await start(places, config, known === undefined, say);
 }
 
 /** @throws CommandError for an address that is none, or that would show the work to others */
@@ -172,11 +175,16 @@ function tellStore({ origin }: URL, { filesAt }: Paired): void {
   remark(`Files come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`);
 }
 
-async function start(places: HostPaths, config: string, say: (text: string) => void): Promise<number> {
+async function start(places: HostPaths, config: string, isNew: boolean, say: (text: string) => void): Promise<number> {
   const { stateDir } = await readConfig(places);
-  const { up: running } = await readHostStatus({ stateDir });
+  const { up: running, troubles } = await readHostStatus({ stateDir });
   if (running?.alive === true && running.config !== LOCAL_HOST) {
-    say('The host runs already. Apply the change: reelhost reload');
+    // A reload would find no change, and a revoked bridge waits minutes before it dials again.
+    if (!isNew && troubles.some(({ code }) => code === 'bridge_revoked')) {
+      const host = await runningUp({ stateDir });
+      await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
+      say('The host runs already, and reconnects now.');
+    } else say('The host runs already. Apply the change: reelhost reload');
     return ExitCode.done;
   }
   say('It starts now. Ctrl-C stops it; "reelhost service install" keeps it running.');
