@@ -1,14 +1,17 @@
 /** Connects to a host for jobs of any task, and finds out whether it serves a task. */
+import { existsSync, realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { hostPaths } from '../host/paths.js';
 import { asCommandError } from '../jobs/broker-access.js';
 import { type HostChoice, openHost } from '../run/local-host.js';
+import { LOCAL_HOST } from '../run/local-host-config.js';
 import { stateDirOf } from '../run/submit.js';
 import { type Fields, fieldsOf, listOf } from '../status/json-fields.js';
 import { remark } from '../terminal/terminal.js';
-import { readUpStatus, type UpPartStatus } from '../up/status-file.js';
+import { isUpAlive, readUpStatus, type UpPartStatus } from '../up/status-file.js';
 
 /** How long a new executor gets to register, before a task is called unserved. */
 const REGISTER_WITHIN_MS = 10_000;
@@ -28,8 +31,22 @@ export interface TaskFacts {
 }
 
 /** Connects to the host that runs, or starts one. @throws CommandError */
-export function openTaskHost(options: HostChoice): Promise<BrokerClient> {
-  return openHost({ ...options, needsFfmpeg: false }, remark);
+export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
+  const client = await openHost({ ...options, needsFfmpeg: false }, remark);
+  if (options.attached !== true) warnOfOtherConfig(stateDirOf(client), hostPaths(options).config);
+  return client;
+}
+
+/** A host keeps the file that it started with, in which the task may be missing or another program. */
+function warnOfOtherConfig(stateDir: string, wanted: string): void {
+  const up = readUpStatus(stateDir);
+  if (up?.source === undefined || !isUpAlive(up)) return;
+  // After `up --config FILE`, nobody expects the default file.
+  const isExpected = Boolean(process.env['REELHOST_CONFIG']) || (up.config === LOCAL_HOST && existsSync(wanted));
+  const real = (file: string): string => (existsSync(file) ? realpathSync(file) : file);
+  if (!isExpected || real(up.source.file) === real(wanted)) return;
+  const used = up.source.digest === null ? 'no configuration' : up.source.file;
+  remark(`warning: the running host uses ${used}, not ${wanted}; to switch, stop it first: reelhost stop --wait`);
 }
 
 /** The same for the time of `use`. */

@@ -51,6 +51,15 @@ describe('job commands', { timeout: 180_000 }, () => {
     expect(await user.run('submit', 'show', file('a.txt'), '--uses', 'gpx')).toMatchObject(refusal('gpx'));
   });
 
+  it('warn when the running host has another configuration than the one named', async () => {
+    const submit = (config) =>
+      user.spawn('env', `REELHOST_CONFIG=${config}`, 'reelhost', 'submit', 'show', file('a.txt'), '--wait').ended;
+    await user.spawn('ln', '-s', 'home/config', 'alias').ended;
+    expect(await submit('alias/config.toml')).toMatchObject({ code: 0, err: expect.not.stringContaining('warning') });
+    user.write('other.toml', CONFIG);
+    expect((await submit('other.toml')).err).toMatch(/uses \S+config\.toml, not \S+other\.toml; .*reelhost stop/);
+  });
+
   it('report a batch in order, and retry its failures', async () => {
     user.write('batch.jsonl', [file('b.txt'), '', file('a.txt')].join('\n'));
     const { code, out } = await user.run('submit', 'show', '--jsonl', 'batch.jsonl', '--wait');
