@@ -41,7 +41,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/protocol', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/media', ours: [], onlyExternal: [] },
   { dir: 'sdk/chunked', ours: ['@reelhost/media'], onlyExternal: [] },
-  { dir: 'sdk/conformance', ours: [], onlyExternal: [] },
+  { dir: 'sdk/conformance', ours: [], onlyExternal: ['commander'] },
   { dir: 'bridge/protocols/bencher', ours: [], onlyExternal: ['zod'] },
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
   { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['pino'] },
