@@ -58,7 +58,12 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     }
     await wait(LOOK_EVERY_MS);
   }
-  if (options.json === true) printJson({ schema: `reelhost.${request.type}/1`, ...changes, unsettled: left });
+  if (options.json === true)
+    printJson({
+      schema: request.type === 'reload' ? 'reelhost.reload/1' : 'reelhost.restart/1',
+      ...changes,
+      unsettled: left,
+    });
   else print(...describe(changes, left));
   return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
 }
