@@ -15,6 +15,8 @@ export const TEST_SETTINGS = {
   reporters: ['default', beside('closing-line.ts')],
   // A retry would hide a race, and races are what breaks exactly-once execution.
   retry: 0,
+  // The default of one second would be a speed limit. This one only ends a test that hangs.
+  expect: { poll: { timeout: 30_000 } },
   // No test may reach the developer's own container engine.
   env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
   pool: 'forks',

@@ -10,8 +10,9 @@ describe.runIf(hasGo && requires('program:cc'))('the Go SDK', () => {
     () => {
       // As a variable, it also reaches the programs that the tests build.
       vi.stubEnv('GOFLAGS', '-race');
-      const { status, output } = go('test', '-count=1', './...');
+      const { status, output } = go('test', '-count=1', '-v', './...');
       expect(status, output).toBe(0);
+      expect(output.match(/--- SKIP.*/g)).toBeNull();
     },
     GO_TIMEOUT_MS,
   );

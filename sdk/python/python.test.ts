@@ -13,12 +13,16 @@ const TESTS = readdirSync(join(HERE, 'tests')).filter((name) => /^test_.*\.py$/.
 const PYTHON_ENV = { ...process.env, PYTHONPATH: join(HERE, 'src'), PYTHONDONTWRITEBYTECODE: '' };
 const LIMIT_MS = 300_000;
 
-/** Runs a test file. Returns its output if it fails. */
+/** Runs a test file. Returns its output if it fails, skips a test or runs none. */
 function complaints(file: string): Promise<string> {
   const args = ['-W', 'error::ResourceWarning', join('tests', file)];
   return new Promise((resolve) => {
     execFile('python3', args, { cwd: HERE, env: PYTHON_ENV, timeout: LIMIT_MS }, (error, stdout, stderr) =>
-      resolve(error === null ? '' : `${error.message}\n${stdout}${stderr}`),
+      resolve(
+        error === null && /^Ran [1-9].*\n\nOK$/m.test(stderr)
+          ? ''
+          : `${error?.message ?? 'not all tests ran'}\n${stdout}${stderr}`,
+      ),
     );
   });
 }

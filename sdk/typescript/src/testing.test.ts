@@ -178,6 +178,14 @@ it('a program ends when its executor is killed', async () => {
 
 /** A process that has ended may remain a zombie for a while. */
 function isAlive(pid: number): boolean {
+  if (process.platform === 'linux') {
+    // Slim images have no ps.
+    try {
+      return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
+    } catch {
+      return false;
+    }
+  }
   const state = spawnSync('ps', ['-o', 'stat=', '-p', String(pid)]).stdout.toString();
   return !/^\s*(Z|$)/.test(state);
 }

@@ -56,9 +56,9 @@ it('a watch follows each change, and an unreadable version changes nothing', asy
   );
   expect(watch.current().isOpen).toBe(false);
   write('bridge.control.json', '{ half');
-  await vi.waitFor(() => expect(onBad).toHaveBeenCalledTimes(1), 5_000);
+  await vi.waitFor(() => expect(onBad).toHaveBeenCalledTimes(1), 30_000);
   expect(watch.current().isOpen).toBe(false);
   write('bridge.control.json', pause({ paused: false }));
-  await vi.waitFor(() => expect(changes).toEqual([false, true]), 5_000);
+  await vi.waitFor(() => expect(changes).toEqual([false, true]), 30_000);
   watch.close();
 });

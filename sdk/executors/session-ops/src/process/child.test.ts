@@ -157,7 +157,7 @@ describe('the guardian', () => {
     const gone = new Promise((resolve) => executor.once('exit', resolve));
     executor.kill('SIGKILL');
     await gone;
-    await expect.poll(() => markedProcesses(started.owner).length, { timeout: 5_000 }).toBe(0);
+    await expect.poll(() => markedProcesses(started.owner).length).toBe(0);
     await expect.poll(() => guardiansOf(started.owner), { timeout: 20_000 }).toEqual([]);
   });
 
