@@ -23,6 +23,17 @@ const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/ma
   '@reelhost/executor-command/main',
 );
 
+/**
+ * Modules that share one file with their imports. Left to itself, the bundler spreads `reelhost status` over two dozen
+ * files, and each costs a lookup and a compilation.
+ */
+const GROUPS = [
+  { name: 'base', test: /cli\/dist\/(?:exit-codes|terminal\/(?:terminal|amounts)|host\/(?:paths|parent-pipe))\.js$/ },
+  { name: 'command-line', test: /cli\/dist\/commands\/commands\.js$/ },
+  { name: 'history', test: /cli\/dist\/jobs\/jobs\.js$/ },
+  { name: 'host-status', test: /cli\/dist\/status\/status\.js$/ },
+];
+
 function isFresh(dist) {
   try {
     const { mtimeMs } = statSync(join(dist, INPUTS));
@@ -79,6 +90,7 @@ async function bundle(dist) {
           format: 'cjs',
           entryFileNames: 'bundle.cjs',
           chunkFileNames: 'bundle-[name].cjs',
+          codeSplitting: { groups: GROUPS },
           // require() spares a command the start of the ES module loader.
           dynamicImportInCjs: false,
           comments: { annotation: false, jsdoc: false, legal: true },

@@ -30,6 +30,8 @@ const BYTES_PER_UNIT = 3;
 /** A shorter beginning of an id would select a large part of a long history. */
 const SHORTEST_ID = 4;
 
+const MAX_AWAITED_TASKS = 100;
+
 /** Also a filter for jobs: those with a `failure`, whatever their state. */
 const FAILED = 'failed';
 
@@ -154,7 +156,11 @@ function statsText(core: Core): string {
   const { durability, finished, ...journal } = core.world.facts();
   // The unfinished jobs are all in memory, the others were counted by the journal.
   const jobs: Record<string, number> = { ...finished };
-  for (const { state } of core.jobs.values()) jobs[state] = (jobs[state] ?? 0) + 1;
+  const awaited = new Set<string>();
+  for (const { state, definition } of core.jobs.values()) {
+    jobs[state] = (jobs[state] ?? 0) + 1;
+    if (state === 'available' && awaited.size < MAX_AWAITED_TASKS) awaited.add(definition.task);
+  }
   return JSON.stringify({
     version: core.identity.version,
     generation: core.identity.generation,
@@ -168,6 +174,7 @@ function statsText(core: Core): string {
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),
+    awaited_tasks: [...awaited],
     sessions_open: core.sessions.size,
     counters: core.counters,
     limits: Object.fromEntries([...LIMIT_KEYS].map(([name, key]) => [name, core.settings[key]])),

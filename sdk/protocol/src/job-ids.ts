@@ -1,12 +1,15 @@
 /**
  * Computed job ids: a repeated request names the same job. Each is the first 16 bytes of a SHA-256, in lower-case hex.
  */
-import { hash } from 'node:crypto';
+
+/** Loaded on first use: it is slow to load, and a client that only reads never needs it. */
+let crypto: typeof import('node:crypto') | undefined;
 
 const ALL_ZERO = '0'.repeat(32);
 
 function shortHash(text: string): string {
-  const id = hash('sha256', text).slice(0, 32);
+  crypto ??= process.getBuiltinModule('node:crypto');
+  const id = crypto.hash('sha256', text).slice(0, 32);
   return id === ALL_ZERO ? `${'0'.repeat(31)}1` : id;
 }
 

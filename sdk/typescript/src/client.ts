@@ -4,7 +4,6 @@
  * It reconnects by itself, sends repeatable requests again and renews watches. So an outcome reaches its handle even if
  * the broker restarts. Every `enqueue` has a job id, so a repeated one cannot make a second job.
  */
-import { randomBytes } from 'node:crypto';
 import {
   DEFAULT_CLOSE_GRACE_MS,
   type Envelope,
@@ -85,6 +84,9 @@ export interface RetryReply {
 const TERMS = 'priority, after, uses, exclusive and cwd';
 const REPEATABLE = { repeatable: true };
 
+/** Loads node:crypto on first use, so a client that only reads starts faster. */
+const randomJobId = (): string => process.getBuiltinModule('node:crypto').randomBytes(16).toString('hex');
+
 /** A connection to a broker. */
 export class BrokerClient implements ConnectionOwner {
   readonly #event: EventListener;
@@ -133,7 +135,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** Makes a job, or returns the one with this id. @throws BrokerError */
   async enqueue(request: EnqueueRequest): Promise<JobHandle> {
-    const made = request.id ?? (request.submissionId === undefined ? randomBytes(16).toString('hex') : undefined);
+    const made = request.id ?? (request.submissionId === undefined ? randomJobId() : undefined);
     const jobId = made ?? submissionJobId(request.submissionId ?? '');
     if (request.sessionId !== undefined || request.secrets !== undefined) {
       this.#connection.requireExtension('sessions and secrets');

@@ -5,12 +5,8 @@
 import { Command, CommanderError } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { version } from '../version.js';
-import { declareBencherCommands } from './bencher-commands.js';
 import { CommandMaker } from './command-maker.js';
-import { declareGatewayCommands } from './gateway-commands.js';
-import { declareHostCommands } from './host-commands.js';
-import { declareSetupCommands } from './setup-commands.js';
-import { declareWorkCommands } from './work-commands.js';
+import { declareJobs, declareStatus } from './query-commands.js';
 
 const DAEMON_HELP = `
 Daemons (each runs in the foreground, logs to stderr and ends on SIGTERM):
@@ -51,7 +47,7 @@ export async function runCommand(argv: string[]): Promise<number> {
   const writeErr = (text: string): void => {
     complaint += text;
   };
-  const program = declare(end, writeErr);
+  const program = await declare(argv[0], end, writeErr);
   try {
     await program.parseAsync(withSeparator(argv), { from: 'user' });
   } catch (error) {
@@ -74,7 +70,11 @@ function withSeparator(argv: string[]): string[] {
   return at < 0 ? argv : argv.toSpliced(at, 0, '--');
 }
 
-function declare(end: (code: number) => void, writeErr: (text: string) => void): Command {
+async function declare(
+  name: string | undefined,
+  end: (code: number) => void,
+  writeErr: (text: string) => void,
+): Promise<Command> {
   const program = new Command('reelhost')
     .description('A per-host job broker and a bridge to remote gateways.')
     .version(version, '--version', 'print the version')
@@ -86,10 +86,9 @@ function declare(end: (code: number) => void, writeErr: (text: string) => void):
     .configureOutput({ writeErr })
     .addHelpText('after', DAEMON_HELP);
   const maker = new CommandMaker(program, end);
-  declareWorkCommands(maker);
-  declareHostCommands(maker);
-  declareSetupCommands(maker);
-  declareBencherCommands(maker);
-  declareGatewayCommands(maker);
+  // Declaring all commands takes longer than the work of these two.
+  if (name === 'status') declareStatus(maker);
+  else if (name === 'jobs') declareJobs(maker);
+  else (await import('./all-commands.js')).declareAllCommands(maker);
   return program;
 }

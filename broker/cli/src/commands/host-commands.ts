@@ -1,7 +1,8 @@
 /** The commands that start, watch and pause a host. */
 import { Option } from 'commander';
-import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
+import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { CommandMaker, Places } from './command-maker.js';
+import { declareStatus } from './query-commands.js';
 
 interface LogsFlags {
   follow?: boolean;
@@ -45,17 +46,7 @@ export function declareHostCommands(maker: CommandMaker): void {
       maker.end(await (await import('../up/up.js')).up(options));
     });
 
-  maker
-    .hostCommand(
-      'status',
-      'What this host is doing.',
-      '  $ reelhost status\n  $ reelhost status --json\n  $ reelhost status --watch',
-    )
-    .option('--json', 'one JSON document (with --watch: one per line)')
-    .option('--watch', 'one screen that stays up to date, until q or Ctrl-C')
-    .action(async (options: Places & { json?: boolean; watch?: boolean }) => {
-      maker.end(await (await import('../status/status.js')).status({ ...options, color: maker.color }));
-    });
+  declareStatus(maker);
 
   maker.hostCommand('top', 'The same as "status --watch".').action(async (options: Places) => {
     maker.end(await (await import('../status/status.js')).status({ ...options, watch: true, color: maker.color }));

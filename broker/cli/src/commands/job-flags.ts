@@ -1,6 +1,6 @@
 /** The flags that all commands which make jobs share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseChunkSec, parseDurationMs } from '../terminal/amounts.js';
+import { parseChunkSec, parseDurationMs } from '../terminal/flag-values.js';
 
 /** Adds priority, resources and timeout. */
 export function withJobFlags(command: Command): Command {

@@ -4,7 +4,7 @@ import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
 import type { WaitOptions } from '../tasks/wait.js';
-import { parseDurationMs, parsePast } from '../terminal/amounts.js';
+import { parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
 import { afterFlag, parseInteger, withJobFlags } from './job-flags.js';
 

@@ -1,19 +1,12 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
 import type { RunOptions } from '../run/run.js';
-import { parseCount, parseDurationMs, parsePast } from '../terminal/amounts.js';
+import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { WatchOptions } from '../watch/watch.js';
 import type { CommandMaker, Places } from './command-maker.js';
 import { afterFlag, withDistributionFlags, withJobFlags } from './job-flags.js';
+import { declareJobs } from './query-commands.js';
 import { declareTaskCommands } from './task-commands.js';
-
-interface JobsFlags {
-  log?: boolean;
-  failed?: boolean;
-  since?: Date;
-  limit?: number;
-  json?: boolean;
-}
 
 /** Declares them. */
 export function declareWorkCommands(maker: CommandMaker): void {
@@ -75,21 +68,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
       maker.end((await import('../run/presets.js')).listPresets(options));
     });
 
-  maker
-    .hostCommand(
-      'jobs',
-      'What ran here, what failed, and why.',
-      '  $ reelhost jobs --since yesterday\n  $ reelhost jobs --failed\n  $ reelhost jobs c4915e20 --log',
-    )
-    .argument('[id]', 'one job; its first characters suffice')
-    .option('--log', 'with an id: its whole log and result')
-    .option('--failed', 'only jobs in which something failed')
-    .option('--since <when>', 'only jobs after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
-    .option('--limit <number>', 'how many, the newest first (20; with --since 500)', parseCount)
-    .option('--json', 'one JSON document')
-    .action(async (id: string | undefined, options: Places & JobsFlags) => {
-      maker.end(await (await import('../jobs/jobs.js')).jobs(id, { ...options, color: maker.color }));
-    });
+  declareJobs(maker);
 
   maker
     .hostCommand(

@@ -6,7 +6,7 @@
  * entry needs, so a page of them answers for many entries.
  */
 
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
@@ -75,7 +75,7 @@ export interface Activity {
   readonly running: readonly JobEntry[];
   /** Jobs in which something failed today; counted up to 100. */
   readonly failedToday: number;
-  /** What the newest waiting jobs wait for: task keys. */
+  /** The tasks of waiting jobs; at most 100. */
   readonly awaited: readonly string[];
 }
 
@@ -127,7 +127,7 @@ export async function readHistory(
 }
 
 /** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
-export async function readActivity(client: Broker, since: number): Promise<Activity> {
+export async function readActivity(client: Broker, since: number, stats: Fields): Promise<Activity> {
   const running = new Map<string, Fields[]>();
   const withParts = new Set<string>();
   for await (const page of newestJobs(client, () => PAGE, 'executing')) {
@@ -143,16 +143,21 @@ export async function readActivity(client: Broker, since: number): Promise<Activ
     for (const job of today) if (wholeOf(job) === undefined) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
   }
-  const waiting = await client.inspect('jobs', { limit: MOST_COUNTED, state: 'available' });
-  const awaited = new Set(listOf(waiting.data).map((job) => String(fieldsOf(job)['task'])));
   return {
     running: [...running].reverse().map(([key, jobs]) => {
       const isIdle = fieldsOf(jobs[0]?.['progress'])['coordinating'] === true && !withParts.has(key);
       return { ...entryOf(jobs), ...(isIdle && { isIdle }) };
     }),
     failedToday: Math.min(failed.size, MOST_COUNTED),
-    awaited: [...awaited],
+    awaited: await awaitedTasks(client, stats),
   };
+}
+
+async function awaitedTasks(client: Broker, { awaited_tasks }: Fields): Promise<string[]> {
+  if (awaited_tasks !== undefined) return listOf(awaited_tasks).map(String);
+  // A broker of an earlier release may still run after an upgrade.
+  const { data } = await client.inspect('jobs', { limit: MOST_COUNTED, state: 'available' });
+  return [...new Set(listOf(data).map((job) => String(fieldsOf(job)['task'])))];
 }
 
 /** The entries whose id, here or at the gateway, begins with `id`. The id of an op stands for this op alone. */

@@ -54,13 +54,11 @@ const GATE_WITHIN_MS = 5_000;
 /** Connects, asks, disconnects. Never throws. @param withinMs longest wait for the connection and for an answer */
 export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_MS): Promise<BrokerStatus> {
   try {
-    const [stats, runtimes, activity] = await askBroker(socket, withinMs, (client) =>
-      Promise.all([
-        client.inspect('stats'),
-        client.inspect('runtimes'),
-        readActivity(client, new Date().setHours(0, 0, 0, 0)),
-      ]),
-    );
+    const { stats, runtimes, activity } = await askBroker(socket, withinMs, async (client) => {
+      const [{ data }, runtimes] = await Promise.all([client.inspect('stats'), client.inspect('runtimes')]);
+      const stats = fieldsOf(data);
+      return { stats, runtimes, activity: await readActivity(client, new Date().setHours(0, 0, 0, 0), stats) };
+    });
     const offers = (runtime: Fields): boolean =>
       Object.keys(fieldsOf(runtime['tasks'])).length > 0 || runtime['tasks_omitted'] !== undefined;
     const all = listOf(runtimes.data).filter(isFields);
@@ -70,7 +68,7 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       code: null,
       reason: null,
       socketExists: true,
-      stats: fieldsOf(stats.data),
+      stats,
       executors: offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks)),
       connected: all.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
       faults: offering.flatMap(faultsOf),

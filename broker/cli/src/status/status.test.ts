@@ -79,6 +79,14 @@ describe('a host without a gateway', () => {
     const { state, warnings } = look();
     expect({ state, codes: codes(warnings) }).toEqual({ state: 'healthy', codes: ['journal_grows', 'task_unserved'] });
   });
+
+  it('names an unserved task behind many newer jobs', async () => {
+    await startHost();
+    const client = await BrokerClient.connect({ socketPath: join(dir, 'run', 'b.sock') });
+    await Promise.all(['old.v1', ...Array(150).fill('new.v1')].map((task) => client.enqueue({ task, args: {} })));
+    await client.close();
+    expect(look().warnings).toMatchObject([{ message: expect.stringContaining('old.v1, new.v1') }]);
+  });
 });
 
 describe('a socket that does not lead to a broker of ours', () => {

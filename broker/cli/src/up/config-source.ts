@@ -1,5 +1,4 @@
 /** Tells whether a configuration file has changed since a host read it, without loading its parser. */
-import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { readOwnedFile } from '@reelhost/daemon/owned-file';
 
@@ -12,7 +11,7 @@ export interface ConfigSource {
 
 /** The digest of a file's text. */
 export function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+  return process.getBuiltinModule('node:crypto').createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
 /** Whether the file has been edited, created or removed. */

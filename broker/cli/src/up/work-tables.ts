@@ -6,7 +6,7 @@ import { MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, readUses, usesF
 import { z } from 'zod';
 import { EXECUTOR_NAMES } from '../host/handover.js';
 import { PRESETS } from '../run/presets.js';
-import { parseChunkSec } from '../terminal/amounts.js';
+import { parseChunkSec } from '../terminal/flag-values.js';
 
 const DAY_SEC = 86_400;
 

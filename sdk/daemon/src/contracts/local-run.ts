@@ -23,8 +23,7 @@ import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
 import { hasProcessEnded, processMark } from '../platform/processes.js';
 
-/** The task of these jobs. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
-export const LOCAL_RUN_TASK = 'reelhost.run.v1';
+export { LOCAL_RUN_TASK } from './local-run-task.js';
 
 /** What the person typed, and where. */
 export interface LocalRunOrder {

@@ -2,15 +2,14 @@
  * Makes writes survive a power cut. A new file takes three steps: flush the file, give it its name, flush the folder.
  * Only then may it be reported as done. On macOS, Node's flush also empties the drive's cache; SQLite's must be told to.
  */
-import { closeSync, fsyncSync, openSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { closeSync, fsyncSync, openSync, promises } from 'node:fs';
 
 /** A write-only drop folder cannot be opened. Some network and FUSE file systems cannot flush a folder. */
 const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF']);
 
 /** Flushes a file's content and attributes, but not its name. @throws the error of the file system */
 export async function flushFile(path: string): Promise<void> {
-  const file = await open(path, 'r');
+  const file = await promises.open(path, 'r');
   await file.sync().finally(() => file.close());
 }
 

@@ -1,0 +1,47 @@
+/** Durations, counts and times as people write them. */
+import { InvalidArgumentError } from 'commander';
+import { formatDay } from './amounts.js';
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** "90s", "5m", "1h", "2d", "250ms" in milliseconds. @throws InvalidArgumentError saying which forms are understood */
+export function parseDurationMs(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
+  const unit = UNIT_MS[match?.[2] ?? ''];
+  const value = Number(match?.[1]) * (unit ?? Number.NaN);
+  if (!Number.isFinite(value) || value <= 0) throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
+  return Math.round(value);
+}
+
+/** The value of `--chunk`. @throws InvalidArgumentError */
+export function parseChunkSec(text: string): number | 'off' {
+  const seconds = text === 'off' ? text : /^\d/.test(text) ? parseDurationMs(text) / 1_000 : 0;
+  if (seconds !== 'off' && seconds < 1) throw new InvalidArgumentError('Give a duration from 1s, such as 60s, or off.');
+  return seconds;
+}
+
+/** A whole number from 1 to 10,000. @throws InvalidArgumentError */
+export function parseCount(text: string): number {
+  const number = Number(text);
+  if (!/^\d{1,5}$/.test(text) || number < 1 || number > 10_000) {
+    throw new InvalidArgumentError('Give a number from 1 to 10000.');
+  }
+  return number;
+}
+
+/**
+ * A moment in the past: "2h" ago, "today", "yesterday", "2026-12-16", "2026-12-16 08:30" or "08:30"; in local time.
+ * @throws InvalidArgumentError saying which forms are understood
+ */
+export function parsePast(text: string, now: Date = new Date()): Date {
+  const word = text.trim();
+  const day = new Date(now.getFullYear(), now.getMonth(), now.getDate() - (word === 'yesterday' ? 1 : 0));
+  if (word === 'today' || word === 'yesterday') return day;
+  if (/^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/.test(word)) return new Date(now.getTime() - parseDurationMs(word));
+  const date = /^\d{1,2}:\d{2}$/.test(word) ? `${formatDay(day)}T${word.padStart(5, '0')}` : word;
+  const found = new Date(/^\d{4}-\d{2}-\d{2}$/.test(date) ? `${date}T00:00` : date.replace(' ', 'T'));
+  if (!/^\d{4}-/.test(date) || Number.isNaN(found.getTime())) {
+    throw new InvalidArgumentError('Write it like 2h, today, yesterday, 08:30 or 2026-12-16.');
+  }
+  return found;
+}
