@@ -68,7 +68,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     if (left > 0) print(colors.dim(`${count(left, 'earlier line')}: reelhost jobs ${shortId(job)} --log`));
     for (const line of all.slice(left)) print(line);
   };
-  section('traceback', textOf(details?.error?.['traceback']));
+  const traceback = textOf(details?.error?.['traceback'])?.trim();
+  section('traceback', traceback);
   if (isWhole || job.state === 'failed')
     section('standard output', textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']));
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
@@ -78,7 +79,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     section(`iteration ${at + 1}, standard error`, textOf(stderr));
   }
   const logged = lines.map(logLine).join('\n');
-  section('log', logged);
+  // An SDK logs the traceback too, which would crowd the handler's own lines out of the short view.
+  section('log', traceback && !isWhole ? logged.replaceAll(`\n${traceback}`, '') : logged);
   for (const [at, op] of job.ops.entries()) {
     const stderr = ofOps[at]?.stderr;
     // A command task logs its standard error too.

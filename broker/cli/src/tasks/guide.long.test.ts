@@ -38,6 +38,7 @@ it.runIf(requires('python', 'system-ffmpeg', 'program:tar'))(
     expect(run('cat', 'reports/talk.json')).toBe('[1, 2]');
     expect(out).toMatch(/result +\{"silentSeconds":\[1,2\]\}/);
     expect(out).toMatch(/Traceback.*pauses\.py.*FileNotFoundError/s);
+    expect(out.match(/^Traceback/gm)).toHaveLength(1);
     expect(out).toMatch(/nightly +pack +30 3 \* \* \* Europe\/Berlin/);
     expect(out).toContain('failed: FileNotFoundError: ');
     expect(err).toContain('dependency_failed');
