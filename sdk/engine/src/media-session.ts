@@ -61,6 +61,7 @@ export class MediaSession extends TransferSession {
    * @throws ProgramFailed, OpFailed argv_not_allowed, timeout
    */
   async ffmpeg(words: readonly string[], options: RunOptions = {}): Promise<string> {
+    if (!Array.isArray(words)) throw new TypeError("ffmpeg() takes an array, such as ['-i', 'in.mov', 'out.mp4']");
     const argv = words[0] === 'ffmpeg' ? words.slice(1) : words;
     const label = options.label ?? `ffmpeg ${argv.at(-1) ?? ''}`;
     return await this.#ffmpeg(this.#program('ffmpeg', label, argv, options), !onlyMeasures(argv));
