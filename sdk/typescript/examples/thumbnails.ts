@@ -5,7 +5,7 @@
 import { createExecutor, task } from '@reelhost/sdk';
 import { z } from 'zod';
 
-/** The media may come from a stranger: no network, and no playlist that names other files. */
+/** The media is untrusted: no network, and no playlist that names other files. */
 const SAFELY = ['-v', 'error', '-protocol_whitelist', 'file', '-format_whitelist', 'mov,matroska'];
 
 const thumbnails = task({
@@ -16,7 +16,7 @@ const thumbnails = task({
     const strip = await workspace.output(output);
     const probe = ['ffprobe', ...SAFELY, '-show_entries', 'format=duration', '-of', 'csv=p=0', video.relative];
     const seconds = Number((await run(probe)).stdout);
-    progress({ stage: 'drawing', detail: `${count} pictures of ${seconds} s` });
+    progress({ stage: 'drawing', detail: `${count} frames of ${seconds} s` });
     const filter = `fps=${count}/${seconds},scale=160:-2,tile=${count}x1`;
     await run(['ffmpeg', '-y', ...SAFELY, '-i', video.relative, '-vf', filter, '-frames:v', '1', strip.relative]);
     return { path: strip.relative };
