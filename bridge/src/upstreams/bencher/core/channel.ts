@@ -55,7 +55,7 @@ export function speak(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (link.pending.some(({ kind }) => kind !== 'liveness')) return;
   // Only a close withdraws a poll.
-  if (link.phase === 'polling' && (state.paused || state.isLowOnSpace)) return leave(turn, 'paused');
+  if (link.phase === 'polling' && (state.paused || state.lowSpace !== null)) return leave(turn, 'paused');
   if (deliver(turn, link)) return;
   if (link.phase === 'idle' && wantsJob(state) && !isDelivering(state) && now >= link.polledAt + MIN_POLL_MS) {
     send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });

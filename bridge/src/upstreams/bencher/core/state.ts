@@ -1,13 +1,9 @@
 /** What the machine knows. Only a step changes it. Times are milliseconds of a clock that never goes back. */
 import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
-import {
-  FOREVER,
-  type JournalRow,
-  type LogFields,
-  type LogOrder,
-  type StatusView,
-  type UpstreamOrder,
-} from '../../../core/upstream.js';
+import type { HostState, TurnOf } from '../../../core/turn.js';
+import { FOREVER } from '../../../core/upstream.js';
+
+export { log } from '../../../core/turn.js';
 
 export type Settings = {
   readonly runner: string;
@@ -70,7 +66,7 @@ export type Link =
 
 export type Problem = { readonly state: 'reconnecting' | 'refused' | 'update_offered'; readonly reason: string };
 
-export type State = {
+export type State = HostState & {
   readonly settings: Settings;
   readonly startedAt: number;
   link: Link;
@@ -83,10 +79,7 @@ export type State = {
   budgetAt: number;
   problem: Problem | null;
   skewMs: number | null;
-  broker: StatusView['broker'];
   hasExecutor: boolean;
-  isLowOnSpace: boolean;
-  paused: boolean;
   job: Job | null;
   /** Broker jobs whose cancel is not confirmed. */
   readonly cancelling: Set<string>;
@@ -95,13 +88,7 @@ export type State = {
   ended: boolean;
 };
 
-export type Turn = {
-  readonly state: State;
-  readonly now: number;
-  readonly random: number;
-  readonly rows: JournalRow[];
-  readonly orders: UpstreamOrder[];
-};
+export type Turn = TurnOf<State>;
 
 /** A job's row of the journal: first its stage, then its terminal message. */
 type Row = Pick<Job, 'uuid' | 'measures' | 'stage'> | { readonly terminal: Terminal };
@@ -126,7 +113,7 @@ export function restore(settings: Settings, rows: readonly string[], paused: boo
     skewMs: null,
     broker: 'absent',
     hasExecutor: false,
-    isLowOnSpace: false,
+    lowSpace: null,
     paused,
     job,
     cancelling: new Set(),
@@ -143,16 +130,12 @@ export function record(turn: Turn, id: string, row: Row | null): void {
   );
 }
 
-export function log(turn: Turn, level: LogOrder['level'], event: string, fields: LogFields = {}): void {
-  turn.orders.push({ kind: 'log', level, event, fields });
-}
-
 export function openLink({ link }: State): OpenLink | null {
   return 'pending' in link ? link : null;
 }
 
 /** A claim cannot be handed back, so the runner polls only while this holds. */
 export function wantsJob(state: State): boolean {
-  const isAble = state.broker === 'ready' && state.hasExecutor && !state.isLowOnSpace;
+  const isAble = state.broker === 'ready' && state.hasExecutor && state.lowSpace === null;
   return isAble && !state.paused && state.drain === null && state.job === null;
 }

@@ -55,7 +55,7 @@ function conditionOf(state: State, now: number): [name: string, reason?: string,
   if (state.drain !== null) return ['draining', 'shutting down'];
   if (problem !== null) return [problem.state, problem.reason, FIXES[problem.state]];
   if (state.paused) return ['paused', 'this host takes no new work now'];
-  if (broker === 'full' || state.isLowOnSpace)
+  if (broker === 'full' || state.lowSpace !== null)
     return ['disk_low', 'the disk of the state directory is nearly full', 'free some space'];
   if ((broker === 'absent' || !state.hasExecutor) && now < state.startedAt + START_MS) return ['starting'];
   if (broker !== 'ready') return ['broker_unavailable', 'the broker does not answer', 'reelhost logs shows why'];

@@ -2,12 +2,13 @@
 import { readServerMessage } from '@reelhost/bencher-protocol';
 import { BENCHMARK_TASK } from '@reelhost/daemon/benchmark';
 import type { LinkEvent } from '../../../core/link.js';
+import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import { received, speak } from './channel.js';
 import * as connection from './connection.js';
 import { drainOn, stopRequested } from './draining.js';
 import * as job from './job.js';
-import { log, openLink, type State, type Turn } from './state.js';
+import { openLink, type State, type Turn } from './state.js';
 
 /** `now` never goes back; `random` is in [0, 1). */
 export function step(state: State, input: UpstreamInput, now: number, random: number): UpstreamStep {
@@ -49,24 +50,12 @@ function applyLink(turn: Turn, event: LinkEvent): void {
 /** This upstream opens no session, so the events of sessions and ops do not occur. */
 function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void {
   const { state } = turn;
+  trackHost(turn, input);
   switch (input.kind) {
     case 'brokerConnected':
-      log(turn, 'info', 'broker.connected');
-      state.broker = 'ready';
       return job.submit(turn);
-    case 'brokerLost':
-      if (state.broker !== 'absent') log(turn, 'warn', 'broker.lost');
-      state.broker = 'absent';
-      return;
-    case 'brokerWedged':
-      log(turn, 'error', input.isFull ? 'broker.full' : 'broker.wedged');
-      state.broker = input.isFull ? 'full' : 'wedged';
-      return;
     case 'hostChanged':
       // Heartbeats keep the claim of a benchmark that waits for the host.
-      return;
-    case 'spaceChanged':
-      state.isLowOnSpace = input.lowSpace !== null;
       return;
     case 'runtimesChanged':
       state.hasExecutor = input.runtimes.some(({ tasks }) => BENCHMARK_TASK in tasks);
@@ -75,10 +64,6 @@ function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void 
       return job.progressed(turn, input.id, input.progress.stage);
     case 'taskSettled':
       return job.settled(turn, input.id, input.outcome);
-    case 'pauseChanged':
-      if (state.paused !== input.paused) log(turn, 'info', input.paused ? 'bridge.paused' : 'bridge.resumed');
-      state.paused = input.paused;
-      return;
     case 'stopRequested':
       return stopRequested(turn, input.reason);
   }

@@ -5,6 +5,7 @@
  * messages, drain, free slots, dialling). So after a sleep nothing old is sent.
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
+import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import type { RegisteredRuntime } from '../../../core/work.js';
 import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
@@ -52,6 +53,7 @@ function isStale(state: BridgeState, input: Input): boolean {
 
 function apply(turn: Turn, input: Input): void {
   const { state } = turn;
+  trackHost(turn, input);
   switch (input.kind) {
     case 'timePassed':
       return;
@@ -69,26 +71,10 @@ function apply(turn: Turn, input: Input): void {
     case 'binaryReceived':
       return unknownReceived(turn, '[binary]');
     case 'brokerConnected':
-      log(turn, 'info', 'broker.connected');
-      state.broker = 'ready';
       endings.retryTeardowns(turn, true);
       return sessions.resubmit(turn);
-    case 'brokerLost':
-      if (state.broker !== 'absent') log(turn, 'warn', 'broker.lost');
-      state.broker = 'absent';
-      return;
-    case 'brokerWedged':
-      log(turn, 'error', input.isFull ? 'broker.full' : 'broker.wedged');
-      state.broker = input.isFull ? 'full' : 'wedged';
-      return;
     case 'hostChanged':
       state.isHostTaken = input.isHostTaken;
-      return;
-    case 'spaceChanged':
-      if ((input.lowSpace === null) !== (state.lowSpace === null)) {
-        log(turn, 'warn', input.lowSpace === null ? 'space.enough' : 'space.low', { freeBytes: input.lowSpace });
-      }
-      state.lowSpace = input.lowSpace;
       return;
     case 'runtimesChanged':
       return runtimesChanged(turn, input.runtimes);
@@ -108,10 +94,6 @@ function apply(turn: Turn, input: Input): void {
       return ops.opSettled(turn, input.ref, input.outcome, input.conflict);
     case 'opRecalled':
       return ops.opRecalled(turn, input.ref, input.outcome);
-    case 'pauseChanged':
-      if (state.paused !== input.paused) log(turn, 'info', input.paused ? 'bridge.paused' : 'bridge.resumed');
-      state.paused = input.paused;
-      return;
     case 'stopRequested':
       return draining.stopRequested(turn, input.reason, state.settings.drainLimitMs);
   }

@@ -8,26 +8,18 @@ import {
   type Written,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
-import type { JournalRow, LogFields, LogOrder, UpstreamOrder } from '../../../core/upstream.js';
+import { log, type TurnOf } from '../../../core/turn.js';
 import { phaseOf } from './phase.js';
 import { writeAssignment } from './records.js';
 import type { Assignment, BridgeState, OpenLink, Terminal } from './state.js';
 
-export type Turn = {
-  readonly state: BridgeState;
-  readonly now: number;
-  readonly random: number;
-  readonly rows: JournalRow[];
-  readonly orders: UpstreamOrder[];
-};
+export { log };
+
+export type Turn = TurnOf<BridgeState>;
 
 /** What every message about a job carries, so that the gateway refuses an old assignment. */
 export function fenceOf({ epoch, token }: Assignment): Fence {
   return { leaseEpoch: epoch, jobToken: token };
-}
-
-export function log(turn: Turn, level: LogOrder['level'], event: string, fields: LogFields = {}): void {
-  turn.orders.push({ kind: 'log', level, event, fields });
 }
 
 /** Keeps the job, and commits it as it is now before any order. */
