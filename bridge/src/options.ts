@@ -33,7 +33,7 @@ export function readOptions(argv: readonly string[]) {
     .option('--ca-file <file>', 'further root certificates (PEM), added to the default ones')
     .option('--check', 'check options and the files they name, start nothing', false)
     .addOption(
-      new Option('--log-level <level>', 'least level of the log on stderr').choices(LOG_LEVELS).default('info'),
+      new Option('--log-level <level>', 'minimum level of the log on stderr').choices(LOG_LEVELS).default('info'),
     )
     .exitOverride();
   const definition = definitionOf(argv);

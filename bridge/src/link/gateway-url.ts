@@ -11,17 +11,17 @@ export function gatewayUrl(text: string, insecureDev: boolean, defaultPath: stri
     throw new ConfigError('--gateway: not a URL; expected wss://host', error);
   }
   if (url.protocol !== 'wss:' && url.protocol !== 'ws:') {
-    throw new ConfigError(`--gateway: ${url.protocol}// is not possible; use wss://`);
+    throw new ConfigError(`--gateway: ${url.protocol}// is not supported; use wss://`);
   }
   if (url.protocol === 'ws:' && !(insecureDev && isLoopback(url.hostname))) {
     throw new ConfigError(
       insecureDev
-        ? '--gateway: ws:// is allowed to this computer only (127.0.0.1, ::1, localhost); use wss://'
-        : '--gateway: ws:// is not encrypted; use wss:// (for development on one computer: --insecure-dev)',
+        ? '--gateway: ws:// is allowed to this host only (127.0.0.1, ::1, localhost); use wss://'
+        : '--gateway: ws:// is not encrypted; use wss:// (for development on one host: --insecure-dev)',
     );
   }
   if (url.username !== '' || url.password !== '') {
-    throw new ConfigError('--gateway: no user name or password belongs into the URL');
+    throw new ConfigError('--gateway: the URL must not hold a user name or password');
   }
   if (url.pathname === '/' || url.pathname === '') url.pathname = defaultPath;
   url.hash = '';

@@ -29,8 +29,8 @@ describe('gateway URL [RB-NET-02]', () => {
 
   it.each([
     ['ws://127.0.0.1:8787', false, /--insecure-dev/],
-    ['ws://runner.example', true, /this computer only/],
-    ['ws://127.0.0.1.example', true, /this computer only/],
+    ['ws://runner.example', true, /this host only/],
+    ['ws://127.0.0.1.example', true, /this host only/],
     ['https://runner.example', false, /use wss/],
     ['wss://user:secret@runner.example', false, /no user name/],
     ['wss://', false, /not a URL/],

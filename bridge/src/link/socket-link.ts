@@ -179,7 +179,7 @@ function causeOf(error: unknown, url: URL, route: string): string {
     error instanceof Error && 'code' in error ? String(error.code) : error instanceof Error ? error.name : 'error';
   const where = route === 'direct' ? url.host : `${url.host} through ${route}`;
   if (UNKNOWN_CHAIN.test(code)) {
-    return `the certificate of ${url.host} is not signed by a known authority (${code}): TLS interception is likely; give its root with --ca-file`;
+    return `the certificate of ${url.host} is not signed by a trusted CA (${code}): for a private CA or TLS interception, give its root with --ca-file`;
   }
   if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID')
     return `the certificate of ${url.host} is not valid now (${code}): check the clock`;

@@ -16,7 +16,7 @@ export function checkUpgrade(dial: () => DialOptions): Promise<CheckResult[]> {
       link.stop();
       resolve(
         isStripped
-          ? [fail('websocket', `a proxy before ${anonymous.url.host} does not pass WebSockets (426)`, UPGRADE_FIX)]
+          ? [fail('websocket', `a proxy in front of ${anonymous.url.host} does not pass WebSockets (426)`, UPGRADE_FIX)]
           : [],
       );
     };

@@ -12,5 +12,5 @@ export function checkClock(skewMs: number | null): CheckResult {
   const fix = 'switch on time synchronisation (timedatectl set-ntp true)';
   if (Math.abs(skewSec) > SKEW_REFUSED_SEC) return fail('clock', found, fix);
   if (Math.abs(skewSec) > SKEW_REMARKABLE_SEC) return warn('clock', found, fix);
-  return pass('clock', 'right to within a few seconds');
+  return pass('clock', 'accurate to within a few seconds');
 }

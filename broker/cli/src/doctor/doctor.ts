@@ -55,7 +55,7 @@ export async function doctor(
     });
   } else {
     printResults(results, options.color);
-    print('', bad.length === 0 ? 'ready' : `${count(bad.length, 'problem')} to fix, then look again: reelhost doctor`);
+    print('', bad.length === 0 ? 'ready' : `${count(bad.length, 'problem')} to fix, then check again: reelhost doctor`);
     if (next !== null) print(`next: ${next}`);
   }
   return bad.length === 0 ? ExitCode.done : ExitCode.doctorFailed;
@@ -86,15 +86,15 @@ function checkWatches(config: UpConfig | undefined): CheckResult[] {
 
 /** The troubles of the running host: a revoked device, for instance. */
 function checkHost({ state, troubles }: HostStatus): CheckResult[] {
-  if (state === 'not_running') return [skip('host', 'it does not run')];
-  if (state === 'healthy') return [pass('host', 'it runs and is healthy')];
+  if (state === 'not_running') return [skip('host', 'not running')];
+  if (state === 'healthy') return [pass('host', 'running and healthy')];
   return troubles.map(({ code, message, fix }) => fail(code, message, fix));
 }
 
 function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus): string | null {
   if (bencher.alive) return null;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
-  return 'encode a film: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
+  return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
 }
 
 /** What `up` gives one of our own executors; undefined if it is not configured. */
@@ -116,6 +116,6 @@ async function checkConfiguration(options: PathOptions, file: string): Promise<[
     if (!(error instanceof CommandError)) throw error;
     const missing = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
     if (missing && options.config === undefined) return [skip('config', `there is none at ${file}`), undefined];
-    return [fail('config', error.message, 'correct the file; reelhost up --check shows when it is right'), undefined];
+    return [fail('config', error.message, 'correct the file; reelhost up --check validates it'), undefined];
   }
 }

@@ -48,7 +48,7 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
       if (at < failed || refusal === null) return check.pass();
       return at === failed
         ? fail(check.code, refusal.reason, null)
-        : skip(check.code, 'not known before that is right');
+        : skip(check.code, 'not checked until the failure above is fixed');
     }),
   );
 }

@@ -41,7 +41,7 @@ export async function checkGateway(
   try {
     const { date } = await requestGateway(url, { method: 'HEAD', trust: { ca }, withinMs: ANSWER_WITHIN_MS });
     const way = proxy === undefined ? '' : ' through the proxy';
-    const tls = url.protocol === 'https:' ? 'certificate is right' : 'without TLS';
+    const tls = url.protocol === 'https:' ? 'valid certificate' : 'without TLS';
     return [name, pass('gateway', `${url.host} answers${way} (${tls})`), ...(await checkProtocol(bridgeFlags, date))];
   } catch (error) {
     return [name, connectionFailure(url, error as Error)];
@@ -52,7 +52,7 @@ function checkName(host: string): Promise<CheckResult> {
   return lookup(host).then(
     ({ address }) => pass('dns', `${host} is ${address}`),
     ({ code }: NodeJS.ErrnoException) =>
-      fail('dns', `the name ${host} is not found (${code})`, 'check the spelling of the gateway and the name servers'),
+      fail('dns', `the name ${host} is not found (${code})`, 'check the spelling of the URL and the name servers'),
   );
 }
 

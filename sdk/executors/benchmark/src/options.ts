@@ -34,7 +34,7 @@ export const OPTIONS = {
     help: 'the CPUs that jobs may be pinned to, such as 2-5,7 (default: all)',
     read: parseCpuList,
   },
-  'max-processes': { value: 'N', help: 'most processes and threads of a job', initial: '4096', read: wholeNumber(16) },
+  'max-processes': { value: 'N', help: 'maximum number of processes and threads of a job', initial: '4096', read: wholeNumber(16) },
   'image-cache': {
     value: 'NAME',
     help: 'the name of the cached images in the engine',
@@ -43,7 +43,7 @@ export const OPTIONS = {
   },
   'image-cache-bytes': {
     value: 'N',
-    help: 'largest sum of the cached images',
+    help: 'maximum total size of the cached images',
     initial: String(20 * 1024 ** 3),
     read: wholeNumber(1),
   },

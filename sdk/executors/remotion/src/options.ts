@@ -14,13 +14,13 @@ export const OPTIONS = {
   image: { value: 'NAME', help: 'the runtime image', initial: IMAGE, variable: 'REELHOST_IMAGE', read: anyText },
   'session-quota-bytes': {
     value: 'N',
-    help: 'size of a workspace; it lies in memory',
+    help: 'size of a workspace; it is held in memory',
     initial: String(1024 ** 3),
     read: wholeNumber(16 * 1024 ** 2),
   },
   'session-max-files': {
     value: 'N',
-    help: 'most files and folders of a workspace',
+    help: 'maximum number of files and folders of a workspace',
     initial: '50000',
     read: wholeNumber(1_000),
   },
@@ -32,7 +32,7 @@ export const OPTIONS = {
   },
   'op-processes': {
     value: 'N',
-    help: 'most processes and threads of one command',
+    help: 'maximum number of processes and threads of one command',
     initial: '256',
     read: wholeNumber(16),
   },

@@ -8,7 +8,7 @@ import { openLink, type Problem, type State } from './state.js';
 const START_MS = 10_000;
 
 const FIXES: Readonly<Record<Problem['state'], string>> = {
-  reconnecting: 'reelhost doctor checks the way to the server',
+  reconnecting: 'reelhost doctor checks the connection to the server',
   refused: REFUSAL_FIX,
   update_offered: 'the protocol may have changed: look for a newer reelhost',
 };

@@ -83,6 +83,6 @@ function unauthenticated(facts: CloseFacts): Verdict {
     return { waitMs: likeRefused(facts), trouble: { code: 'revoked', message }, dropJobs: true };
   }
   const skew = `${Math.round(Math.abs(skewMs) / 1000)} s ${skewMs < 0 ? 'behind' : 'ahead of'}`;
-  const message = `this computer's clock is ${skew} the gateway's: check time synchronisation, the pairing is fine`;
+  const message = `this host's clock is ${skew} the gateway's: check time synchronisation, the pairing is fine`;
   return { waitMs: null, trouble: { code: 'clock_skew', message }, dropJobs: false };
 }

@@ -139,7 +139,7 @@ function brake(turn: Turn, firstPauseMs: number): void {
   trouble(
     turn,
     'identity_conflict',
-    'another computer uses this identity (a copied disk or key file?): pair this one again with `reelhost device init`, then restart',
+    'another host uses this identity (a copied disk or key file?): pair this one again with `reelhost device init`, then restart',
   );
   log(turn, 'error', 'identity.conflict', { count: state.supersededAt.length });
 }

@@ -93,7 +93,7 @@ describe('refuses an engine where a container', () => {
     ['has a disk', { devices: ['vda'] }, /vda/],
     ['has no limit on memory', { memoryBytes: null }, /limit on memory \(none/],
     ['has too many processes', { processes: 4_096 }, /limit on processes/],
-    ['has more cores', { cores: 8 }, /processor cores/],
+    ['has more cores', { cores: 8 }, /CPU cores/],
     ['has a larger workspace', { workspaceBytes: 2 ** 40 }, /workspace's bytes/],
     ['lacks a program', { missing: ['node'] }, /lacks node/],
   ])('%s', (_name, changes, problem) => {

@@ -122,7 +122,7 @@ function limitProblem(box: ProbeFacts, expected: ProbeExpectation): string | und
 const LIMIT_NAMES = {
   memoryBytes: 'memory',
   processes: 'processes',
-  cores: 'processor cores',
+  cores: 'CPU cores',
   workspaceBytes: "the workspace's bytes",
   workspaceFiles: "the workspace's files",
 };

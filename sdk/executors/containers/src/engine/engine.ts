@@ -90,7 +90,7 @@ export class Engine {
       } catch (error) {
         if (!(error instanceof EngineAway)) throw error;
         if (performance.now() + AGAIN_MS > until)
-          throw new TaskError('container_unavailable', `the container engine is away: ${error.message}`, {
+          throw new TaskError('container_unavailable', `the container engine is unreachable: ${error.message}`, {
             retryable: true,
             cause: error,
           });

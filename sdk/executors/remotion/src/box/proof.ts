@@ -110,7 +110,7 @@ export class Proof {
       onFirst();
       await this.#untilChanged(proven, events).catch(() => undefined);
       this.#proven = undefined;
-      this.#reason = 'the container engine is away';
+      this.#reason = 'the container engine is unreachable';
       patientUntil = performance.now() + AWAY_MS;
     }
     onFirst();

@@ -69,7 +69,7 @@ export function checkRender(composition: string, outputName: string, args: reado
   const read = readRemotionArguments(args);
   if ('code' in read) return read;
   if (target.words.length !== 2) return refuse('compositionId and outputName are names, not flags');
-  if (read.words.length > 0) return refuse(`${JSON.stringify(read.words[0])} is no flag`);
+  if (read.words.length > 0) return refuse(`${JSON.stringify(read.words[0])} is not a flag`);
   const unwanted = OUTPUT_FLAGS.find((name) => read.flags.has(name));
   if (unwanted !== undefined) return refuse(`a render makes one file, so --${unwanted} is not allowed`);
   const output = `${OUTPUT_FOLDER}/${outputName}`;

@@ -57,7 +57,7 @@ export const render: WorkspaceOp = async (args, run) => {
     throw new TaskError('render_failed', message, { retryable: tried.lacksBrowser });
   }
   if (!(await run.files.look(verdict.output)).exists)
-    throw new TaskError('render_failed', `the render ended well, but made no ${verdict.output}`);
+    throw new TaskError('render_failed', `the render exited with 0, but did not write ${verdict.output}`);
   const progress: WorkspaceRun['progress'] = ({ percent = 0, ...report }) =>
     run.progress({ ...report, percent: Math.floor(RENDERED_PERCENT + (percent * (100 - RENDERED_PERCENT)) / 100) });
   const sent = await publish({ path: verdict.output, putUrl, maxBytes: MAX_RENDER_BYTES }, { ...run, progress });
