@@ -12,12 +12,13 @@ import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { isProcessAlive, processMark } from '@reelhost/daemon/processes';
+import { isProcessAlive } from '@reelhost/daemon/processes';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { readGate } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
 import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
+import { durableMark } from './durable-mark.js';
 import { now, SystemEntropy } from './entropy.js';
 import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
 import { Degradation, keepHouse } from './guards/housekeeping.js';
@@ -256,7 +257,7 @@ export function createEngine(
       lost: lost?.reason ?? null,
     }),
     isProcessAlive,
-    processMark,
+    processMark: durableMark,
     ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),
   };

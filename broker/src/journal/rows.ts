@@ -110,19 +110,21 @@ export function jobOf(row: JobRow): Job {
 }
 
 /** `[executionId, runtimeId, pid, extension, idempotent, startedAt, terms?]`. The first releases wrote an object instead. */
-type ExecutionText = readonly [string, string, number | null, boolean, boolean, number, ExecutionTerms?];
+type ExecutionText = readonly [string, string, number | null, boolean, boolean, number, Partial<ExecutionTerms>?];
 
 function executionOf(text: string): StoredExecution {
   const stored = JSON.parse(text) as ExecutionText | StoredExecution;
   if ('executionId' in stored) return { ...stored, terms: NO_TERMS };
-  const [executionId, runtimeId, pid, extension, idempotent, startedAt, terms = NO_TERMS] = stored;
-  return { executionId, runtimeId, pid, extension, idempotent, startedAt, terms };
+  const [executionId, runtimeId, pid, extension, idempotent, startedAt, terms] = stored;
+  return { executionId, runtimeId, pid, extension, idempotent, startedAt, terms: { ...NO_TERMS, ...terms } };
 }
 
 export function executionText(execution: StoredExecution | null): string | null {
   if (execution === null) return null;
   const { executionId, runtimeId, pid, extension, idempotent, startedAt, terms } = execution;
-  const more = terms === NO_TERMS ? '' : `,${JSON.stringify(terms)}`;
+  const { name, silenceMs, excused, needs, mark, outlives } = terms;
+  const isPlain = name === null && silenceMs === 0 && !excused && needs === null && !outlives;
+  const more = isPlain ? (mark === null ? '' : `,{"mark":${quote(mark)}}`) : `,${JSON.stringify(terms)}`;
   // Built by hand for speed, because every job needs it once. The broker makes execution ids, so they need no escaping.
   return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt}${more}]`;
 }

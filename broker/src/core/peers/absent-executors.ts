@@ -116,7 +116,9 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of [...core.executions.values()]) {
     if (execution.connection !== null || execution.runtimeId !== peer.runtimeId || execution.pid !== peer.pid) continue;
-    if (execution.phase === 'running' && !execution.started && peer.pid !== null) {
+    // After a reboot or a container's restart, a new process may have the old name and pid, and `started` is not stored.
+    const isSameProcess = peer.pid !== null && execution.terms.mark === peer.mark;
+    if (execution.phase === 'running' && !execution.started && isSameProcess) {
       endExecution(core, execution, { to: 'available' });
     } else interrupt(core, execution);
   }

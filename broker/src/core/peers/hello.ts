@@ -40,6 +40,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.silenceMs = request.max_silence_ms ?? 0;
   identify(core, peer);
   if (peer.mode !== 'client') {
+    if (peer.pid !== null) peer.mark = core.world.processMark(peer.pid);
     const { maxConnections } = core.settings;
     const executors = [...core.peers.values()].filter(({ mode }) => mode === 'worker' || mode === 'embedded');
     if (!makeRoom(core, peer, executors, maxConnections - Math.floor(maxConnections / CLIENT_SHARE))) return;

@@ -1,6 +1,6 @@
 /** Applies the owner's policy to executors and their work. docs/reference/local-protocol.md, Sharing a host. */
 import type { Execution } from '../model/execution.js';
-import { type ExecutionTerms, endsSession, type Job, NO_TERMS } from '../model/job.js';
+import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { registryChanged } from '../peers/registry.js';
@@ -45,18 +45,15 @@ export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
 }
 
 export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): ExecutionTerms {
-  const { name, pid } = peer;
+  const { name, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  if (needs === null) {
-    return name === null && silenceMs === 0 && !excused ? NO_TERMS : { ...NO_TERMS, name, silenceMs, excused };
-  }
-  if (pid !== null) peer.mark ??= core.world.processMark(pid);
+  if (needs === null) return { name, silenceMs, excused, needs, mark, outlives: false };
   const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
     string,
     unknown
   >;
-  return { name, silenceMs, excused, needs, mark: peer.mark, outlives: attributes['outlivesExecutor'] === true };
+  return { name, silenceMs, excused, needs, mark, outlives: attributes['outlivesExecutor'] === true };
 }
 
 /** Running work takes the resources that the policy now gives it, and keeps those that it had. */
