@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { enforcementProblem } from '@reelhost/containers/enforcement';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
-import { generation, isUseless, LABEL } from '@reelhost/containers/labels';
+import { generation, isFromEarlierBoot, isUseless, LABEL } from '@reelhost/containers/labels';
 import { Removals } from '@reelhost/containers/removals';
 import type { Logger } from '@reelhost/daemon';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
@@ -98,8 +98,8 @@ async function removeLeftovers({ engine, removals }: ReadyHost, log: Logger, sig
   const found = await engine.once((abortSignal) => engine.docker.listContainers({ all: true, filters, abortSignal }), {
     signal,
   });
-  const left = found.filter(({ Labels }) => isUseless(Labels, Date.now()));
+  const left = found.filter((each) => isUseless(each.Labels, Date.now()) || isFromEarlierBoot(each));
   if (left.length > 0)
-    log.warn({ event: 'box.swept', count: left.length }, 'removing containers that a dead executor left');
+    log.warn({ event: 'box.swept', count: left.length }, 'removing containers left by a crash or reboot');
   await Promise.all(left.map(({ Id }) => removals.container(Id)));
 }

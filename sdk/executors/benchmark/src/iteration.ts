@@ -65,7 +65,7 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
     if (!end.isOutputComplete)
       throw new TaskError(
         'container_unavailable',
-        'the container engine went away during the benchmark, and output may be lost',
+        'the container engine was unreachable during the benchmark, and output may be lost',
       );
     if (end.ranOutOfMemory) note(`a process was killed at the memory limit of ${job.memoryBytes} bytes`);
     await checkDisk(signal);

@@ -34,7 +34,12 @@ export const OPTIONS = {
     help: 'the CPUs that jobs may be pinned to, such as 2-5,7 (default: all)',
     read: parseCpuList,
   },
-  'max-processes': { value: 'N', help: 'maximum number of processes and threads of a job', initial: '4096', read: wholeNumber(16) },
+  'max-processes': {
+    value: 'N',
+    help: 'maximum number of processes and threads of a job',
+    initial: '4096',
+    read: wholeNumber(16),
+  },
   'image-cache': {
     value: 'NAME',
     help: 'the name of the cached images in the engine',

@@ -111,3 +111,15 @@ it('output is complete though a busy engine reports the exit long after it', asy
   });
   expect(await run(opened)).toMatchObject({ isOutputComplete: true });
 });
+
+it.each([
+  ['exec: "a": executable file not found in $PATH', { exitCode: 127 }],
+  ['exec: "/etc": permission denied: OCI permission denied', { exitCode: 126 }],
+  ['error setting rlimits: OCI permission denied', { code: 'container_unavailable' }],
+])('tells the fault of a program from that of the engine when Podman says %s', async (message, expected) => {
+  const answers = {
+    'POST /containers/*/start': json(500, { message }),
+    'GET /containers/*/json': state({ ExitCode: 0, Error: message }),
+  };
+  expect(await run(openFakeEngine(answers)).catch((error) => error)).toMatchObject(expected);
+});

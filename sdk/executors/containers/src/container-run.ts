@@ -103,7 +103,7 @@ export async function runAndKeep(
     await output.attach(engine, container, signal);
     const { wasAway, notStarted } = await start(place, container, signal);
     if (notStarted !== undefined) {
-      command.onStderr(Buffer.from(`${command.argv[0]} cannot be started: it is missing, or no program\n`));
+      command.onStderr(Buffer.from(`${command.argv[0]} cannot be started: it is missing or not executable\n`));
       const durationMs = Math.round(performance.now() - startedAt);
       return { exitCode: notStarted, ranOutOfMemory: false, durationMs, runningMs: 0, isOutputComplete: true };
     }
@@ -147,6 +147,9 @@ async function start(
       if (!(error instanceof EngineAway)) {
         const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
         if (NOT_STARTED.includes(State?.ExitCode)) return { wasAway, notStarted: State.ExitCode };
+        // Podman sets no exit code. It passes on the message of runc or crun.
+        if (/exec: "|executable file|open executable/.test(State?.Error))
+          return { wasAway, notStarted: /not found/.test(State.Error) ? 127 : 126 };
         throw refused(error);
       }
     }

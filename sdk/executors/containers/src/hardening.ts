@@ -8,6 +8,7 @@ import { type Engine, refused, statusOf } from './engine/engine.js';
 export const WORKSPACE = '/ws';
 /** The user and the group of all that runs in the box. */
 export const BOX_USER = 10_001;
+const HOSTNAME = 'box';
 const MIB = 1024 ** 2;
 export const TMP_BYTES = 512 * MIB;
 export const SHM_BYTES = 64 * MIB;
@@ -70,7 +71,7 @@ function hardened(plan: ContainerPlan): ContainerCreateOptions {
     Entrypoint: [program],
     Cmd: rest,
     Labels: { ...plan.labels },
-    Hostname: 'box',
+    Hostname: HOSTNAME,
     // Nothing in it has to be asked to end.
     StopSignal: 'SIGKILL',
     // The image may name a health check, which would run beside the command.
@@ -116,7 +117,12 @@ function inBackground(plan: ContainerPlan): ContainerCreateOptions {
 function dedicated({ cpus, env, maxFileBytes }: DedicatedPlan): ContainerCreateOptions {
   return {
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
-    HostConfig: { CpusetCpus: cpus.join(), Ulimits: [{ Name: 'fsize', Soft: maxFileBytes, Hard: maxFileBytes }] },
+    HostConfig: {
+      // Without a network Docker omits this entry, and programs that look up their own name fail.
+      ExtraHosts: [`${HOSTNAME}:127.0.0.1`],
+      CpusetCpus: cpus.join(),
+      Ulimits: [{ Name: 'fsize', Soft: maxFileBytes, Hard: maxFileBytes }],
+    },
   };
 }
 

@@ -2,8 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it } from 'vitest';
-import { isUseless, LABEL, type Labels, labels, sessionLabels } from './labels.js';
+import { isFromEarlierBoot, isUseless, LABEL, type Labels, labels, sessionLabels } from './labels.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'reelhost-labels-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -64,4 +65,13 @@ it('a workspace of another user waits for its next executor, though its folder c
   } finally {
     if (isRoot) process.seteuid?.(0);
   }
+});
+
+it.runIf(requires('linux')).each([
+  [otherMachine, 'exited', true],
+  [otherMachine, 'running', false],
+  [labels('benchmark', 60), 'exited', false],
+  [{ [LABEL.generation]: '//2/3' }, 'exited', false],
+])('only a stopped container with another boot id was left by a reboot (%#)', (Labels, State, expected) => {
+  expect(isFromEarlierBoot({ Labels, State })).toBe(expected);
 });

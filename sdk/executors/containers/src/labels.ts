@@ -103,6 +103,16 @@ export function isInUse(found: Labels): boolean {
   return !isOrphan(found);
 }
 
+/**
+ * Whether a reboot has left this container behind. A running one with another boot id belongs to an executor on another
+ * kernel, such as the VM of Docker Desktop.
+ */
+export function isFromEarlierBoot(container: { readonly Labels: Labels; readonly State: string }): boolean {
+  const [boot] = (container.Labels[LABEL.generation] ?? '').split('/');
+  const [own] = machine().split('/');
+  return container.State !== 'running' && Boolean(boot && own) && boot !== own;
+}
+
 /** Its executor has ended. One on another machine, or in another container, cannot be judged. */
 function isOrphan(found: Labels): boolean {
   const parts = (found[LABEL.generation] ?? '').split('/');

@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import { refused, statusOf } from '@reelhost/containers/engine';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
-import { isInUse, isUseless, LABEL } from '@reelhost/containers/labels';
+import { isFromEarlierBoot, isInUse, isUseless, LABEL } from '@reelhost/containers/labels';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { TaskError } from '@reelhost/sdk';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
@@ -122,7 +122,7 @@ async function remove({ engine }: FoundEngine, _values: Values, { image }: Setti
   const { docker } = engine;
   const label = [LABEL.kind];
   const containers = await docker.listContainers({ all: true, filters: { label, ancestor: [image] } });
-  if (containers.some(({ Labels }) => isInUse(Labels)))
+  if (containers.some((each) => isInUse(each.Labels) && !isFromEarlierBoot(each)))
     throw new ExecutorUnusable('an executor uses the image: stop it first');
   for (const { Id } of containers) await docker.getContainer(Id).remove({ force: true, v: true });
   const mounted = new Set(containers.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
