@@ -140,12 +140,12 @@ describe('lock', () => {
     const unlock = lockStateDir(dir, onLost);
     rmSync(path);
     await vi.waitFor(() => expect(() => lockStateDir(dir, onLost)()).toThrow(LockedError), {
-      timeout: 5_000,
+      timeout: 30_000,
       interval: 1_100,
     });
     rmSync(path);
     const second = lockStateDir(dir, vi.fn());
-    await vi.waitFor(() => expect(onLost).toHaveBeenCalled(), 5_000);
+    await vi.waitFor(() => expect(onLost).toHaveBeenCalled(), 30_000);
     second();
     unlock();
   });

@@ -1,5 +1,4 @@
 /** Reads the command line. Every error message names the cure. */
-import { parseArgs } from 'node:util';
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
 import { resolveSocketPath } from '@reelhost/sdk';
@@ -15,8 +14,9 @@ type Raw = { socket?: string; stateDir: string; caFile?: string; logLevel: LogLe
 
 /** The protocol decides which flags exist, so it is read first. {@link readOptions} reports an unknown one. */
 export function definitionOf(argv: readonly string[]): UpstreamDefinition {
-  const { values } = parseArgs({ args: [...argv], options: { protocol: { type: 'string' } }, strict: false });
-  return UPSTREAMS.find(({ protocol }) => protocol === values.protocol) ?? UPSTREAMS[0];
+  const early = new Command().option('--protocol [name]');
+  early.parseOptions([...argv]);
+  return UPSTREAMS.find(({ protocol }) => protocol === early.opts()['protocol']) ?? UPSTREAMS[0];
 }
 
 /** Returns an exit code after --help (0) or wrong usage (2). @throws ConfigError */

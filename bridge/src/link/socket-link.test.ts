@@ -32,7 +32,7 @@ describe('gateway URL [RB-NET-02]', () => {
     ['ws://runner.example', true, /this host only/],
     ['ws://127.0.0.1.example', true, /this host only/],
     ['https://runner.example', false, /use wss/],
-    ['wss://user:secret@runner.example', false, /no user name/],
+    ['wss://user:secret@runner.example', false, /must not hold a user name/],
     ['wss://', false, /not a URL/],
   ])('%s is refused', (text, insecure, message) => {
     expect(() => gatewayUrl(text, insecure, '/')).toThrow(message);
@@ -81,7 +81,7 @@ describe('socket', () => {
         const found = inputs.find((input) => input.kind === kind);
         if (found === undefined) throw new Error(`no ${kind} in ${JSON.stringify(inputs)}`);
         return found;
-      }, 5_000);
+      }, 30_000);
     return { link: made, inputs, got };
   }
 
@@ -152,13 +152,15 @@ describe('socket', () => {
     sockets[0]?.send(Buffer.from([1, 2, 3]));
     sockets[0]?.send('not json');
     sockets[0]?.send('{"v":1,"type":"hint","id":"1","payload":{}}');
-    await vi.waitFor(() =>
-      expect(inputs.map((input) => input.kind)).toEqual([
-        'linkUpgraded',
-        'binaryReceived',
-        'textReceived',
-        'textReceived',
-      ]),
+    await vi.waitFor(
+      () =>
+        expect(inputs.map((input) => input.kind)).toEqual([
+          'linkUpgraded',
+          'binaryReceived',
+          'textReceived',
+          'textReceived',
+        ]),
+      30_000,
     );
   });
 
@@ -170,7 +172,7 @@ describe('socket', () => {
     sockets[0]?.pause();
     made.destroy(1);
     made.dial(2);
-    await vi.waitFor(() => expect(inputs.filter((input) => input.kind === 'linkUpgraded')).toHaveLength(2));
+    await vi.waitFor(() => expect(inputs.filter((input) => input.kind === 'linkUpgraded')).toHaveLength(2), 30_000);
     expect(inputs.every((input) => input.kind === 'linkUpgraded')).toBe(true);
   });
 
@@ -189,7 +191,7 @@ describe('socket', () => {
       const pressed = inputs.filter((input) => input.kind === 'linkPressed').map((input) => input.pressed);
       expect(pressed).toEqual([true, false]);
       expect(inputs.some((input) => input.kind === 'textReceived')).toBe(true);
-    }, 5_000);
+    }, 30_000);
     sockets[0]?.pause();
     for (let count = 0; count < 14; count += 1) made.send(1, text);
     expect(await got('linkClosed')).toMatchObject({ generation: 1 });

@@ -123,6 +123,13 @@ describe.each(UPSTREAMS)('$protocol', ({ protocol, files }) => {
     expect(rig.connect().status()).toMatchObject({ state: 'broker_unavailable', healthy: false, freeSlots: 0 });
   });
 
+  test('asks for no work on a full disk, and logs that once', () => {
+    const rig = started().connect();
+    for (const lowSpace of [9, 8]) rig.feed({ kind: 'spaceChanged', lowSpace });
+    expect(rig.status().freeSlots).toBe(0);
+    expect(rig.all('log').filter(({ event }) => event === 'space.low')).toHaveLength(1);
+  });
+
   test('backs off from an unreachable server and never gives up', () => {
     const rig = started();
     rig.pass(600, () => rig.link({ kind: 'linkFailed', message: 'no route', rateLimitedSec: null }));

@@ -33,8 +33,8 @@ export function readKey(file: string | undefined): string {
     throw new ConfigError('no runner key: use --key-file (key_file in [bencher]) or set BENCHER_RUNNER_KEY');
   const key = text.trim();
   if (key.startsWith(KEY_PREFIX) && /^[A-Za-z0-9]+$/.test(key.slice(KEY_PREFIX.length))) return key;
-  const source = file === undefined ? 'BENCHER_RUNNER_KEY' : `--key-file: ${file}`;
+  const source = file === undefined ? 'BENCHER_RUNNER_KEY (or --key)' : `--key-file: ${file}`;
   throw new ConfigError(
-    `${source} holds no runner key; expected ${KEY_PREFIX}… alone, without quotes, as "bencher runner create" prints it`,
+    `${source} holds no runner key; expected ${KEY_PREFIX}… alone, without quotes: the field "key" that "bencher runner create" prints`,
   );
 }

@@ -9,13 +9,22 @@ const HttpUrl = z
   // The URL goes into the arguments of other processes.
   .refine((text) => new URL(text).username + new URL(text).password === '', 'must not hold a user name or password');
 
+/** Settings appear in arguments, errors and `status`, so a key in the wrong place must stop here. */
+const NoKey = z
+  .string()
+  .min(1)
+  .refine(
+    (text) => !/bencher_runner_[A-Za-z0-9]{30}/.test(text),
+    'must not be the key itself; save that in a key file, or set BENCHER_RUNNER_KEY',
+  );
+
 /** The programs validate the values and have the defaults of the optional keys. */
 export const BencherTable = z.strictObject({
   enabled: z.boolean().default(true),
   host: HttpUrl.prefault(() => process.env['BENCHER_HOST'] || CLOUD_API),
-  runner: z.string().min(1).optional(),
-  key_file: z.string().min(1).optional(),
-  ca_file: z.string().min(1).optional(),
+  runner: NoKey.optional(),
+  key_file: NoKey.optional(),
+  ca_file: NoKey.optional(),
   insecure_http: z.boolean().default(false),
   poll_timeout: z.int().optional(),
   max_message_bytes: z.int().optional(),

@@ -1,14 +1,19 @@
-import { type CheckResult, fail } from '@reelhost/daemon/host-check';
+import { type CheckResult, fail, skip } from '@reelhost/daemon/host-check';
 import { BencherTable } from '../bencher/table.js';
+import type { HostStatus } from '../status/host-status.js';
 import type { UpConfig } from '../up/config.js';
 import { planParts } from '../up/plan.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 
-/** Server, key and container engine of a Bencher runner, from `[bencher]` or else the variables of `bencher up`. */
-export async function checkBencher(given: UpConfig): Promise<CheckResult[]> {
+/**
+ * Server, key and container engine of a Bencher runner; empty without one. The settings come from `[bencher]`, else
+ * from the running host, else from the variables of `bencher up`.
+ */
+export async function checkBencher(given: UpConfig, { up }: HostStatus): Promise<CheckResult[]> {
+  const table = given.bencher ?? (up?.alive === true ? up.bencher : undefined);
   const hasVariables = ['BENCHER_HOST', 'BENCHER_RUNNER', 'BENCHER_RUNNER_KEY'].every((name) => process.env[name]);
-  if (!(given.bencher?.enabled ?? hasVariables)) return [];
-  const bencher = given.bencher ?? BencherTable.safeParse({}).data;
+  if (!(table?.enabled ?? hasVariables)) return [];
+  const bencher = table ?? BencherTable.safeParse({}).data;
   if (bencher === undefined) return [fail('bencher', 'BENCHER_HOST is not a plain https:// or http:// URL', null)];
   const config = { ...given, bencher };
   const server = await checkGateway(bencher.host, bencher.ca_file, flagsOfPart(config, 'bencher'));
@@ -16,9 +21,14 @@ export async function checkBencher(given: UpConfig): Promise<CheckResult[]> {
     ({ name, isOurs }) => isOurs && name === 'executor benchmark',
   );
   const { checkHost } = await import('@reelhost/executor-benchmark/main');
+  const { runner = process.env['BENCHER_RUNNER'], key_file = process.env['BENCHER_RUNNER_KEY'] } = bencher;
+  const unchecked =
+    up?.alive === true && up.bencher !== undefined && !(runner && key_file)
+      ? skip('runner_key', 'only the running host has the key and the runner name')
+      : undefined;
   return [
     // The codes of the network checks belong to the gateway, which may be checked too.
-    ...server.map((result) => (result.code === 'runner_key' ? result : { ...result, code: 'bencher' })),
+    ...server.map((result) => (result.code === 'runner_key' ? (unchecked ?? result) : { ...result, code: 'bencher' })),
     // The check of the configuration reports wrong arguments.
     ...(executor === undefined
       ? []

@@ -28,22 +28,25 @@ export async function doctor(
   const [configResult, config] = await checkConfiguration(options, places.config);
   const actual = config === undefined ? places : { ...places, stateDir: config.stateDir, socket: config.socket };
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
+  const bencher = await checkBencher(config ?? checkConfig('', places), host);
+  const ffmpeg = executorOf(config, 'ffmpeg');
+  const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'));
   const results = [
     checkPlatform(),
     checkLimits(),
     configResult,
     ...(await checkBroker(actual)),
-    ...(await checkExecutors(executorOf(config, 'ffmpeg')?.env ?? process.env, executorOf(config, 'remotion'))),
+    ...(bencher.length > 0 && ffmpeg === undefined ? executors.map(withOptionalFfmpeg) : executors),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
-    ...(await checkBencher(config ?? checkConfig('', places))),
+    ...bencher,
     checkService(places.mode),
     ...checkHost(host),
     ...checkWatches(config),
   ];
   const bad = results.filter(({ state }) => state === 'fail' || (options.strict === true && state === 'warn'));
-  const next = bad.length > 0 ? null : nextStep(config, host);
+  const next = bad.length > 0 ? null : nextStep(config, host, bencher.length > 0);
   if (options.json === true) {
     printJson({
       schema: 'reelhost.doctor/1',
@@ -78,6 +81,11 @@ export function printResults(results: readonly CheckResult[], color: boolean | u
   }
 }
 
+function withOptionalFfmpeg(result: CheckResult): CheckResult {
+  if (result.code !== 'ffmpeg' || result.state !== 'fail') return result;
+  return skip('ffmpeg', `not needed for benchmarks; ${result.message}`);
+}
+
 /** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */
 function checkWatches(config: UpConfig | undefined): CheckResult[] {
   const folders = (config?.watch ?? []).map(({ folder }) => folder).filter((folder) => !existsSync(folder));
@@ -91,9 +99,10 @@ function checkHost({ state, troubles }: HostStatus): CheckResult[] {
   return troubles.map(({ code, message, fix }) => fail(code, message, fix));
 }
 
-function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus): string | null {
+function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus, isRunner: boolean): string | null {
   if (bencher.alive) return null;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
+  if (isRunner) return 'start it: reelhost bencher up';
   return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
 }
 

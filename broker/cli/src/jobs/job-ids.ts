@@ -5,10 +5,12 @@ import { findEntries, inBatches, type JobEntry } from './history.js';
 
 /** Characters of an id that are shown and suffice. */
 export const ID_SHOWN = 8;
+/** Bencher's ids are UUIDv7: 8 characters are the same for 65 s, and 12 for one millisecond. */
+const TIMED_ID_SHOWN = 12;
 
 /** What a user needs to type of an id. */
-export function shortId({ id }: { readonly id: string }): string {
-  return id.slice(0, ID_SHOWN);
+export function shortId({ id, from }: { readonly id: string; readonly from?: JobEntry['from'] }): string {
+  return from === 'bencher' ? withoutDashes(id).slice(0, TIMED_ID_SHOWN) : id.slice(0, ID_SHOWN);
 }
 
 /** The broker's form of a UUID, such as the id of a Bencher job. */

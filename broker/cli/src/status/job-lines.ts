@@ -1,13 +1,13 @@
 /** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
 
 import type { JobEntry } from '../jobs/history.js';
+import { shortId } from '../jobs/job-ids.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
 import type { Colors } from '../terminal/terminal.js';
 import type { HostStatus } from './host-status.js';
 import { fieldsOf, numberOf } from './json-fields.js';
 
-const ID_SHOWN = 8;
 const NAME_WIDTH = 26;
 const BAR = 12;
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
@@ -20,10 +20,10 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
   const lines = running.map((job) => runningLine(job, colors));
   const known = new Set(running.map(({ id }) => id));
   for (const { jobId, jobType, ending } of bridge.alive ? bridge.jobs : []) {
-    if (!ending && !known.has(jobId)) lines.push(`${head(jobId, jobType)}between two ops`);
+    if (!ending && !known.has(jobId)) lines.push(`${head({ id: jobId }, jobType)}between two ops`);
   }
   for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
-    if (!ending && op !== 'running') lines.push(`${head(jobId, jobType)}${op ?? 'waiting'}`);
+    if (!ending && op !== 'running') lines.push(`${head({ id: jobId, from: 'bencher' }, jobType)}${op ?? 'waiting'}`);
   }
   const jobs = fieldsOf(fieldsOf(broker.stats?.['journal'])['jobs']);
   const waiting = WAITING.reduce((sum, state) => sum + (numberOf(jobs[state]) ?? 0), 0);
@@ -38,16 +38,16 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
   return ['', ...lines, `  ${facts.join(' · ')}`];
 }
 
-function runningLine({ id, what, ops, startedAt, createdAt }: JobEntry, colors: Colors): string {
+function runningLine({ id, from, what, ops, startedAt, createdAt }: JobEntry, colors: Colors): string {
   const { op = null, progress = null } = ops.at(-1) ?? {};
   const name = op === null ? what : `${what} ${op}`;
-  if (progress === null) return `${head(id, name)}began ${formatMoment(new Date(startedAt ?? createdAt))}`;
+  if (progress === null) return `${head({ id, from }, name)}began ${formatMoment(new Date(startedAt ?? createdAt))}`;
   const facts = progressText(progress);
-  if (progress.stage === 'paused') return `${head(id, name)}${colors.yellow(facts)}`;
-  return `${head(id, name)}${colors.green(progressBar(progress.percent, BAR))}  ${facts}`;
+  if (progress.stage === 'paused') return `${head({ id, from }, name)}${colors.yellow(facts)}`;
+  return `${head({ id, from }, name)}${colors.green(progressBar(progress.percent, BAR))}  ${facts}`;
 }
 
-function head(id: string, name: string): string {
+function head(job: Parameters<typeof shortId>[0], name: string): string {
   const shown = name.length <= NAME_WIDTH ? name : `${name.slice(0, NAME_WIDTH - 1)}…`;
-  return `  ${id.slice(0, ID_SHOWN)}  ${shown.padEnd(NAME_WIDTH)}  `;
+  return `  ${shortId(job)}  ${shown.padEnd(NAME_WIDTH)}  `;
 }

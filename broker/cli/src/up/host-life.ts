@@ -64,9 +64,9 @@ export async function runHost(first: HostPlan, output: UpOutput, replan?: () => 
       lastError: output.lastErrorOf(part.name),
       leavesAfter: host.leavesAfter(part.name),
     }));
-    const { source } = host.plan.config;
+    const { source, bencher } = host.plan.config;
     try {
-      writeUpStatus(stateDir, { config: file, source, startedAt, stopping: host.isStopping, parts });
+      writeUpStatus(stateDir, { config: file, source, bencher, startedAt, stopping: host.isStopping, parts });
     } catch (error) {
       // A full disk must not end the host.
       log('warn', 'up.status_unwritten', { reason: (error as Error).message });

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { processMark } from '@reelhost/daemon/processes';
+import type { BencherConfig } from '../bencher/table.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { ConfigSource } from './config-source.js';
 import type { PartView } from './supervisor.js';
@@ -36,6 +37,8 @@ export interface UpStatus {
   readonly startedAt: number;
   /** The file that a reload reads. */
   readonly source?: ConfigSource | undefined;
+  /** For `reelhost doctor`, which cannot read the flags of `bencher up` from a file. It holds no key. */
+  readonly bencher?: BencherConfig | undefined;
   /** Missing in releases that take no requests. */
   readonly stopping?: boolean;
   readonly parts: readonly UpPartStatus[];

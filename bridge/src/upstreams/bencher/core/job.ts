@@ -61,6 +61,7 @@ export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
   if (job.stop !== null) return finish(turn, job.stop.terminal);
   if (!outcome.ok) return finish(turn, failed(job.uuid, FAILURES.get(outcome.code) ?? outcome.message));
   enter(turn, job, 'waiting');
+  log(turn, 'info', 'job.waiting', { jobId: job.uuid });
   submit(turn);
 }
 

@@ -65,7 +65,7 @@ export function dropped(turn: Turn, delivery: Delivery): void {
   delivery.drops += 1;
   // It carries no result, and the server has ended the job.
   if (event === 'canceled' && delivery.drops >= SUSPECT_DROPS) return remove(turn, jobId);
-  const reason = `the server did not acknowledge the result of job ${jobId.slice(0, 8)}; resending in ${waitMs / 1_000} s`;
+  const reason = `the server did not acknowledge the result of job ${jobId}; resending in ${waitMs / 1_000} s`;
   log(turn, 'warn', 'result.unacknowledged', { jobId, drops: delivery.drops, reason });
 }
 
