@@ -2,8 +2,8 @@ import { partsQueue } from '@reelhost/protocol';
 import { expect, it } from 'vitest';
 import { SharedHost } from '../../tests/shared-host.js';
 
-function coordinate(h: SharedHost, id: string): string[] {
-  return h.finish(id, 'progress', { progress: { stage: 'parts', coordinating: true } });
+function coordinate(h: SharedHost, id: string, busy?: number): string[] {
+  return h.finish(id, 'progress', { progress: { stage: 'parts', coordinating: true, busy } });
 }
 
 it.each([{}, { uses: ['gpu'] }, { exclusive: true }])('gives the only slot and %j to the parts first', (needs) => {
@@ -27,4 +27,20 @@ it('lets an urgent whole-host job of a full queue run between two parts', () => 
   const urgent = h.submit('t', { exclusive: true, priority: 1 });
   expect(h.job(urgent).waiting).toMatchObject({ reason: 'host', jobs: [a] });
   expect([h.finish(a), h.finish(urgent)]).toEqual([[urgent], [b]]);
+});
+
+it('lets a busy coordinator and whole-host jobs take turns', () => {
+  const h = new SharedHost({}, {});
+  h.executor('t');
+  const whole = h.submit('t');
+  const [first, second] = [1, 2].map(() => h.submit('t', { exclusive: true }));
+  expect([h.started(), coordinate(h, whole, 1)]).toEqual([[whole], []]);
+  expect(h.job(first).waiting).toMatchObject({ reason: 'host', jobs: [whole] });
+  expect([coordinate(h, whole), coordinate(h, whole, 2)]).toEqual([[first], []]);
+  expect(h.job(whole)).toMatchObject({ progress: { busy: 2 }, waiting: { reason: 'host', jobs: [first] } });
+  expect([h.finish(first), h.job(whole).waiting]).toEqual([[], undefined]);
+
+  const part = h.submit('t', { exclusive: true, queue: partsQueue(whole) });
+  expect([coordinate(h, whole), coordinate(h, whole, 3), h.job(whole).waiting]).toEqual([[part], [], undefined]);
+  expect([h.finish(part), h.finish(whole)]).toEqual([[], [second]]);
 });

@@ -145,6 +145,7 @@ export function readProgress(value: JsonValue | undefined): ProgressReport | str
   }
   if (value['held'] === true) progress.held = true;
   if (value['coordinating'] === true) progress.coordinating = true;
+  if (Number.isSafeInteger(value['busy'])) progress.busy = Number(value['busy']);
   return progress;
 }
 

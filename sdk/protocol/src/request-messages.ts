@@ -122,6 +122,8 @@ export interface ProgressReport {
   readonly held?: boolean;
   /** From now on the job only waits for other jobs, and frees its slot and resources. Repeat it every few seconds. */
   readonly coordinating?: boolean;
+  /** With `coordinating`: it has work of its own, so no whole-host job may start. A new integer for each such period. */
+  readonly busy?: number;
 }
 
 interface ExecutionRef {

@@ -171,7 +171,7 @@ export class Run {
 
   #noteProgress(report: ProgressReport): void {
     if (this.#ended) return;
-    const { stage, percent, detail, held, coordinating } = report;
+    const { stage, percent, detail, held, coordinating, busy } = report;
     this.#hold(held === true);
     this.#progress = {
       stage: String(stage).slice(0, 200),
@@ -179,6 +179,7 @@ export class Run {
       ...(detail === undefined ? {} : { detail: String(detail).slice(0, 1_000) }),
       ...(held === true && { held }),
       ...(coordinating === true && { coordinating }),
+      ...(Number.isSafeInteger(busy) && { busy: Number(busy) }),
     };
     if (this.#progressTimer === undefined) this.#flushProgress();
   }

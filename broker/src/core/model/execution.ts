@@ -15,6 +15,8 @@ export class Execution implements StoredExecution {
   cause: string | null = null;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
+  /** A coordinator with work of its own; not durable. */
+  isBusy = false;
   /**
    * - `running`
    * - `stopping`: the broker has asked the executor to stop, and the job waits for its report

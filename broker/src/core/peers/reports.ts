@@ -12,7 +12,7 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { beginCoordinating, freeSlots } from '../sharing/coordinators.js';
+import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { releaseHold } from '../sharing/holds.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { withdraw } from './registry.js';
@@ -179,7 +179,7 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   const execution = core.executions.get(id);
   if (execution?.connection !== peer || execution.phase === 'detached' || reservation !== reservationOf(id)) return;
   execution.started = true;
-  if (request.progress.coordinating === true) beginCoordinating(core, execution);
+  if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
   holdTimeLimit(core, execution, request.progress.held === true);
   publishProgress(core, execution.job, JSON.stringify(request.progress));
 }

@@ -5,6 +5,7 @@
 import { countOf, type Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
+import { idleCoordinators } from './coordinators.js';
 
 export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
@@ -25,7 +26,7 @@ export class Budget {
   lack(needs: Needs | null): 'host' | 'resource' | null {
     if (this.#isHostTaken) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && this.core.executions.size + this.core.holds.size > this.core.coordinators.size)
+    if (needs.exclusive && this.core.executions.size + this.core.holds.size > idleCoordinators(this.core))
       return 'host';
     return this.scarce(needs).length > 0 ? 'resource' : null;
   }

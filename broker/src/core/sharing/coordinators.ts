@@ -7,8 +7,10 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { releaseHold } from './holds.js';
 
-/** Lasts until the execution ends. */
-export function beginCoordinating(core: Core, execution: Execution): void {
+/** Lasts until the execution ends. While it is busy, no whole-host job starts. */
+export function coordinate(core: Core, execution: Execution, isBusy: boolean): void {
+  core.dispatchWanted ||= execution.isBusy && !isBusy;
+  execution.isBusy = isBusy;
   if (core.coordinators.has(execution) || execution.session !== null) return;
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
@@ -17,6 +19,10 @@ export function beginCoordinating(core: Core, execution: Execution): void {
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);
   core.dispatchWanted = true;
+}
+
+export function idleCoordinators(core: Core): number {
+  return [...core.coordinators].filter(({ isBusy }) => !isBusy).length;
 }
 
 export function takenSlots(core: Core, peer: Peer): number {

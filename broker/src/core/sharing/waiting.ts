@@ -1,5 +1,5 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
-import { type DemandView, type ResourcesView, usesFault, type WaitingView } from '@reelhost/protocol';
+import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { routeOf } from '../jobs/settlement.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
@@ -14,7 +14,8 @@ const NAMED_JOBS = 3;
 const PAUSED: WaitingView = { reason: 'paused', message: 'the host to take work again: it is paused' };
 
 export function waitingView(core: Core, job: Job): WaitingView | undefined {
-  if (job.state === 'executing' || isFinal(job.state)) return undefined;
+  if (job.state === 'executing') return busyView(core, job);
+  if (isFinal(job.state)) return undefined;
   if (job.blockers > 0) {
     const jobs = job.definition.after.filter((id) => core.jobs.has(id));
     return { reason: 'dependency', message: named(jobs), jobs: jobs.slice(0, SHOWN_JOBS) };
@@ -25,6 +26,16 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
   if (job.secrets === 'missing') return { reason: 'secrets', message: 'its secrets, which a restart has lost' };
   if (core.degraded !== null) return { reason: 'broker', message: `the broker to recover: ${core.degraded.message}` };
   return obstacleView(core, job);
+}
+
+/** A busy coordinator waits for a whole-host job that had started before, unless that is one of its parts. */
+function busyView(core: Core, job: Job): WaitingView | undefined {
+  if (![...core.coordinators].some((each) => each.job === job && each.isBusy)) return undefined;
+  const jobs = [...core.holds.values()]
+    .filter(({ run }) => run.terms.needs?.exclusive === true)
+    .map(({ jobId }) => jobId)
+    .filter((id) => wholeOfQueue(core.jobs.get(id)?.definition.queue ?? '') !== job.id);
+  return jobs.length === 0 ? undefined : { reason: 'host', message: `the host, held by ${named(jobs)}`, jobs };
 }
 
 function obstacleView(core: Core, job: Job): WaitingView {
@@ -74,7 +85,7 @@ function rivals(
 ): { message: string; jobs: string[] } {
   const holders = new Set<string>();
   for (const other of core.executions.values())
-    if (isRival(other.terms.needs) && !core.coordinators.has(other)) holders.add(other.job.id);
+    if (isRival(other.terms.needs) && (other.isBusy || !core.coordinators.has(other))) holders.add(other.job.id);
   for (const { run, jobId } of core.holds.values()) if (isRival(run.terms.needs)) holders.add(jobId);
   const ahead = core.claims
     .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))
