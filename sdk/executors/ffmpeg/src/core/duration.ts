@@ -28,6 +28,12 @@ export function durationFromArgv(argv: readonly string[]): number | undefined {
   return Math.max(0, until - (optionUs(output, '-ss') ?? 0)) || undefined;
 }
 
+/** The limit of `-frames:v` for the last output. */
+export function framesFromArgv(argv: readonly string[]): number | undefined {
+  const frames = Number(argv.findLast((_word, at) => ['-frames:v', '-vframes'].includes(argv[at - 1] ?? '')));
+  return frames > 0 ? frames : undefined;
+}
+
 /**
  * The length of the output from the lengths of the inputs, in the order of the -i options; undefined when a filter may
  * change it.

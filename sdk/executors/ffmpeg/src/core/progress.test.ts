@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { durationFromArgv, durationFromInputs, InputDurations, parseDurationUs } from './duration.js';
+import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations, parseDurationUs } from './duration.js';
 import { formatTime, ProgressMeter, ProgressParser } from './progress.js';
 
 const block = (fields: Record<string, string | number>, end = 'continue'): string =>
@@ -139,4 +139,10 @@ describe('the expected length of an output', () => {
     log.feed('[info]   Duration: 00:00:02.00, start: 0.000000\n');
     expect(log.found).toEqual([8.5e6, undefined, 2e6]);
   });
+});
+
+it('a limit of frames gives a percentage when the length is unknown', () => {
+  const meter = new ProgressMeter('ffmpeg', undefined, framesFromArgv('-i a -vf trim=1:9 -frames:v 200 b'.split(' ')));
+  expect([50, 200].map((frame) => meter.report({ frame, ended: false }).percent)).toEqual([25, 99]);
+  expect(['0', 'many'].map((value) => framesFromArgv(['-frames:v', value]))).toEqual([undefined, undefined]);
 });

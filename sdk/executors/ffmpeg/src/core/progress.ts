@@ -91,6 +91,7 @@ export class ProgressMeter {
   constructor(
     private readonly stage: string,
     private durationUs?: number,
+    private readonly maxFrames?: number,
   ) {}
 
   /** The length of what is being written, when it is learnt from the log after the start. */
@@ -102,15 +103,20 @@ export class ProgressMeter {
     const { durationUs } = this;
     let etaSec: number | undefined;
     if (durationUs !== undefined && durationUs > 0 && block.outTimeUs !== undefined) {
-      const now = Math.min(MAX_RUNNING_PERCENT, (block.outTimeUs / durationUs) * 100);
-      this.#percent = Math.max(this.#percent ?? 0, Math.round(now * 10) / 10);
+      this.#reach(block.outTimeUs / durationUs);
       if (block.speed !== undefined) etaSec = Math.max(0, (durationUs - block.outTimeUs) / 1e6 / block.speed);
     }
+    if (this.maxFrames !== undefined && block.frame !== undefined) this.#reach(block.frame / this.maxFrames);
     return {
       stage: this.stage,
       ...(this.#percent === undefined ? {} : { percent: this.#percent }),
       detail: describeBlock(block, etaSec),
     };
+  }
+
+  #reach(share: number): void {
+    const now = Math.min(MAX_RUNNING_PERCENT, share * 100);
+    this.#percent = Math.max(this.#percent ?? 0, Math.round(now * 10) / 10);
   }
 
   /** To be reported after exit code 0, and only then. */

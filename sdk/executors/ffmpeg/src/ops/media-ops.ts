@@ -16,7 +16,7 @@ import { refusesWrites } from '@reelhost/session-ops/session/disk-usage';
 import { z } from 'zod';
 import { judgeArgv } from '../argv-judge.js';
 import { isDiskFull } from '../core/disk-full.js';
-import { durationFromArgv, durationFromInputs, InputDurations } from '../core/duration.js';
+import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } from '../core/duration.js';
 import { ProgressMeter, ProgressParser } from '../core/progress.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { devicesFor } from './gpu-access.js';
@@ -67,7 +67,7 @@ export function followFfmpeg(
   durationUs: number | undefined,
   run: Pick<OpRun<MediaServices>, 'progress' | 'services' | 'sessionDir'>,
 ): Required<Pick<ProgramRequest, 'onStdout' | 'onStderr'>> & { end(exitCode: number): string } {
-  const meter = new ProgressMeter('ffmpeg', durationUs ?? durationFromArgv(argv));
+  const meter = new ProgressMeter('ffmpeg', durationUs ?? durationFromArgv(argv), framesFromArgv(argv));
   const parser = new ProgressParser();
   const inputs = new InputDurations();
   const tail = new TailBuffer(STDERR_TAIL_BYTES);
