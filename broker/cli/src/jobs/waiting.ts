@@ -30,3 +30,8 @@ export function waitText({ reason, message, until }: Waiting): string {
 export function withShortIds(message: string): string {
   return message.replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2');
 }
+
+/** Reasons that differ only in counts and job ids are told once. */
+export function withoutFigures(message: string): string {
+  return message.replace(/\b(?:\d{1,9}|[0-9a-f]{32})\b/g, '');
+}

@@ -1,4 +1,5 @@
 /** Shows how far a job is. */
+import { withoutFigures, withShortIds } from '../jobs/waiting.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
 import { canRedraw, printable, remark } from '../terminal/terminal.js';
 
@@ -20,8 +21,10 @@ export class ProgressLine {
     private readonly hint: string,
   ) {}
 
-  /** Draws it again. `isPaused`: the program stands still, and `detail` is the reason. */
-  show(percent: number | undefined, detail: string | undefined, isPaused = false): void {
+  /** Draws it again. In the stages `paused` and `waiting`, `detail` is the reason. */
+  show(percent: number | undefined, detail: string | undefined, reported?: string): void {
+    if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
+    const isPaused = reported === 'paused';
     const stage = isPaused ? 'paused' : null;
     const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null });
     if (!this.#redraws) {

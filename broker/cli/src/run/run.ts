@@ -95,7 +95,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     const stateDir = stateDirOf(client);
     const begun = options.after === undefined ? await unfinishedTwin(client, command) : undefined;
     const id = begun ?? newJobId();
-    if (begun !== undefined) remark(`job ${id.slice(0, 8)} has begun this command; it goes on`);
+    if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
     const terms = await jobOptions(client, options);
     const argv = await savePipedLists(command.argv, stateDir, id);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);
@@ -190,7 +190,7 @@ async function follow(
   };
   process.once('SIGINT', cancel).once('SIGTERM', cancel);
   const shown = (async () => {
-    for await (const { stage, percent, detail } of job.progress()) line?.show(percent, detail, stage === 'paused');
+    for await (const { stage, percent, detail } of job.progress()) line?.show(percent, detail, stage);
   })().catch(() => undefined);
   line?.show(undefined, undefined);
   const outcome = await Promise.race([job.outcome, lost]);

@@ -95,7 +95,7 @@ export async function follow(
 
 async function showProgress(job: JobHandle, bar: ProgressLine, hasEnded: () => boolean): Promise<void> {
   for await (const { stage, percent, detail } of job.progress())
-    if (!hasEnded()) bar.show(percent, detail ?? stage, stage === 'paused');
+    if (!hasEnded()) bar.show(percent, detail ?? stage, stage);
 }
 
 /** Resolves with `work`, the signal or the timeout, whichever comes first. */

@@ -22,6 +22,7 @@ export type WatchEvent =
     }
   | { readonly event: 'done'; readonly file: string; readonly job: string; readonly result: unknown }
   | { readonly event: 'failed'; readonly file: string; readonly job: string; readonly reason: string }
+  | { readonly event: 'waiting'; readonly file: string; readonly job: string; readonly reason: string }
   | { readonly event: 'held'; readonly reason: string; readonly againInMs: number }
   | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
   | { readonly event: 'ends'; readonly running: number };
@@ -29,6 +30,7 @@ export type WatchEvent =
 /** The voice of one watch. */
 export class Voice {
   #line: ProgressLine | undefined;
+  readonly #told = new Map<string, string>();
 
   /** `up` adds the time to each sentence itself, and draws nothing. */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
@@ -44,6 +46,17 @@ export class Voice {
     if (!('notices' in event)) return;
     for (const { message } of event.notices)
       print(`${this.listener === 'up' ? event.file : '       note'}: ${message}`);
+  }
+
+  /** Whether `what` differs from the last thing told about a file. */
+  isNews(file: string, what: string): boolean {
+    const isNew = this.#told.get(file) !== what;
+    this.#told.set(file, what);
+    return isNew;
+  }
+
+  forget(file: string): void {
+    this.#told.delete(file);
   }
 
   /** Draws how far a film is; only on a terminal. */
@@ -79,6 +92,8 @@ function sentence(event: WatchEvent): string {
     }
     case 'failed':
       return `${event.file} failed: ${event.reason} (its log: reelhost jobs ${event.job.slice(0, 8)} --log)`;
+    case 'waiting':
+      return `${event.file}: ${event.reason}`;
     case 'held':
       return `nothing can be encoded now: ${event.reason}; next try in ${formatDuration(event.againInMs)}`;
     case 'idle': {

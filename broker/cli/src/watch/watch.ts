@@ -9,55 +9,31 @@
  * left alone until it changes, or until `--retry`. When the cause is another one (a full disk, no ffmpeg), all wait. A
  * folder whose disk was taken away is waited for.
  */
-import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
-import { fileMark } from '@reelhost/daemon/local-run';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchParentPipe } from '../host/parent-pipe.js';
-import { expandHome, runningHost } from '../host/paths.js';
 import { asCommandError } from '../jobs/broker-access.js';
+import { withoutFigures, withShortIds } from '../jobs/waiting.js';
 import { untilLost } from '../run/local-host.js';
-import { noticesOf } from '../run/preset-result.js';
-import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
-import { endOf } from '../tasks/job-end.js';
-import { afterFailure } from './after-failure.js';
-import { type Feed, type FeedFlags, feedOf } from './feed.js';
-import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
-import { commandKey, digest, identityOf } from './identity.js';
-import { type Memo, WatchMemory } from './memory.js';
+import { type Attempt, Backlog } from './backlog.js';
+import { feedOf } from './feed.js';
+import type { Film } from './folder.js';
+import { digest } from './identity.js';
+import { findPlaces, isFolder, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
 
-const STILL_MS = 5_000;
-/** Another computer may write with pauses, and nobody here sees it. */
-const STILL_REMOTE_MS = 60_000;
+export type { WatchOptions };
+
 const LOOK_EVERY_MS = 2_000;
 /** Looking takes at most this part of the time, however many files there are. */
 const LOOK_SHARE = 0.05;
 /** The next try, when the cause was not the film. */
 const HELD_MS = 60_000;
-/** The next try of a film that met such causes again and again. */
-const REST_MS = 3_600_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
 const HELD = '/';
 /** The exit code after a second Ctrl-C. */
 const INTERRUPTED = 130;
-/** The next try, when the broker has just gone. */
-const SOON_MS = 5_000;
-
-/** The options of `watch`. */
-export interface WatchOptions extends FeedFlags {
-  readonly ext?: readonly string[];
-  readonly subfolders?: boolean;
-  readonly once?: boolean;
-  readonly retry?: boolean;
-  readonly atOnce: number;
-  readonly settle?: number;
-  readonly attached?: boolean;
-  readonly json?: boolean;
-}
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
@@ -72,64 +48,12 @@ export async function watch(folder: string, words: readonly string[], options: W
   return watcher.run().finally(endSignals);
 }
 
-/** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
-async function findPlaces(
-  folder: string,
-  options: WatchOptions,
-  voice: Voice,
-): Promise<{ folder: string; out: string }> {
-  const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
-  for (let told = ''; ; await wait(SOON_MS)) {
-    // Only the last folder is made: the others may belong to a disk that is not there.
-    // `recursive` tolerates a second watch that makes it at the same moment.
-    if (to !== from && !existsSync(to) && isFolder(dirname(to))) mkdirSync(to, { recursive: true });
-    const missing = [from, to].find((path) => !isFolder(path));
-    if (missing === undefined) break;
-    const reason = `${missing} is not a folder; make it first`;
-    if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
-    if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
-    told = reason;
-  }
-  const places = { folder: realpathSync(from), out: options.out === undefined ? '' : realpathSync(to) };
-  if (places.folder === places.out) {
-    throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
-  }
-  return places;
-}
-
-function isFolder(path: string): boolean {
-  try {
-    return statSync(path).isDirectory();
-  } catch {
-    return false;
-  }
-}
-
-/** What a watch works with. */
-interface Setup {
-  readonly folder: string;
-  /** Empty for a task without `--out`. */
-  readonly out: string;
-  readonly feed: Feed;
-  readonly options: WatchOptions;
-  readonly voice: Voice;
-}
-
 class Watcher {
-  readonly #isRemote: boolean;
-  readonly #stillness: Stillness;
-  readonly #memory: WatchMemory;
-  /** What stays the same when a release changes the words of a preset. */
-  readonly #command: unknown;
+  readonly #backlog: Backlog;
   readonly #running = new Map<string, Promise<void>>();
-  /** What was told last of each film and link. */
-  readonly #named = new Map<string, string>();
-  readonly #tally = { done: 0, failed: 0, skipped: 0 };
   #client: BrokerClient | undefined;
   #watch: ReturnType<typeof untilLost> | undefined;
   #heldUntil = 0;
-  /** When a film that rests may begin again, by its identity. */
-  readonly #rests = new Map<string, number>();
   #isStopped = false;
   #isOpening = false;
   /** Whether something happened since the last pause began. */
@@ -137,14 +61,7 @@ class Watcher {
   #endPause: () => void = () => undefined;
 
   constructor(private readonly setup: Setup) {
-    const { folder, out, feed, options } = setup;
-    this.#isRemote = isRemote(folder);
-    this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
-    this.#command = commandKey(folder, out, feed.key);
-    this.#memory = new WatchMemory(
-      join(runningHost(options).stateDir, 'watched', `${digest(this.#command)}.jsonl`),
-      options.retry === true,
-    );
+    this.#backlog = new Backlog(setup, (reason) => this.#hold(reason));
   }
 
   /** Ends the watch. A film in work goes on. */
@@ -169,7 +86,7 @@ class Watcher {
         if (!this.#isStopped) await this.#begin(film, ready.length - at - 1);
       }
       const isBusy = this.#running.size + ready.length + growing > 0;
-      if (!isBusy && (wasBusy || options.once === true)) voice.tell({ event: 'idle', ...this.#tally });
+      if (!isBusy && (wasBusy || options.once === true)) voice.tell({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
       // A host without work may end.
@@ -181,7 +98,7 @@ class Watcher {
     const isTold = options.attached !== true && (options.once !== true || this.#isStopped);
     if (isTold) voice.tell({ event: 'ends', running: this.#running.size });
     await this.#leaveHost();
-    return options.once === true && this.#tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
+    return options.once === true && this.#backlog.tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
   }
 
   /** The films that can begin now, and how many are not complete yet. */
@@ -190,7 +107,7 @@ class Watcher {
     try {
       const gone = [folder, out || folder].find((path) => !isFolder(path));
       if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} is not there any more`);
-      return this.#next();
+      return this.#backlog.next(this.#running);
     } catch (error) {
       if (options.once === true) throw error;
       this.#hold((error as Error).message, SOON_MS);
@@ -198,53 +115,11 @@ class Watcher {
     }
   }
 
-  #next(): { ready: Film[]; growing: number } {
-    const { folder, out, options, voice } = this.setup;
-    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
-    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true, extensions);
-    const earlier = films
-      .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
-      .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
-    for (const file of links) if (this.#isNews(file, 'link')) voice.tell({ event: 'link', file });
-    for (const file of unnamed) if (this.#isNews(file, 'unnamed')) voice.tell({ event: 'unnamed', file });
-    for (const { file, reason } of [...skipped, ...earlier]) {
-      if (this.#isNews(file, reason)) voice.tell({ event: 'skipped', file, reason });
-    }
-    this.#tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
-    const open = films.filter((film) => !this.#running.has(film.name) && !this.#isSettled(film));
-    const still = this.#stillness.sift(open, Date.now());
-    const written = this.#running.size < options.atOnce ? writtenNow(still) : new Set();
-    const ready = still.filter(({ path }) => !written.has(path));
-    const isReady = new Set(ready);
-    const news = open.filter((film) => !isReady.has(film) && this.#isNews(film.name, 'growing'));
-    if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
-    return { ready, growing: open.length - ready.length };
-  }
-
-  #isNews(name: string, what: string): boolean {
-    const isNew = this.#named.get(name) !== what;
-    this.#named.set(name, what);
-    return isNew;
-  }
-
-  #isSettled(film: Film): boolean {
-    const memo = this.#memory.of(film.name);
-    if (memo === undefined || memo.identity !== this.#identityOf(film)) return false;
-    return memo.state !== 'again' || (this.#rests.get(memo.identity) ?? 0) > Date.now();
-  }
-
-  #identityOf(film: Film): string {
-    return identityOf(this.#command, film, this.#isRemote);
-  }
-
   async #begin(film: Film, waiting: number): Promise<void> {
     const { out, feed, options, voice } = this.setup;
     const { name } = film;
-    const identity = this.#identityOf(film);
-    const known = this.#memory.of(name);
-    const attempt = known?.identity === identity ? known.attempt : 0;
-    const memo = { name, identity, attempt, results: known?.results ?? [] };
-    const id = digest([identity, attempt]);
+    const memo = this.#backlog.attemptAt(film);
+    const id = digest([memo.identity, memo.attempt]);
     try {
       const client = await this.#host();
       const job = await feed.submit(client, { id, film, out, results: memo.results }).catch(async (error: unknown) => {
@@ -253,11 +128,11 @@ class Watcher {
         await client.status(id).catch(() => Promise.reject(error));
         return client.attach(id);
       });
-      this.#named.delete(HELD);
+      voice.forget(HELD);
       voice.tell({ event: 'begins', file: name, job: job.jobId, waiting });
       const followed = this.#follow(job, memo).finally(() => {
         this.#running.delete(name);
-        this.#named.delete(name);
+        voice.forget(name);
         this.#wake();
       });
       this.#running.set(name, followed);
@@ -273,54 +148,25 @@ class Watcher {
     }
   }
 
-  async #follow(job: JobHandle, memo: Omit<Memo, 'state'>): Promise<void> {
-    const { voice, options } = this.setup;
+  async #follow(job: JobHandle, memo: Attempt): Promise<void> {
+    const { voice } = this.setup;
     const shown = (async () => {
-      for await (const { percent, detail } of job.progress()) voice.progress(memo.name, percent, detail);
+      for await (const { stage, percent, detail } of job.progress()) {
+        if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
+          voice.tell({ event: 'waiting', file: memo.name, job: job.jobId, reason: withShortIds(detail) });
+        voice.progress(memo.name, percent, detail);
+      }
     })().catch(() => undefined);
     // The client was closed: the next look finds the job again.
     const outcome = await job.outcome.catch(() => undefined);
     await shown;
-    if (outcome === undefined) return;
-    const about = { file: memo.name, job: job.jobId };
-    if (options.task !== undefined) {
-      // A task may have side effects, so only --retry runs it again.
-      const end = endOf(job.jobId, outcome);
-      const state = end.state === 'done' ? 'done' : 'failed';
-      this.#memory.add({ ...memo, state });
-      this.#tally[state] += 1;
-      if (end.error !== undefined) return voice.tell({ event: 'failed', ...about, reason: end.error.message });
-      return voice.tell({ event: 'done', ...about, result: end.result?.value() ?? null });
-    }
-    if (outcome.state === 'completed') {
-      const result = fieldsOf(outcome.result);
-      const outputs = listOf(result['outputs']).map((output) => {
-        const { path, bytes } = fieldsOf(output);
-        return { path: textOf(path) ?? '', bytes: numberOf(bytes) ?? 0 };
-      });
-      const results = outputs.map(({ path }) => fileMark(path)).filter((mark) => mark !== undefined);
-      this.#memory.add({ ...memo, state: 'done', results });
-      this.#tally.done += 1;
-      const durationMs = numberOf(result['durationMs']) ?? 0;
-      return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
-    }
-    const { message } = outcome.error;
-    const isCancelled = outcome.state === 'cancelled';
-    const next = afterFailure({ ...outcome.error, isCancelled }, memo.attempt, this.setup.options.once === true);
-    if (next === 'failed') this.#memory.add({ ...memo, state: 'failed' });
-    else this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
-    if (next === 'hold') return this.#hold(message);
-    if (next === 'look') return;
-    if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
-    this.#tally.failed += 1;
-    const reason = next === 'rest' ? `${message}; it is tried again in an hour` : message;
-    voice.tell({ event: 'failed', ...about, reason: isCancelled ? 'it was cancelled' : reason });
+    if (outcome !== undefined) this.#backlog.record(memo, job.jobId, outcome);
   }
 
   /** Lets all films wait. The reason is told once. */
   #hold(reason: string, againInMs = HELD_MS): void {
     this.#heldUntil = Date.now() + againInMs;
-    if (this.#isNews(HELD, reason)) this.setup.voice.tell({ event: 'held', reason, againInMs });
+    if (this.setup.voice.isNews(HELD, reason)) this.setup.voice.tell({ event: 'held', reason, againInMs });
   }
 
   async #host(): Promise<BrokerClient> {

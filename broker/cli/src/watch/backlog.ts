@@ -1,0 +1,126 @@
+/** Knows which files of a watched folder are due, and records how their jobs have ended. */
+import { join } from 'node:path';
+import { fileMark } from '@reelhost/daemon/local-run';
+import type { JobOutcome } from '@reelhost/sdk';
+import { runningHost } from '../host/paths.js';
+import { noticesOf } from '../run/preset-result.js';
+import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { endOf } from '../tasks/job-end.js';
+import { afterFailure } from './after-failure.js';
+import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
+import { commandKey, digest, identityOf } from './identity.js';
+import { type Memo, WatchMemory } from './memory.js';
+import type { Setup } from './setup.js';
+
+export type Attempt = Omit<Memo, 'state'>;
+
+const STILL_MS = 5_000;
+/** Another host may write with pauses, and nobody here sees it. */
+const STILL_REMOTE_MS = 60_000;
+/** The next try of a file that has failed repeatedly for outside causes. */
+const REST_MS = 3_600_000;
+
+export class Backlog {
+  readonly tally = { done: 0, failed: 0, skipped: 0 };
+  readonly #isRemote: boolean;
+  readonly #stillness: Stillness;
+  readonly #memory: WatchMemory;
+  /** What stays the same when a release changes the arguments of a preset. */
+  readonly #command: unknown;
+  /** When a file may be tried again, by its identity. */
+  readonly #rests = new Map<string, number>();
+
+  /** `hold` delays all files after a failure that the file did not cause. */
+  constructor(
+    private readonly setup: Setup,
+    private readonly hold: (reason: string) => void,
+  ) {
+    const { folder, out, feed, options } = setup;
+    this.#isRemote = isRemote(folder);
+    this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
+    this.#command = commandKey(folder, out, feed.key);
+    this.#memory = new WatchMemory(
+      join(runningHost(options).stateDir, 'watched', `${digest(this.#command)}.jsonl`),
+      options.retry === true,
+    );
+  }
+
+  /** The files that can begin now, and how many are not complete yet. */
+  next(running: ReadonlyMap<string, unknown>): { ready: Film[]; growing: number } {
+    const { folder, out, options, voice } = this.setup;
+    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
+    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true, extensions);
+    const earlier = films
+      .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
+      .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
+    for (const file of links) if (voice.isNews(file, 'link')) voice.tell({ event: 'link', file });
+    for (const file of unnamed) if (voice.isNews(file, 'unnamed')) voice.tell({ event: 'unnamed', file });
+    for (const { file, reason } of [...skipped, ...earlier]) {
+      if (voice.isNews(file, reason)) voice.tell({ event: 'skipped', file, reason });
+    }
+    this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
+    const open = films.filter((film) => !running.has(film.name) && !this.#isSettled(film));
+    const still = this.#stillness.sift(open, Date.now());
+    const written = running.size < options.atOnce ? writtenNow(still) : new Set();
+    const ready = still.filter(({ path }) => !written.has(path));
+    const isReady = new Set(ready);
+    const news = open.filter((film) => !isReady.has(film) && voice.isNews(film.name, 'growing'));
+    if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
+    return { ready, growing: open.length - ready.length };
+  }
+
+  attemptAt(film: Film): Attempt {
+    const { name } = film;
+    const identity = this.#identityOf(film);
+    const known = this.#memory.of(name);
+    const attempt = known?.identity === identity ? known.attempt : 0;
+    return { name, identity, attempt, results: known?.results ?? [] };
+  }
+
+  record(memo: Attempt, job: string, outcome: JobOutcome): void {
+    const { voice, options } = this.setup;
+    const about = { file: memo.name, job };
+    if (options.task !== undefined) {
+      // A task may have side effects, so only --retry runs it again.
+      const end = endOf(job, outcome);
+      const state = end.state === 'done' ? 'done' : 'failed';
+      this.#memory.add({ ...memo, state });
+      this.tally[state] += 1;
+      if (end.error !== undefined) return voice.tell({ event: 'failed', ...about, reason: end.error.message });
+      return voice.tell({ event: 'done', ...about, result: end.result?.value() ?? null });
+    }
+    if (outcome.state === 'completed') {
+      const result = fieldsOf(outcome.result);
+      const outputs = listOf(result['outputs']).map((output) => {
+        const { path, bytes } = fieldsOf(output);
+        return { path: textOf(path) ?? '', bytes: numberOf(bytes) ?? 0 };
+      });
+      const results = outputs.map(({ path }) => fileMark(path)).filter((mark) => mark !== undefined);
+      this.#memory.add({ ...memo, state: 'done', results });
+      this.tally.done += 1;
+      const durationMs = numberOf(result['durationMs']) ?? 0;
+      return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
+    }
+    const { message } = outcome.error;
+    const isCancelled = outcome.state === 'cancelled';
+    const next = afterFailure({ ...outcome.error, isCancelled }, memo.attempt, options.once === true);
+    if (next === 'failed') this.#memory.add({ ...memo, state: 'failed' });
+    else this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
+    if (next === 'hold') return this.hold(message);
+    if (next === 'look') return;
+    if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
+    this.tally.failed += 1;
+    const reason = next === 'rest' ? `${message}; it is tried again in an hour` : message;
+    voice.tell({ event: 'failed', ...about, reason: isCancelled ? 'it was cancelled' : reason });
+  }
+
+  #isSettled(film: Film): boolean {
+    const memo = this.#memory.of(film.name);
+    if (memo === undefined || memo.identity !== this.#identityOf(film)) return false;
+    return memo.state !== 'again' || (this.#rests.get(memo.identity) ?? 0) > Date.now();
+  }
+
+  #identityOf(film: Film): string {
+    return identityOf(this.#command, film, this.#isRemote);
+  }
+}
