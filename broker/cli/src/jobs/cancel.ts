@@ -1,6 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
 
 import { dirname } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
@@ -15,6 +16,8 @@ import { findJobs, shortId } from './job-ids.js';
 
 /** Longest wait for the end of a cancelled job, in milliseconds. */
 const CANCEL_WITHIN_MS = 10_000;
+/** A bridge lists a session in its status file some time after it has opened it. */
+const STATUS_LAG_MS = 500;
 
 type Cancellation =
   | { readonly id: string; readonly text: string; readonly stopped: boolean }
@@ -78,6 +81,7 @@ async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string):
 }
 
 async function isHeld({ id }: JobEntry, stateDir: string): Promise<boolean> {
+  if ((await readBridgeStatus(stateDir)).alive) await wait(STATUS_LAG_MS);
   const { alive, jobs } = await readBridgeStatus(stateDir);
   return alive && jobs.some(({ jobId }) => jobId === id);
 }

@@ -27,6 +27,7 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
     if ((tokenFile ?? caFile ?? org) !== undefined) throw usage('--token-file, --ca-file and --org need --gateway URL');
     return { chunkSec };
   }
+  if (org?.trim() === '') throw usage('--org needs the name of an organisation');
   const url = URL.canParse(gateway) ? new URL(gateway) : undefined;
   if (
     url === undefined ||

@@ -202,7 +202,8 @@ async function connect(socketPath: string): Promise<Connection | undefined> {
 function executorOf(stateDir: string): { isUnusable: boolean; lastError: string | null } | undefined {
   const part = readUpStatus(stateDir)?.parts.find(({ name }) => /^executor ffmpeg\b/.test(name));
   if (part === undefined) return undefined;
-  const isUnusable = part.phase === 'waiting' && part.lastExit?.code === ExitCode.badConfig;
+  const isUnusable =
+    part.phase === 'failed' || (part.phase === 'waiting' && part.lastExit?.code === ExitCode.badConfig);
   return { isUnusable, lastError: part.lastError };
 }
 
