@@ -6,9 +6,7 @@
  * the first has ended. Different executions never wait for each other.
  */
 import { randomUUID } from 'node:crypto';
-import type { ChunkPlan, ChunkRunner } from '@reelhost/chunked';
 import type { SessionContext } from './context.js';
-import { type ChunkRunnerOptions, FleetChunkRunner, type RemoteChunk } from './encode/chunk-runner.js';
 import { encode } from './encode/encode.js';
 import type { Fleet } from './encode/job-group.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
@@ -77,7 +75,7 @@ export class Engine {
       const spec = { ...ids, ...(jobType === 'video.compile' && { mode: 'Reencode' }) };
       const context = this.#context(options, { ...ids, jobType, spec });
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
-      return await finished(new MediaSession(context, places), work).finally(() => places.clean(this.files));
+      return await finished(new MediaSession(context, places), work).finally(() => places.clean(this.#filesForCleanup));
     });
   }
 
@@ -87,11 +85,6 @@ export class Engine {
    */
   encode(request: EncodeRequest, options: EncodeOptions = {}): Promise<EncodeResult> {
     return encode(this.#fleet, request, options);
-  }
-
-  /** The fleet as a runner for `encodeChunks` of `@reelhost/chunked`. Most programs want `encode`. */
-  chunkRunner(plan: ChunkPlan, options: ChunkRunnerOptions): ChunkRunner<RemoteChunk> {
-    return new FleetChunkRunner(this.#fleet, plan, options);
   }
 
   get #fleet(): Fleet {
@@ -125,8 +118,8 @@ export class Engine {
       const folder = folderOf(options, 'agentFiles/sandbox-journal', ids.executionId);
       const journal = new Journal(places.store, folder, options.signal);
       return await finished(new WorkspaceSession(context, places, journal), work).finally(async () => {
-        await journal.remove(this.files);
-        await places.clean(this.files);
+        await journal.remove(this.#filesForCleanup);
+        await places.clean(this.#filesForCleanup);
       });
     });
   }
@@ -134,6 +127,11 @@ export class Engine {
   /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */
   #filesFor({ timeoutSec = MAX_TIMEOUT_SEC, signal }: WorkOptions): FileStore {
     return this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, (timeoutSec + 60) * 1_000, signal);
+  }
+
+  /** A gateway that is known to be down gets one try, so that a cancel or an error is not delayed. */
+  get #filesForCleanup(): FileStore {
+    return this.#api.outage === undefined ? this.files : (this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, 0));
   }
 
   #warn(text: string): void {

@@ -95,7 +95,7 @@ export class ResultsDiffer extends EngineError {
     readonly before: unknown,
     readonly after: unknown,
   ) {
-    super(`${step} has another result on another computer: ${JSON.stringify(before)}, now ${JSON.stringify(after)}`);
+    super(`${step} has a different result on another runner: ${JSON.stringify(before)}, now ${JSON.stringify(after)}`);
   }
 }
 

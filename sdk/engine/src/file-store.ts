@@ -40,7 +40,9 @@ export function gatewayFiles(
 ): FileStore {
   const call = async (method: string, path: string, body?: Json): Promise<Json> => {
     const answer = await api.call(method, `/files${path}`, body, { until: Date.now() + withinMs, signal });
-    if (answer.status !== 200) throw new StoreFailed(`the gateway's file store: ${messageOf(answer)}`, answer.status);
+    const advice = answer.status === 404 && path === '/url' ? "; check the gateway's address" : '';
+    if (answer.status !== 200)
+      throw new StoreFailed(`the gateway's file store: ${messageOf(answer)}${advice}`, answer.status);
     return answer.body;
   };
   return {

@@ -33,6 +33,9 @@ const FIRST_ANSWER_WITHIN_MS = 30_000;
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
 /** Proxies and gateways answer so when they are away themselves, or when they stood still. */
 const AWAY = new Set([408, 500, 502, 503, 504]);
+const UNKNOWN_CA = /self.signed certificate|issuer certificate|verify the first certificate/;
+const TRUST_ADVICE =
+  'name a private CA, such as authority.pem, with --ca-file, or for a program in NODE_EXTRA_CA_CERTS';
 
 /** One gateway. */
 export class GatewayApi {
@@ -41,6 +44,8 @@ export class GatewayApi {
   #hasAnswered = false;
   /** When a call last found the gateway away, in Unix milliseconds. */
   awayAt = 0;
+  /** Why the latest try failed. Undefined after an answer. */
+  outage: string | undefined;
 
   /** @throws TypeError if `gateway` is no http address */
   constructor(gateway: string, token: string) {
@@ -59,6 +64,7 @@ export class GatewayApi {
       const answer = await this.#try(method, path, body, patience.signal);
       if (!(answer instanceof Error)) {
         this.#hasAnswered = true;
+        this.outage = undefined;
         const { error } = answer.body;
         if (error === 'internal_api_disabled') throw new NotDeployed(messageOf(answer));
         if (answer.status === 401) throw new Refused('the gateway does not accept the token', { cause: answer.status });
@@ -66,8 +72,10 @@ export class GatewayApi {
         last = `${answer.status} ${messageOf(answer)}`;
       } else last = String((answer.cause as Error | undefined)?.message ?? answer.message);
       this.awayAt = Date.now();
+      this.outage = last;
+      if (!this.#hasAnswered && UNKNOWN_CA.test(last)) throw new GatewayAway(`${this.#base}: ${last}; ${TRUST_ADVICE}`);
       const rest = (this.#hasAnswered ? patience.until : Math.min(patience.until, soon)) - Date.now();
-      if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is away: ${last}`);
+      if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is unavailable: ${last}`);
       await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), patience.signal);
     }
   }
@@ -83,6 +91,7 @@ export class GatewayApi {
       const text = await textOf(response);
       return { status: response.status, body: bodyOf(response.status, text) };
     } catch (error) {
+      if ((signal?.reason as Error | undefined)?.name === 'TimeoutError') this.outage = 'it does not answer';
       throwIfCancelled(signal);
       return error as Error;
     }

@@ -1,7 +1,6 @@
 /** Video work for the computers behind a gateway. Begin with {@link Engine}. */
 
 export type { SessionEvent } from './context.js';
-export type { ChunkRunnerOptions, RemoteChunk } from './encode/chunk-runner.js';
 export { type LocalTools, localTools } from './encode/local-tools.js';
 export type { EncodeOptions, EncodeProgress, EncodeRequest, EncodeResult } from './encode/request.js';
 export { Engine, type EngineOptions } from './engine.js';

@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, mkdtemp, open, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
@@ -125,6 +125,14 @@ async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promi
     await flushFolder(dirname(path));
   } finally {
     await rm(partial, { force: true });
+  }
+}
+
+/** Removes what killed downloads to this path have left. None may be running. */
+export async function removePartial(path: string): Promise<void> {
+  for (const name of await readdir(dirname(path)).catch(() => [])) {
+    const isPartial = name.replace(/\.[0-9a-f]{8}\.partial$/, '/') === `${basename(path)}/`;
+    if (isPartial) await rm(join(dirname(path), name), { force: true });
   }
 }
 

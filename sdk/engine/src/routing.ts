@@ -10,6 +10,8 @@ export interface Prospect {
   /** `busy`: matching runners take work. `unavailable`: they are paused, draining or quarantined. */
   readonly reason: (typeof REASONS)[number];
   readonly message: string;
+  /** What the closest runner lacks, such as `encoders: libx265`. */
+  readonly unmet?: string | null;
   /** How many runners could take the job now. */
   readonly runners: number;
   readonly freeSlots: number;
@@ -52,7 +54,7 @@ export async function findRoute(
   const routeTo = async (target: Target): Promise<Route> => {
     const prospect = canSteer ? (body[target] as Prospect) : guess(await runnersOf(api, { ...order, target }));
     const whose = target === 'CloudPool' ? " in the gateway's pool" : ` for ${orgId}`;
-    const none = `no computer that offers ${jobType} is online${mayMove ? '' : whose}`;
+    const none = `no runner that offers ${jobType} is online${mayMove ? '' : whose}`;
     return { ...prospect, ...(prospect.reason === 'no_runner' && { message: none }), target, unchecked, canSteer };
   };
   const own = await routeTo(order.target);

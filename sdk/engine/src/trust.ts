@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { pipeline, Readable } from 'node:stream';
-import { createSecureContext, rootCertificates } from 'node:tls';
+import tls from 'node:tls';
 
 /** As in `fetch`. */
 const SILENCE_MS = 300_000;
@@ -13,7 +13,9 @@ const agents = new AsyncLocalStorage<Agent>();
 /** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
 export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {
   if (ca === undefined) return work();
-  const agent = new Agent({ keepAlive: true, secureContext: createSecureContext({ ca: [...rootCertificates, ca] }) });
+  // Since Node 22.15. Unlike the bundled list, it includes NODE_EXTRA_CA_CERTS and --use-system-ca.
+  const trusted = (tls as { getCACertificates?: () => string[] }).getCACertificates?.() ?? tls.rootCertificates;
+  const agent = new Agent({ keepAlive: true, secureContext: tls.createSecureContext({ ca: [...trusted, ca] }) });
   return agents.run(agent, work).finally(() => agent.destroy());
 }
 

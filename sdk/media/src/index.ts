@@ -1,6 +1,7 @@
 /** Pure functions about media files and ffmpeg. Nothing here starts a process or reads a file. */
 
 export { type Capabilities, frameSyncOption } from './capabilities.js';
+export { damageIn } from './damage.js';
 export { failureReason } from './failure-reason.js';
 export { fileArgument } from './file-argument.js';
 export { MediaError, type MediaErrorCode } from './media-error.js';

@@ -1,6 +1,6 @@
 /** Interrupts chunked encodes. The host has one slot and one unit of a resource, so one chunk at most is in progress. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
@@ -86,6 +86,29 @@ withFfmpeg('cancels the whole, and its retry falls back to one piece when a chun
     out: expect.stringMatching(/in one piece: chunk \d has 3 frames instead of 25/),
   });
   expect(await host.differences('in.mp4', 'out/c.mp4')).toEqual([]);
+  expect(host.hidden()).toEqual([]);
+});
+
+withFfmpeg('verifies no chunk beside a whole-host job, and the same command reuses an unrecorded one', async () => {
+  const opOf = async (id: string) =>
+    JSON.parse((await host.reelhost('jobs --json')).out).jobs.find((job) => job.id === id).ops[0];
+  const id = await heldAt(1, command('out/e.mp4'));
+  await until(async () => (await opOf(id)).progress.detail.includes('1 of 4 chunks'), PATIENT);
+  // Its output's name lets the ledger hold it.
+  const { out: other } = await host.reelhost('run --detach --exclusive --priority 1 -- -i in.mp4 chunk-50-.mp4');
+  await until(async () => !(await opOf(other)).waiting.jobs.includes(id), PATIENT);
+  host.holdFrom(50);
+  await host.untilStarted(50);
+  await until(async () => (await opOf(id)).waiting?.jobs[0] === other, PATIENT);
+  await until(async () => (await opOf(id)).progress.detail === `waiting for the host, held by job ${other}`, PATIENT);
+
+  renameSync(host.path('in.mp4'), host.path('away.mp4'));
+  const failed = await finish(`wait --json ${id}`);
+  renameSync(host.path('away.mp4'), host.path('in.mp4'));
+  expect(failed.out).toMatch(/input_missing.*finished chunks are kept/s);
+  expect((await host.reelhost(`run ${command('out/e.mp4')}`)).err).toContain('resumed with 1 of 4');
+  expect(counts()).toEqual([1, 1, 1, 1]);
+  expect(await host.differences('in.mp4', 'out/e.mp4')).toEqual([]);
   expect(host.hidden()).toEqual([]);
 });
 

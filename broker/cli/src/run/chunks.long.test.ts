@@ -1,6 +1,6 @@
 /** `--chunk` and `--gateway` as a user types them, with the sandbox, a real gateway and its private CA. */
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { requires, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
+import { requires, Scope, spawnReelhost, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
 
@@ -48,34 +48,56 @@ withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
     expect(text.match(/would \w+/g)).toEqual(['would write']);
 });
 
-withFfmpeg('encodes on the fleet, and leaves the token in no file', async () => {
-  const env = { REELHOST_HOME: host.path('r') };
-  const gateway = spawnReelhost(
-    scope,
-    ['gateway', '--port', '0', '--tls-own', '--public-host', '127.0.0.1', '--state-dir', host.path('g')],
-    { env },
-  );
-  const url = String((await gateway.event('gateway.ready', PATIENT))['url']);
-  spawnReelhost(scope, ['up', '--config', host.path('g/worker.toml')], { env });
-  const fleet = `--gateway ${url} --ca-file g/authority.pem`;
-  const token = readFileSync(host.path('g/internal-token'), 'utf8').trim();
-  host.env['REELHOST_TOKEN'] = token;
-  const { out } = await host.reelhost(`run ${fleet} --json --chunk 1s --preset web-1080p`, SOURCE, 'out/c.mp4');
-  expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3 });
-  expect(await host.differences(SOURCE, 'out/c.mp4')).toEqual([]);
+withFfmpeg(
+  'encodes on the fleet, says why it waits, keeps the chunks until the delivery, and leaves the token in no file',
+  async () => {
+    const env = { REELHOST_HOME: host.path('r') };
+    const gateway = spawnReelhost(
+      scope,
+      ['gateway', '--port', '0', '--tls-own', '--public-host', '127.0.0.1', '--state-dir', host.path('g')],
+      { env },
+    );
+    const url = String((await gateway.event('gateway.ready', PATIENT))['url']);
+    const fleet = `--gateway ${url} --ca-file g/authority.pem`;
+    const token = readFileSync(host.path('g/internal-token'), 'utf8').trim();
+    host.env['REELHOST_TOKEN'] = token;
+    const shows = (text: string) => until(async () => (await host.reelhost('status')).out.includes(text), PATIENT);
+    const { out: id } = await host.reelhost(`run ${fleet} --detach --chunk 1s --preset web-1080p`, SOURCE, 'out/c.mp4');
+    await shows('waiting for the fleet: no runner');
+    // The delivery needs this name.
+    const obstacle = host.path(`out/.reelhost-${id.slice(0, 8)}.mp4`);
+    mkdirSync(obstacle);
+    spawnReelhost(scope, ['up', '--config', host.path('g/worker.toml')], { env });
+    expect((await host.reelhost(`wait ${id}`)).code).toBe(1);
+    rmdirSync(obstacle);
+    const { out } = await host.reelhost(`retry --wait --json ${id}`);
+    const notices = [{ code: 'resumed', message: 'resumed with 3 of 3 chunks finished' }];
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', result: { chunks: 3, notices } });
+    expect(await host.differences(SOURCE, 'out/c.mp4')).toEqual([]);
 
-  const watch = `watch inbox --out out --once --settle 100ms ${fleet} --token-file g/internal-token -- -i {in} {out}.mp4`;
-  expect(await host.reelhost(watch)).toMatchObject({ code: 0 });
-  expect(await host.differences(SOURCE, "out/it's 50%[a].mp4")).toEqual([]);
+    const watch = `watch inbox --out out --once --settle 100ms ${fleet} --token-file g/internal-token -- -i {in} {out}.mp4`;
+    expect(await host.reelhost(watch)).toMatchObject({ code: 0 });
+    expect(await host.differences(SOURCE, "out/it's 50%[a].mp4")).toEqual([]);
 
-  writeFileSync(host.path('wrong'), 'not-the-token');
-  const refused = await host.reelhost(`run ${fleet} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('does not accept the token') });
-  const untrusted = await host.reelhost(`run --gateway ${url} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
-  expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
+    writeFileSync(host.path('wrong'), 'not-the-token');
+    const refused = await host.reelhost(`run ${fleet} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('does not accept the token') });
+    const untrusted = await host.reelhost(`run --gateway ${url} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
+    expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
 
-  await host.reelhost('stop');
-  const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));
-  expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(token))).toEqual([]);
-  expect(host.hidden()).toEqual([]);
-});
+    const run = `run ${fleet} --token-file g/internal-token`;
+    const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
+    expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
+    const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
+    await shows('is online for nobody');
+    await gateway.kill();
+    await shows('waiting for the fleet: the gateway is unavailable');
+    expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
+    await until(() => host.hidden().length === 0, PATIENT);
+
+    await host.reelhost('stop');
+    const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));
+    expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(token))).toEqual([]);
+    expect(host.hidden()).toEqual([]);
+  },
+);

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename, dirname } from 'node:path';
-import { jobsWithChunks } from '@reelhost/daemon/kept-chunks';
+import { freeChunks, jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
   jobFile,
@@ -42,6 +42,7 @@ export async function submit(
   const terms = { priority, uses, exclusive, timeoutMs };
   writeLocalOrder(stateDirOf(client), id, { schema: 'reelhost.run/1', argv, unchecked, ...command, ...user, terms });
   if (token !== undefined) writeWhole(jobFile(stateDirOf(client), id, 'token'), token, { flush: true });
+  await freeFailedTwins(client, { ...command, argv });
   const args = { title: titleOf(argv) };
   return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
 }
@@ -53,6 +54,14 @@ export async function unfinishedTwin(client: BrokerClient, command: Command): Pr
     if (job?.completedAt === null) return id;
   }
   return undefined;
+}
+
+/** Lets the new job take their chunks over. A failed job cannot arrange that: it may have crashed, or had a full disk. */
+async function freeFailedTwins(client: BrokerClient, command: Command): Promise<void> {
+  for (const id of jobsWithChunks(stateDirOf(client), command)) {
+    const job = await client.status(id).catch(() => undefined);
+    if (job?.state === 'discarded') freeChunks(stateDirOf(client), id);
+  }
 }
 
 /** A random id. */

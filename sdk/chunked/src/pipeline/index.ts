@@ -1,6 +1,7 @@
 /** A whole chunked encode that resumes from a folder: plan, chunks and audio, join. The caller runs the programs. */
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { failureReason, type Notice } from '@reelhost/media';
 import { readCommand } from '../command.js';
 import { NotChunkable } from '../not-chunkable.js';
 import type { StreamingFfprobe } from '../packets.js';
@@ -13,6 +14,13 @@ import { stampOf } from './stamp.js';
 import { type LoggedChunk, WorkFolder } from './work-folder.js';
 
 export { expectSuccess, type LoggedChunk, type StepEnd };
+
+export interface PipelineRunner extends ChunkRunner<LoggedChunk> {
+  /** Finds and verifies chunks that an earlier run finished but could not record. */
+  recover?(recorded: readonly LoggedChunk[]): Promise<LoggedChunk[]>;
+  /** Cleans up after the last attempt. */
+  close?(): Promise<void>;
+}
 
 export interface PipelineOrder extends ChunkRequest {
   /** Where relative paths start, also for the programs. */
@@ -27,17 +35,16 @@ export interface PipelineOrder extends ChunkRequest {
   readonly ffprobe: StreamingFfprobe;
   step(kind: 'audio' | 'join', argv: readonly string[], signal: AbortSignal): Promise<StepEnd>;
   /** `stamp` changes with the command and the input. */
-  runner(plan: ChunkPlan, stamp: string): ChunkRunner<LoggedChunk>;
+  runner(plan: ChunkPlan, stamp: string): PipelineRunner;
   /** May throw to reject a step. */
   checkLog?(log: string): void;
-  onPlan?(plan: ChunkPlan, reused: number): void;
+  onPlan?(plan: ChunkPlan): void;
   readonly onProgress?: ScheduleOptions<LoggedChunk>['onProgress'] | undefined;
 }
 
 export interface PipelineResult {
   readonly plan: ChunkPlan;
-  /** Chunks that earlier runs had finished. */
-  readonly reused: number;
+  readonly notices: readonly Notice[];
   /** The logs of all steps. */
   readonly log: string;
 }
@@ -73,6 +80,11 @@ export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResu
   }
 }
 
+/** A decoder that starts midway may conceal damage in another way, so one piece decides. @throws NotChunkable */
+export function expectUndamaged(finding: string | undefined): void {
+  if (finding !== undefined) throw new NotChunkable(`the input may be damaged: ${failureReason(finding) ?? finding}`);
+}
+
 class Pipeline {
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
@@ -86,28 +98,30 @@ class Pipeline {
     private readonly expectUnchanged: () => Promise<void>,
   ) {
     this.#signal = AbortSignal.any([this.#stop.signal, ...(order.signal ? [order.signal] : [])]);
-    this.#audio = `audio.${plan.audioExtension}`;
+    this.#audio = `audio-${folder.stamp.slice(0, 8)}.${plan.audioExtension}`;
   }
 
   async run(): Promise<PipelineResult> {
     const { order, folder, plan } = this;
-    const finished = folder.found.flatMap(({ chunk }) => chunk ?? []);
+    const runner = order.runner(plan, folder.stamp);
+    const recorded = folder.found.flatMap(({ chunk }) => chunk ?? []);
+    const finished = [...recorded, ...((await runner.recover?.(recorded)) ?? [])];
     const reused = new Set(finished.map(({ index }) => index)).size;
     const sourceBytes = plan.chunks.reduce((sum, { part }) => sum + part.bytes, 0);
     await expectSpace(
       folder.path,
       Math.min(sourceBytes, plan.durationSec * ASSUMED_BYTES_PER_SEC) * (1 - reused / plan.chunks.length),
     );
-    const runner = order.runner(plan, folder.stamp);
-    order.onPlan?.(plan, reused);
-    const both = [this.#encodeVideo(runner, finished), this.#encodeAudio()] as const;
+    order.onPlan?.(plan);
+    const both = [this.#encodeVideo(runner, finished).finally(() => runner.close?.()), this.#encodeAudio()] as const;
     const [chunks, audioLog] = await Promise.all(both).catch(async (error: unknown) => {
       this.#stop.abort(order.signal?.reason);
       await Promise.allSettled(both);
       throw error;
     });
     const logs = [...chunks.map(({ log }) => log), audioLog, await this.#join(chunks)];
-    return { plan, reused, log: logs.join('\n') };
+    const resumed = { code: 'resumed', message: `resumed with ${reused} of ${chunks.length} chunks finished` };
+    return { plan, notices: [...plan.notices, ...(reused > 0 ? [resumed] : [])], log: logs.join('\n') };
   }
 
   #encodeVideo(runner: ChunkRunner<LoggedChunk>, finished: readonly LoggedChunk[]): Promise<LoggedChunk[]> {

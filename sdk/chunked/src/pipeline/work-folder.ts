@@ -30,16 +30,17 @@ export class WorkFolder {
     readonly stamp: string,
   ) {}
 
-  /** Removes the results of another stamp. Files that it has not recorded stay. */
+  /** Removes damaged results and those of another stamp. Files that it has not recorded stay. */
   static async open(path: string, stamp: string): Promise<WorkFolder> {
     await mkdir(path, { recursive: true });
     const folder = new WorkFolder(path, stamp);
     const text = await readFile(join(path, RECORD), { encoding: 'utf8', flag: 'a+' });
-    for (const line of text.split('\n').flatMap(parsed)) {
-      const file = folder.#fileOf(line);
+    // The last line about a file counts.
+    const lines = text.split('\n').flatMap(parsed);
+    for (const [file, line] of new Map(lines.map((each) => [folder.#fileOf(each), each]))) {
       const bytes = file && (await stat(file).catch(() => undefined))?.size;
       if (line.stamp === stamp && bytes === line.bytes) folder.found.push(line);
-      else if (line.stamp !== stamp && file !== undefined) await rm(file, { force: true });
+      else if (file !== undefined) await rm(file, { force: true });
     }
     if (folder.found.length === 0) await rm(join(path, RECORD));
     return folder;

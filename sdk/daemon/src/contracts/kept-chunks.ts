@@ -11,6 +11,7 @@ import { writeWhole } from '../fs/whole-file.js';
 import { type LocalRunOrder, readLocalOrder, workFolderName } from './local-run.js';
 
 interface Note {
+  readonly schema: 'reelhost.kept-chunks/1';
   readonly folder: string;
   /** Equal for jobs with the same command. */
   readonly command: string;
@@ -34,7 +35,7 @@ export function openChunkFolder(stateDir: string, jobId: string, parent: string,
   }
   const folder =
     chunkFolderOf(stateDir, jobId) ?? join(parent, `${workFolderName(randomBytes(16).toString('hex'))}-chunks`);
-  writeNote(stateDir, jobId, { folder, command, isFree: false });
+  writeNote(stateDir, jobId, { schema: 'reelhost.kept-chunks/1', folder, command, isFree: false });
   if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
   return folder;
 }
@@ -46,7 +47,7 @@ export function chunkFolderOf(stateDir: string, jobId: string): string | undefin
   return lstatSync(folder).isDirectory() ? folder : undefined;
 }
 
-/** Keeps the chunks of a failed job for a retry, or for the same command. */
+/** Offers the chunks of a failed job to the next one with the same command. */
 export function freeChunks(stateDir: string, jobId: string): void {
   const note = readNote(stateDir, jobId);
   if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true });

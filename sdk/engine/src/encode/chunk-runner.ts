@@ -1,12 +1,11 @@
 /** Encodes chunks on a fleet. Each attempt is a job that stages one part, runs ffmpeg and publishes. This host verifies. */
 import { randomUUID } from 'node:crypto';
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import {
   type Attempt,
   type Chunk,
   type ChunkPlan,
-  type ChunkRunner,
   cutArgv,
   encodeArgv,
   frameCount,
@@ -15,9 +14,9 @@ import {
   verifyChunk,
   verifyPart,
 } from '@reelhost/chunked';
-import { expectSuccess, type LoggedChunk } from '@reelhost/chunked/pipeline';
+import { expectSuccess, type LoggedChunk, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { SessionEvent } from '../context.js';
-import { GatewayAway } from '../errors.js';
+import { GatewayAway, ProgramFailed } from '../errors.js';
 import type { MediaSession } from '../media-session.js';
 import { MAX_AVOIDED } from '../placement.js';
 import type { WorkOptions } from '../work-options.js';
@@ -25,15 +24,16 @@ import { type Fleet, type GroupOptions, JobGroup } from './job-group.js';
 import type { LocalTools } from './local-tools.js';
 import { requirementsOf, SessionNames } from './remote-command.js';
 
-export interface ChunkRunnerOptions extends GroupOptions {
+interface ChunkRunnerOptions extends GroupOptions {
   readonly input: string;
   /** An existing folder for parts and chunks. */
   readonly workDir: string;
   readonly tools: LocalTools;
+  /** Part of the chunks' names. It must change with the command and the input. */
+  readonly stamp: string;
+  /** May throw to reject a chunk before its download. */
+  readonly checkLog?: ((log: string) => void) | undefined;
 }
-
-/** Its `file` is in the work folder. */
-export type RemoteChunk = LoggedChunk;
 
 interface CutPart {
   readonly path: string;
@@ -46,12 +46,12 @@ const CUTS_AT_ONCE = 2;
 const OLDEST_FFMPEG = '4.4';
 const ENCODE = 'encode';
 
-export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
+export class FleetChunkRunner implements PipelineRunner {
   readonly #group: JobGroup;
   readonly #names: SessionNames;
   /** With the filters' files under their names in the session. */
   readonly #plan: ChunkPlan;
-  readonly #requires: Record<string, string[]>;
+  readonly #stamp: string;
   readonly #cuts: Promise<unknown>[] = [];
 
   /** @throws NotChunkable, Refused */
@@ -60,10 +60,11 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
     plan: ChunkPlan,
     private readonly options: ChunkRunnerOptions,
   ) {
-    this.#group = new JobGroup(fleet, basename(options.input), options);
+    const requires = requirementsOf(['-c:v', plan.encoder, '-vf', plan.filters.join(',')]);
+    this.#group = new JobGroup(fleet, basename(options.input), requires, options);
     this.#names = new SessionNames(options.cwd);
     this.#plan = { ...plan, filters: plan.filters.map((filter) => this.#names.graph(filter)) };
-    this.#requires = requirementsOf(['-c:v', plan.encoder, '-vf', plan.filters.join(',')]);
+    this.#stamp = options.stamp.slice(0, 8);
     if ([...this.#names.inputs.values()].includes(this.#absolute(options.input))) {
       throw new NotChunkable('a filter reads the whole input, which every runner would have to download');
     }
@@ -84,8 +85,8 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
     }
   }
 
-  async encode(attempt: Attempt): Promise<RemoteChunk> {
-    const id = `${attempt.chunk.index}-${randomUUID().slice(0, 8)}`;
+  async encode(attempt: Attempt): Promise<LoggedChunk> {
+    const id = `${attempt.chunk.index}-${this.#stamp}-${randomUUID().slice(0, 8)}`;
     const path = join(this.options.workDir, `part-${id}.${this.#plan.partExtension}`);
     const file = `chunk-${id}.${this.#plan.chunkExtension}`;
     const turn = this.#cuts.length < CUTS_AT_ONCE ? undefined : this.#cuts.shift();
@@ -93,12 +94,34 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
     this.#cuts.push(cut.catch(() => undefined));
     try {
       return await this.#verified(attempt, { path, shiftSec: await cut }, file);
-    } catch (error) {
-      await rm(this.#absolute(this.options.workDir, file), { force: true });
-      throw error;
     } finally {
       await rm(this.#absolute(path), { force: true });
     }
+  }
+
+  /** A download gets its name only when it is complete. Unusable ones are removed. */
+  async recover(recorded: readonly LoggedChunk[]): Promise<LoggedChunk[]> {
+    const { workDir, signal } = this.options;
+    const known = new Set(recorded.map(({ file }) => file));
+    const recovered: LoggedChunk[] = [];
+    for (const file of await readdir(this.#absolute(workDir))) {
+      const [kind, index, stamp] = file.split('-');
+      if (kind !== 'chunk' || known.has(file)) continue;
+      const chunk = this.#plan.chunks[Number(index)];
+      try {
+        if (chunk === undefined || stamp !== this.#stamp) throw new NotChunkable('the chunk is of another plan');
+        const header = await verifyChunk(this.#plan, chunk, join(workDir, file), this.#ffprobe(signal));
+        recovered.push({ index: chunk.index, file, header, host: '', log: '' });
+      } catch (error) {
+        if (!(error instanceof NotChunkable)) throw error;
+        await rm(this.#absolute(workDir, file));
+      }
+    }
+    return recovered;
+  }
+
+  close(): Promise<void> {
+    return this.#group.sweep();
   }
 
   async #cut(chunk: Chunk, output: string, signal: AbortSignal): Promise<number> {
@@ -111,27 +134,30 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
     return await verifyPart(this.#plan, chunk, output, this.#ffprobe(signal));
   }
 
-  /** Wrong frames may be the fault of one runner's ffmpeg, so a second runner tries before the whole video falls back. */
-  async #verified(attempt: Attempt, part: CutPart, file: string, isLastTry = false): Promise<RemoteChunk> {
+  /** Wrong frames or a failure may be the fault of one runner's ffmpeg, so a second runner tries. */
+  async #verified(attempt: Attempt, part: CutPart, file: string, isLastTry = false): Promise<LoggedChunk> {
     const { chunk, signal } = attempt;
     const path = join(this.options.workDir, file);
-    const { host, log } = await this.#run(attempt, part, path);
+    let host = '';
+    const onStart = (runnerId: string): void => {
+      host = runnerId;
+      attempt.onStart(host);
+    };
     try {
-      return {
-        index: chunk.index,
-        file,
-        host,
-        log,
-        header: await verifyChunk(this.#plan, chunk, path, this.#ffprobe(signal)),
-      };
+      const log = await this.#run({ ...attempt, onStart }, part, path);
+      const header = await verifyChunk(this.#plan, chunk, path, this.#ffprobe(signal));
+      return { index: chunk.index, file, host, log, header };
     } catch (error) {
+      if (error instanceof ProgramFailed) this.options.checkLog?.(error.output);
+      else if (!(error instanceof NotChunkable)) throw error;
+      await rm(this.#absolute(path), { force: true });
       const avoid = [...attempt.avoid, host];
-      if (isLastTry || !(error instanceof NotChunkable) || (await this.capacity(avoid)).hosts === 0) throw error;
+      if (isLastTry || (await this.capacity(avoid)).hosts === 0) throw error;
       return await this.#verified({ ...attempt, avoid }, part, file, true);
     }
   }
 
-  async #run(attempt: Attempt, part: CutPart, to: string): Promise<{ host: string; log: string }> {
+  async #run(attempt: Attempt, part: CutPart, to: string): Promise<string> {
     const { chunk, avoid, isSecondCopy, signal } = attempt;
     const plan = this.#plan;
     const files = {
@@ -139,40 +165,38 @@ export class FleetChunkRunner implements ChunkRunner<RemoteChunk> {
       output: `chunk.${plan.chunkExtension}`,
       partShiftSec: part.shiftSec,
     };
-    let host = '';
+    // From the limit a runner computes its percentage. The spare frame lets the verification see a surplus.
+    const limit = chunk === plan.chunks.at(-1) ? [] : ['-frames:v', String(frameCount(plan, chunk) + 1)];
+    const argvFor = (version = OLDEST_FFMPEG): string[] =>
+      encodeArgv(plan, chunk, { ...files, version }).toSpliced(-1, 0, ...limit);
     const onEvent = (event: SessionEvent): void => {
-      if (event.type === 'progress' && event.label === ENCODE) {
-        // A runner cannot tell the length of a trimmed output, so it reports frames and no percentage.
-        const frames = Number(/\bframe (\d+)/.exec(event.detail ?? '')?.[1] ?? 0);
-        attempt.onProgress(
-          event.percent === undefined ? Math.min(1, frames / frameCount(plan, chunk)) : event.percent / 100,
-        );
-      }
-      if (event.type !== 'opened') return;
-      host = event.runnerId ?? '';
-      attempt.onStart(host);
+      if (event.type === 'opened') attempt.onStart(event.runnerId ?? '');
+      if (event.type !== 'progress' || event.label !== ENCODE) return;
+      // Older runners report only frames.
+      const frames = Number(/\bframe (\d+)/.exec(event.detail ?? '')?.[1] ?? 0);
+      attempt.onProgress(
+        event.percent === undefined ? Math.min(1, frames / frameCount(plan, chunk)) : event.percent / 100,
+      );
     };
     const work = async (session: MediaSession): Promise<string> => {
       // The first file is uploaded before the job exists, so no runner waits for it.
       await session.stage(this.#absolute(part.path), files.input);
       for (const [name, path] of this.#names.inputs) await session.stage(path, name);
-      const log = await session.ffmpegFor((version = OLDEST_FFMPEG) => encodeArgv(plan, chunk, { ...files, version }), {
-        label: ENCODE,
-      });
+      const log = await session.ffmpegFor(argvFor, { label: ENCODE });
+      this.options.checkLog?.(log);
       await session.publish(files.output, this.#absolute(to), { isLast: true });
       return log;
     };
     const name = `chunk ${chunk.index + 1} of ${plan.chunks.length}${isSecondCopy ? ', second copy' : ''}`;
-    const log = await this.#group.run(name, work, { ...this.#demand(avoid), signal, onEvent });
-    return { host, log };
+    return await this.#group.run(name, work, { ...this.#demand(avoid), signal, onEvent });
   }
 
   #demand(avoid: readonly string[]): WorkOptions {
     const avoidRunners = [...avoid, ...(this.options.avoidRunners ?? [])].filter((id) => id !== '').slice(-MAX_AVOIDED);
-    return { requires: this.#requires, avoidRunners };
+    return { avoidRunners };
   }
 
-  #ffprobe(signal: AbortSignal): StreamingFfprobe {
+  #ffprobe(signal: AbortSignal | undefined): StreamingFfprobe {
     return (argv, onStdout) => this.options.tools.ffprobe(argv, onStdout, signal);
   }
 

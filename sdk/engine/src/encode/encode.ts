@@ -3,18 +3,20 @@ import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join, resolve } from 'node:path';
 import { DEFAULT_CHUNK_SEC, MIN_CHUNK_SEC, NotChunkable, readCommand } from '@reelhost/chunked';
-import { encodeInChunks } from '@reelhost/chunked/pipeline';
-import { MediaError } from '@reelhost/media';
+import { encodeInChunks, expectUndamaged } from '@reelhost/chunked/pipeline';
+import { damageIn, MediaError } from '@reelhost/media';
 import { MediaRejected } from '../errors.js';
 import { throwIfCancelled } from '../gateway-api.js';
 import { flushFolder } from '../places.js';
 import { FleetChunkRunner } from './chunk-runner.js';
 import type { Fleet } from './job-group.js';
 import { localTools, ToolMissing } from './local-tools.js';
+import { withOutputLocks } from './output-lock.js';
 import { presetRecipe, type Recipe } from './preset-recipe.js';
 import type { SessionNames } from './remote-command.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
-import { encodeWhole, prepareWhole } from './whole.js';
+import { withWaits } from './waits.js';
+import { encodeWhole, prepareWhole, type WholeEncode } from './whole.js';
 
 export async function encode(fleet: Fleet, given: EncodeRequest, options: EncodeOptions): Promise<EncodeResult> {
   const request = 'argv' in given && given.argv[0] === 'ffmpeg' ? { argv: given.argv.slice(1) } : given;
@@ -23,6 +25,26 @@ export async function encode(fleet: Fleet, given: EncodeRequest, options: Encode
     throw new TypeError(`chunkSec must be 'off' or a number from ${MIN_CHUNK_SEC}, not ${chunkSec}`);
   }
   const whole = prepareWhole(request, options);
+  const placed = new Map([...whole.names.outputs.values()].map((path) => [path, options.placeOutput?.(path) ?? path]));
+  const settled = { ...options, placeOutput: (path: string) => placed.get(path) ?? path };
+  // A program that listens to nothing would seem to hang.
+  const warn = (why: string | undefined): void => {
+    if (options.onEvent === undefined && why?.includes('busy') === false) fleet.warn(`the work waits: ${why}`);
+  };
+  return await withOutputLocks([...placed.values()], () =>
+    withWaits(fleet, options.onWaiting ?? warn, (observed) =>
+      withFallback(observed, request, whole, chunkSec, settled),
+    ),
+  );
+}
+
+async function withFallback(
+  fleet: Fleet,
+  request: EncodeRequest,
+  whole: WholeEncode,
+  chunkSec: number | 'off',
+  options: EncodeOptions,
+): Promise<EncodeResult> {
   try {
     const result = chunkSec === 'off' ? undefined : await inChunks(fleet, request, whole.names, chunkSec, options);
     return result ?? (await encodeWhole(fleet, whole, options));
@@ -52,25 +74,35 @@ async function inChunks(
   const joined = join(dirname(output), `${hidden}${extname(named)}`);
   let mayResume = false;
   try {
-    for (const folder of [workDir, dirname(output)]) await mkdir(folder, { recursive: true });
+    await mkdir(workDir, { recursive: true });
     const recipe: Recipe | undefined =
       'argv' in request
-        ? { argv: request.argv }
+        ? { argv: request.argv, checkLog: (log) => expectUndamaged(damageIn(log)) }
         : await presetRecipe(request, { tools, workDir, signal, onlyIfLong: options.chunkSec === undefined });
     if (recipe === undefined) return undefined;
     const group = await takeOver(workDir, options.group);
-    const { plan, log } = await encodeInChunks({
+    const { plan, log, notices } = await encodeInChunks({
       ...{ ...recipe, chunkSec, cwd, workDir, signal, onProgress },
       output: joined,
       alsoReads: [...names.inputs.values()].slice(1),
       ffprobe: (argv, onStdout) => tools.ffprobe(argv, onStdout, signal),
       step: (_kind, argv, stop) => tools.ffmpeg(argv, stop),
-      runner: (planned) => new FleetChunkRunner(fleet, planned, { ...options, input, workDir, tools, group }),
+      runner: (planned, stamp) =>
+        new FleetChunkRunner(fleet, planned, {
+          ...options,
+          input,
+          workDir,
+          tools,
+          group,
+          stamp,
+          checkLog: recipe.checkLog,
+        }),
     });
-    const notices = [...plan.notices, ...((await recipe.verify?.(joined, log)) ?? [])];
+    const found = (await recipe.verify?.(joined, log)) ?? [];
     await rename(joined, output);
     await flushFolder(dirname(output));
-    return { outputs: [output], notices, log: '', chunks: plan.chunks.length };
+    mayResume = options.workDir !== undefined && options.keepChunks === true;
+    return { outputs: [output], notices: [...notices, ...found], log: '', chunks: plan.chunks.length };
   } catch (error) {
     const isFinal = [NotChunkable, ToolMissing, MediaError].some((kind) => error instanceof kind);
     mayResume = options.workDir !== undefined && (signal?.aborted === true || !isFinal);

@@ -4,14 +4,15 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { SessionEvent } from '../context.js';
-import { GatewayAway, SessionLost, StoreFailed } from '../errors.js';
-import { type FileStore, removeAll } from '../file-store.js';
-import type { GatewayApi, Json, Patience } from '../gateway-api.js';
-import { ABANDONED, cancelJob } from '../job.js';
+import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
+import { type FileStore, listAll } from '../file-store.js';
+import type { GatewayApi, Patience } from '../gateway-api.js';
+import { ABANDONED } from '../job.js';
 import { ABANDON_AFTER_SEC } from '../keepalive.js';
 import type { MediaSession } from '../media-session.js';
 import type { Route } from '../routing.js';
 import type { WorkOptions } from '../work-options.js';
+import { cancelStaleJobs, unfetchedResults } from './leftovers.js';
 
 /** What an encode needs of its engine. */
 export interface Fleet {
@@ -30,11 +31,16 @@ export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'stepId'
   readonly cwd?: string;
   /** The events of every job. `part` is, for example, `chunk 3 of 12`. */
   readonly onEvent?: (event: SessionEvent, part: string) => void;
+  /** Hears before any upload what the connected runners lack, such as `encoders: libx256`. It may throw to give up. */
+  readonly onUnmet?: (requirements: string) => void;
 }
 
 const FIRST_ANSWER_WITHIN_MS = 600_000;
 const MAX_TITLE_LENGTH = 200;
 const MAX_TRIES = 8;
+const MAX_KILLS = 3;
+/** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
+const SIGNALLED = [137, 143, 255];
 
 /** When a host wakes, all deadlines have passed, its jobs are abandoned, and the network is still down. */
 function maySleepExplain(error: unknown): error is Error {
@@ -42,13 +48,21 @@ function maySleepExplain(error: unknown): error is Error {
   return error instanceof GatewayAway || (error instanceof StoreFailed && error.status === undefined);
 }
 
+/** A runner reports a SIGKILL as `memory_limit`. */
+function wasKilled(error: unknown): error is Error {
+  if (error instanceof ProgramFailed) return SIGNALLED.includes(error.exitCode);
+  return error instanceof OpFailed && error.reason === 'memory_limit';
+}
+
 export class JobGroup {
   readonly #id: string;
   #opened: Promise<void> | undefined;
+  #wasInterrupted = false;
 
   constructor(
     private readonly fleet: Fleet,
     private readonly title: string,
+    private readonly requires: WorkOptions['requires'],
     private readonly options: GroupOptions,
   ) {
     this.#id = options.group ?? randomUUID();
@@ -56,7 +70,7 @@ export class JobGroup {
 
   /** Reaches the gateway and clears leftovers, once. @throws GatewayAway, Refused */
   open(): Promise<void> {
-    this.#opened ??= this.#clear();
+    this.#opened ??= this.#open();
     return this.#opened;
   }
 
@@ -68,7 +82,7 @@ export class JobGroup {
       projectId: this.#id,
       ...given,
       ...own,
-      requires: { ...own.requires, ...given.requires },
+      requires: { ...this.requires, ...given.requires },
     };
   }
 
@@ -79,42 +93,44 @@ export class JobGroup {
     const name = part === undefined ? title : `${title} / ${part}`;
     const onEvent = (event: SessionEvent): void => {
       own.onEvent?.(event);
-      if (this.options.onEvent !== undefined) this.options.onEvent(event, part ?? title);
-      // A program that listens to nothing would seem to hang.
-      else if (event.type === 'waiting' && !event.why.includes('busy')) this.fleet.warn(`the work waits: ${event.why}`);
+      this.#wasInterrupted ||= event.type === 'lost';
+      this.options.onEvent?.(event, part ?? title);
     };
-    for (let tries = 1; ; tries += 1) {
+    for (let tries = 1, kills = 0; ; tries += 1) {
       const executionId = `${this.#id}:${randomUUID()}`;
       try {
         return await this.fleet.media(work, this.optionsFor({ ...own, name, executionId, onEvent }));
       } catch (error) {
-        if (!maySleepExplain(error) || tries === MAX_TRIES) throw error;
+        this.#wasInterrupted = true;
+        if (wasKilled(error)) kills += 1;
+        else if (!maySleepExplain(error)) throw error;
+        if (tries === MAX_TRIES || kills === MAX_KILLS) throw error;
         onEvent({ type: 'lost', why: error.message });
       }
     }
   }
 
-  async #clear(): Promise<void> {
+  /** Removes the group's files from the store, while none of its jobs runs. */
+  async sweep(): Promise<void> {
     const { api, files } = this.fleet;
-    const { signal, projectId = this.#id } = this.options;
-    const patience = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal };
-    const find = `${this.#id}:`;
-    // The waiting ones first, or they would take the slots that the others free.
-    for (const state of ['waiting', 'running']) {
-      for (let cursor: unknown = ''; typeof cursor === 'string'; ) {
-        const { body } = await api.call(
-          'GET',
-          `/jobs?${new URLSearchParams({ state, find, cursor })}`,
-          undefined,
-          patience,
-        );
-        const stale = ((body['jobs'] ?? []) as Json[]).filter(({ executionId }) =>
-          String(executionId).startsWith(find),
-        );
-        await Promise.all(stale.map(({ id }) => cancelJob(api, String(id), patience)));
-        cursor = body['next'];
-      }
+    if (this.#opened === undefined || api.outage !== undefined) return;
+    const prefix = `${this.#id}:`;
+    const project = encodeURIComponent(this.options.projectId ?? this.#id);
+    try {
+      const keys = await listAll(files, `projects/${project}/sources/${encodeURIComponent(prefix)}`);
+      if (keys.length > 0 || this.#wasInterrupted)
+        await files.remove([...(await unfetchedResults(api, files, prefix)), ...keys]);
+    } catch {
+      // The store's own expiry removes them.
     }
-    await removeAll(files, `projects/${encodeURIComponent(projectId)}/sources/${encodeURIComponent(find)}`);
+  }
+
+  async #open(): Promise<void> {
+    const { signal, onUnmet } = this.options;
+    const patience = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal };
+    this.#wasInterrupted = await cancelStaleJobs(this.fleet.api, `${this.#id}:`, patience);
+    await this.sweep();
+    const { unmet } = await this.fleet.route(this.optionsFor({}), patience);
+    if (typeof unmet === 'string') onUnmet?.(unmet);
   }
 }

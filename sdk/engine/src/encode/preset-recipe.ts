@@ -1,7 +1,7 @@
 /** Plans a preset on this host, for an encode in chunks. If a step suggests damage, one piece decides. */
 import { basename, join } from 'node:path';
 import { NotChunkable, PRESET_CHUNKS_FROM_SEC } from '@reelhost/chunked';
-import { expectSuccess, type PipelineOrder } from '@reelhost/chunked/pipeline';
+import { expectSuccess, expectUndamaged, type PipelineOrder } from '@reelhost/chunked/pipeline';
 import {
   type Ffprobe,
   inputFault,
@@ -51,10 +51,7 @@ export async function presetRecipe(
   return {
     argv: plan.argv,
     isPreset: true,
-    checkLog: (log) => {
-      const fault = inputFault(plan, log);
-      if (fault !== undefined) throw new NotChunkable(fault.message);
-    },
+    checkLog: (log) => expectUndamaged(inputFault(plan, log)?.message),
     verify: async (output, log) => {
       try {
         return [...plan.notices, ...verifyOutput(plan, await probeOutput(output, ffprobe), log)];

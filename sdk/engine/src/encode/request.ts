@@ -28,11 +28,15 @@ export interface EncodeOptions extends GroupOptions {
   readonly chunkSec?: number | 'off' | undefined;
   /** Finished chunks stay in a subfolder of it until the output is complete, so that the same call resumes. Default: none stay. */
   readonly workDir?: string;
+  /** Keeps them after a success too, for a caller that has yet to deliver the output. It then removes `workDir`. */
+  readonly keepChunks?: boolean;
   /** Only chunks need them. Default: `localTools({ cwd })`. */
   readonly tools?: LocalTools;
   /** Redirects an output. Whatever is at the returned path is replaced. */
   readonly placeOutput?: (path: string) => string;
   readonly onProgress?: (progress: EncodeProgress) => void;
+  /** Hears why no job of the encode can run, and undefined when one does again. */
+  readonly onWaiting?: (why: string | undefined) => void;
   /** Hears at once why the encode runs in one piece. */
   readonly onFallback?: (why: string) => void;
 }

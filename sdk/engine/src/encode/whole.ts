@@ -5,6 +5,7 @@ import { MediaError, PRESETS } from '@reelhost/media';
 import type { SessionEvent } from '../context.js';
 import { MediaRejected, Refused } from '../errors.js';
 import type { MediaSession } from '../media-session.js';
+import { removePartial } from '../places.js';
 import { type Fleet, JobGroup } from './job-group.js';
 import { requirementsOf, SessionNames } from './remote-command.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
@@ -78,7 +79,9 @@ export async function encodeWhole(
       await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
     return result;
   };
-  const result = await new JobGroup(fleet, basename(title), options).run(undefined, work, { requires, onEvent });
+  for (const { path } of outputs) await removePartial(path);
+  const group = new JobGroup(fleet, basename(title), requires, options);
+  const result = await group.run(undefined, work, { onEvent }).finally(() => group.sweep());
   onProgress?.({ share: 1, finished: 1, chunks: 1 });
   return { ...result, outputs: outputs.map(({ path }) => path), chunks: 1 };
 }

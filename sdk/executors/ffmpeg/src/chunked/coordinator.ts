@@ -5,17 +5,22 @@
  */
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { chunkFolderOf, freeChunks, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
+import type { StreamingFfprobe } from '@reelhost/chunked';
+import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
+import { OwnWork } from './own-work.js';
 import { Reporter } from './reporter.js';
+import { sandboxedProbe } from './sandboxed-probe.js';
 import { StepJobs } from './step-jobs.js';
 
 /** The chunks are of no more use. */
-const FINAL = /^(?:ffmpeg_failed|output_mismatch|input_(?!missing)\w+)$/;
+const FINAL = /^(?:output_mismatch|input_(?!missing)\w+)$/;
+const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
+const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
 
 /** A coordinator's folder, and how it orders a command that writes there. */
@@ -27,14 +32,17 @@ export interface Workplace {
 export class Coordinator {
   readonly reporter: Reporter;
   readonly steps: StepJobs;
+  readonly ownWork: OwnWork;
   /** For the job's result. */
   readonly notices: JsonObject[] = [];
   /** What `reelhost run` shows at once. */
   readonly log: Spool;
+  #isOpen = false;
 
   constructor(readonly job: LocalJob) {
     this.reporter = new Reporter(job.context);
     this.steps = new StepJobs(job, this.reporter);
+    this.ownWork = new OwnWork(this.reporter, () => this.steps.inspect(job.context.jobId));
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
@@ -64,10 +72,16 @@ export class Coordinator {
     const input = realPath(renamed.names, verdict.inputs[0] ?? '');
     const step = { of: context.jobId, input, mark: markAt(input) };
     const plain = { ...order, preset: undefined, gateway: undefined, chunkSec: undefined, step };
+    this.#isOpen = true;
     return {
       folder: openChunkFolder(stateDir, context.jobId, dirname(run.sessionDir), order),
       orderOf: (words) => ({ ...plain, argv: words, variables: preset === undefined ? variables : undefined }),
     };
+  }
+
+  probeFor({ run }: PreparedCommand, checkInput: () => void): StreamingFfprobe {
+    const ffprobe = sandboxedProbe(this.job.order.cwd, run, checkInput);
+    return (argv, onStdout) => this.ownWork.run(() => ffprobe(argv, onStdout), run.signal);
   }
 
   /** Says why there are no chunks. */
@@ -86,6 +100,7 @@ export class Coordinator {
     await this.steps.cancelAll();
     await removeChunks(this.job.stateDir, this.job.context.jobId);
     this.steps.forget();
+    this.#isOpen = false;
   }
 
   /** Steps have their own retries. This is for a killed probe or cut, which the coordinator runs itself. */
@@ -94,30 +109,25 @@ export class Coordinator {
       try {
         return await work();
       } catch (error) {
-        const isKilled = error instanceof TaskError && error.code === 'memory_limit' && !error.retryable;
-        if (!isKilled || !this.reporter.isCoordinating || tries >= MAX_TRIES) throw error;
+        const isKilled = error instanceof TaskError && KILLED.includes(error.code) && !error.retryable;
+        if (!isKilled || !this.#isOpen || tries >= MAX_TRIES) throw error;
         this.notices.length = 0;
       }
     }
   }
 
   async #afterFailure(error: unknown, folder: string): Promise<unknown> {
-    const { stateDir, context } = this.job;
     await this.steps.cancelAll();
-    const hasChunks = readdirSync(folder, { recursive: true }).some((name) => /\.(?:mp4|mov)$/.test(String(name)));
+    const hasChunks = readdirSync(folder, { recursive: true }).some((name) => CHUNK.test(String(name)));
     if (!hasChunks || (error instanceof TaskError && !error.retryable && FINAL.test(error.code))) {
       await this.discard();
       return error;
     }
-    try {
-      freeChunks(stateDir, context.jobId);
-    } catch {
-      // The state directory is on the full disk. A retry still finds the chunks.
-    }
     if (!(error instanceof TaskError)) return error;
-    const id = context.jobId.slice(0, 8);
+    const id = this.job.context.jobId.slice(0, 8);
     const advice = `finished chunks are kept: "reelhost retry ${id}" resumes, "reelhost cancel ${id}" removes them`;
-    return new TaskError(error.code, `${error.message}; ${advice}`, { retryable: error.retryable, cause: error });
+    const { code, message, retryable, details } = error;
+    return new TaskError(code, `${message}; ${advice}`, { retryable, ...(details && { details }), cause: error });
   }
 }
 
@@ -138,7 +148,11 @@ function markAt(path: string): string {
 function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
   if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk_full') {
-    const text = errno === undefined ? message : `no room is left on the disk of ${dirname(path ?? folder)}`;
+    // Only the check before the work has figures.
+    const text =
+      code === 'ENOSPC' && errno === undefined
+        ? message
+        : `too little space is left on the disk of ${dirname(path ?? folder)}`;
     return new TaskError(
       'disk_full',
       `${text.replace(/\/\.reelhost-\w+-chunks/g, '')} (--chunk off needs half the space)`,

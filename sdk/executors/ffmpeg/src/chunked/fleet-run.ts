@@ -1,6 +1,6 @@
 /** Sends a command or a preset to a gateway's runners, and leaves the outputs in the job's work folder. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -19,6 +19,7 @@ import {
   EngineError,
   MediaRejected,
   ProgramFailed,
+  StoreFailed,
   withCa,
 } from '@reelhost/engine';
 import { MediaError } from '@reelhost/media';
@@ -29,7 +30,6 @@ import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { failure } from '../local/refusals.js';
 import { type PresetEnd, presetFailure } from '../preset/preset-run.js';
 import type { Coordinator, Workplace } from './coordinator.js';
-import { sandboxedProbe } from './sandboxed-probe.js';
 import { SIGNALLED, type StepEnd } from './step-jobs.js';
 
 export interface FleetJob {
@@ -63,6 +63,8 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     if (name === undefined)
       throw new TaskError('refused', `${path} cannot be written by a runner; name it by a plain path`);
     const temporary = join(place.folder, `output-${at}${extname(name)}`);
+    // That of a killed run would take the space of the join.
+    rmSync(temporary, { force: true });
     placed.set(temporary, name);
     return temporary;
   };
@@ -78,14 +80,14 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
   return { exitCode: 0, stderrTail: result.log, durationMs: Math.round(performance.now() - startedAt), report };
 }
 
-/** A gateway that has worked is waited for: after a reboot or a sleep, the network comes later than this job. */
+/** A fleet that has worked is waited for: after a reboot or a sleep, the network comes later than this job. */
 async function encodePatiently(
   fleet: FleetJob,
   place: Workplace,
   request: EncodeRequest,
   options: EncodeOptions,
 ): Promise<EncodeResult> {
-  const { job, reporter } = fleet.coordinator;
+  const { job } = fleet.coordinator;
   const { url, ca, org } = fleet.gateway;
   for (;;) {
     const access = { gateway: url, token: tokenOf(job, fleet.gateway), ...(org !== undefined && { orgId: org }) };
@@ -95,27 +97,52 @@ async function encodePatiently(
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
-      if (error.code !== 'gateway_away' || !existsSync(join(place.folder, REACHED))) throw asTaskError(error);
-      reporter.waitingFor = `the fleet: ${error.message}`;
-      reporter.begin();
+      if (!isOutage(error) || !hasReachedRunner(place)) throw asTaskError(error);
+      showWait(fleet.coordinator, error.message);
+      renewLocalOrder(job.stateDir, job.context.jobId);
       await wait(TRY_AGAIN_MS, undefined, { signal: job.context.signal });
     }
   }
 }
 
+function isOutage(error: EngineError): boolean {
+  return error instanceof StoreFailed ? error.status === undefined : ['gateway_away', 'no_runner'].includes(error.code);
+}
+
+function hasReachedRunner({ folder }: Workplace): boolean {
+  return existsSync(join(folder, REACHED));
+}
+
+function showWait({ reporter }: Coordinator, why: string | undefined): void {
+  reporter.waitingForFleet = why && `the fleet: ${why}`;
+  reporter.begin();
+}
+
+/** A runner with the missing encoder or filter may come. If this host does not know the name either, it is a typo. */
+function refuseUnknown({ services: { capabilities } }: LocalJob, unmet: string): void {
+  for (const [, list, name = ''] of unmet.matchAll(/\b(encoders|hardwareEncoders|filters): ([^,]{1,64})/g)) {
+    const [kind, known] = list === 'filters' ? ['filter', capabilities.filters] : ['encoder', capabilities.encoders];
+    if (known.length === 0 || known.includes(name)) continue;
+    const message = `neither a connected runner nor this host has the ${kind} ${name}; check its spelling, or connect a runner that has it`;
+    throw new TaskError('no_runner', message, { retryable: true });
+  }
+}
+
 function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
   const { coordinator, command, checkInput } = fleet;
-  const { job, reporter, steps } = coordinator;
+  const { job, reporter, steps, ownWork } = coordinator;
   const { cwd, chunkSec } = job.order;
   const { signal, jobId } = job.context;
   return {
     ...{ cwd, chunkSec, signal, group: jobId, workDir: place.folder },
+    // A kill before the delivery must cost only the join.
+    keepChunks: true,
     tools: {
-      ffprobe: sandboxedProbe(cwd, command.run, checkInput),
+      ffprobe: coordinator.probeFor(command, checkInput),
       // A cut only copies packets. In the queue it would keep a runner idle.
       ffmpeg: (argv, stop = signal) =>
         argv.includes('-frames:v') || argv.at(-1) === '-'
-          ? runAtOnce(fleet, place.orderOf(argv), stop)
+          ? ownWork.run(() => runAtOnce(fleet, place.orderOf(argv), stop), stop)
           : steps.run(place.orderOf(argv), stop),
     },
     onFallback: (why) => coordinator.inOnePiece(why),
@@ -123,11 +150,14 @@ function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
       reporter.showChunks(progress);
       reporter.begin();
     },
+    onWaiting: (why) => showWait(coordinator, why),
+    onUnmet(unmet) {
+      if (!hasReachedRunner(place)) refuseUnknown(job, unmet);
+    },
     onEvent(event) {
       reporter.begin();
-      if (event.type === 'waiting') reporter.waitingFor = `the fleet: ${event.why}`;
       if (event.type !== 'opened') return;
-      reporter.waitingFor = undefined;
+      reporter.waitingForFleet = undefined;
       renewLocalOrder(job.stateDir, jobId);
       new Spool(join(place.folder, REACHED)).write(Buffer.from('\n'));
     },
@@ -145,7 +175,7 @@ async function runAtOnce(
   } catch (error) {
     if (!(error instanceof TaskError) || error.code !== 'ffmpeg_failed') throw error;
     const exitCode = Number(error.details?.['exitCode']);
-    if (SIGNALLED.includes(exitCode)) throw new TaskError(error.code, error.message, { retryable: true });
+    if (SIGNALLED.includes(exitCode)) throw new TaskError('killed', 'ffmpeg was killed');
     return { exitCode, stderrTail: String(error.details?.['stderrTail']) };
   } finally {
     removeLocalOrder(job.stateDir, context.jobId);
@@ -169,8 +199,7 @@ function tokenOf(
 function asTaskError(cause: EngineError): TaskError {
   if (cause instanceof ProgramFailed) return failure(cause.exitCode, cause.output);
   if (cause instanceof MediaRejected && cause.cause instanceof MediaError) return presetFailure(cause.cause, '');
-  const advice = /certificate/.test(cause.message) ? '; for a private CA add --ca-file FILE' : '';
   // A watch must not mark every file as failed because of a wrong token.
   const retryable = PASSING.includes(cause.code) || cause.cause === UNAUTHORIZED;
-  return new TaskError(cause.code, cause.message + advice, { retryable, cause });
+  return new TaskError(cause.code, cause.message, { retryable, cause });
 }

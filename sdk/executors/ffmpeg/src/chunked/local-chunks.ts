@@ -16,15 +16,13 @@ import {
   type StreamingFfprobe,
   verifyChunk,
 } from '@reelhost/chunked';
-import { encodeInChunks, expectSuccess, type LoggedChunk } from '@reelhost/chunked/pipeline';
-import { failureReason, inputFault, type Plan, type PlanRequest, planPreset } from '@reelhost/media';
+import { encodeInChunks, expectSuccess, expectUndamaged, type LoggedChunk } from '@reelhost/chunked/pipeline';
+import { damageIn, inputFault, type Plan, type PlanRequest, planPreset } from '@reelhost/media';
 import { MAX_LIST_ENTRIES } from '../core/argv/concat-list.js';
-import { damageIn } from '../local/command-log.js';
 import type { PreparedCommand } from '../local/own-command.js';
 import { otherProgram } from '../local/refusals.js';
 import type { Encoded, PresetChunks, PresetEnd } from '../preset/preset-run.js';
 import type { Coordinator, Workplace } from './coordinator.js';
-import { sandboxedProbe } from './sandboxed-probe.js';
 import { digest, type StepEnd } from './step-jobs.js';
 
 /** The commands of one pass, with the user's paths. Temporary files go into `folder`. */
@@ -47,8 +45,8 @@ export class LocalChunks implements PresetChunks {
     private readonly command: PreparedCommand,
     checkInput: () => void,
   ) {
-    const { cwd, chunkSec } = coordinator.job.order;
-    this.#ffprobe = sandboxedProbe(cwd, command.run, checkInput);
+    const { chunkSec } = coordinator.job.order;
+    this.#ffprobe = coordinator.probeFor(command, checkInput);
     this.#output = command.verdict.outputs[0] ?? '';
     this.#chunkSec = typeof chunkSec === 'number' ? chunkSec : DEFAULT_CHUNK_SEC;
   }
@@ -103,6 +101,8 @@ export class LocalChunks implements PresetChunks {
       if (!coordinator.reporter.isCoordinating) return undefined;
       end = await this.#inOneStep(coordinator.open(command), recipe);
     }
+    // The caller still verifies and delivers.
+    await coordinator.ownWork.begin(command.run.signal);
     const { exitCode, stderrTail: log, output } = end;
     if (exitCode === 0) await rename(output, join(command.run.sessionDir, this.#output));
     return {
@@ -123,7 +123,11 @@ export class LocalChunks implements PresetChunks {
     const measures = !isPreset && options.some(({ name, value }) => name === 'filter' && MEASURING.test(value));
     const output = join(place.folder, `joined${extname(this.#output)}`);
     job.context.progress({ stage: 'planning chunks' });
-    const { plan, reused, log } = await encodeInChunks({
+    const {
+      plan,
+      log,
+      notices: found,
+    } = await encodeInChunks({
       ...{ argv, isPreset, output, signal, chunkSec: this.#chunkSec, cwd: job.order.cwd, workDir: place.folder },
       alsoReads: this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile()),
       ffprobe: this.#ffprobe,
@@ -142,9 +146,7 @@ export class LocalChunks implements PresetChunks {
       onProgress: (progress) => reporter.showChunks(progress),
     });
     this.count = plan.chunks.length;
-    notices.push(...plan.notices.map(({ code, message }) => ({ code, message })));
-    if (reused > 0)
-      notices.push({ code: 'resumed', message: `resumed with ${reused} of ${this.count} chunks finished` });
+    notices.push(...found.map(({ code, message }) => ({ code, message })));
     return { exitCode: 0, stderrTail: log, output };
   }
 
@@ -199,9 +201,8 @@ export class LocalChunks implements PresetChunks {
   }
 }
 
-/** A decoder that starts midway may conceal damage in another way, so one piece decides. @throws NotChunkable */
+/** @throws NotChunkable */
 function judged(end: StepEnd, damage: DamageIn): StepEnd {
-  const line = damage(end.stderrTail);
-  if (line !== undefined) throw new NotChunkable(`the input may be damaged: ${failureReason(line) ?? line}`);
+  expectUndamaged(damage(end.stderrTail));
   return end.exitCode === 0 ? { ...end, stderrTail: end.stderrTail.slice(-LOG_CHARACTERS) } : end;
 }

@@ -1,19 +1,22 @@
 /** The one progress bar of a coordinator. Each report also tells the broker that the job needs no slot or time limit. */
+import type { ProgressReport } from '@reelhost/sdk';
 import { formatTime } from '../core/progress.js';
 import type { LocalJob } from '../local/own-command.js';
 
-/** What the broker says of a step. */
-interface StepView {
+/** What the broker says of a job. */
+export interface JobView {
   readonly waiting?: { readonly message: string };
-  readonly progress?: { readonly stage: string; readonly detail?: string };
+  readonly progress?: ProgressReport;
 }
 
-const REPORT_EVERY_MS = 1_000;
+const REPORT_EVERY_MS = 500;
 
 export class Reporter {
-  /** Why nothing moves on the fleet. */
-  waitingFor: string | undefined;
-  readonly #steps = new Set<() => Promise<unknown>>();
+  /** Each continues "waiting for". */
+  waitingForFleet: string | undefined;
+  waitingForHost: string | undefined;
+  #busy: number | undefined;
+  readonly #steps = new Set<() => Promise<JobView>>();
   #timer: NodeJS.Timeout | undefined;
   #obstacle: { stage: string; detail: string } | undefined;
   #share = 0;
@@ -36,8 +39,13 @@ export class Reporter {
 
   show(share: number, text: string): void {
     if (this.#pace === undefined || share < this.#pace.from) this.#pace = { from: share, ms: 0 };
-    if (share > this.#share) this.waitingFor = undefined;
     [this.#share, this.#text] = [share, text];
+  }
+
+  /** See own-work.ts. */
+  showBusy(period: number | undefined): void {
+    if (period === this.#busy) return;
+    this.#busy = period;
     if (this.isCoordinating) this.#report();
   }
 
@@ -47,7 +55,7 @@ export class Reporter {
   }
 
   /** The slot is given up only now that a step is queued, or the next video would take it. */
-  awaitStep(inspect: () => Promise<unknown>): { end(): void } {
+  awaitStep(inspect: () => Promise<JobView>): { end(): void } {
     this.#steps.add(inspect);
     this.begin();
     return { end: () => this.#steps.delete(inspect) };
@@ -59,9 +67,10 @@ export class Reporter {
 
   async #tick(): Promise<void> {
     this.#report();
-    const views = (await Promise.all([...this.#steps].map((inspect) => inspect()))) as StepView[];
+    const views = await Promise.all([...this.#steps].map((inspect) => inspect()));
     const paused = views.find(({ progress }) => progress?.stage === 'paused')?.progress;
-    const why = (views.every(({ waiting }) => waiting) ? views[0]?.waiting?.message : undefined) ?? this.waitingFor;
+    const forSteps = views.every(({ waiting }) => waiting) ? views[0]?.waiting?.message : undefined;
+    const why = this.waitingForHost ?? this.waitingForFleet ?? forSteps;
     if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
     else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
     if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
@@ -72,6 +81,7 @@ export class Reporter {
     const leftSec = Math.ceil(((ms / 1_000) * (1 - this.#share)) / (this.#share - from));
     const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${this.#text}, ${formatTime(leftSec)} left` : this.#text;
     const percent = Math.min(99, 100 * this.#share);
-    this.context.progress({ stage: 'ffmpeg', percent, detail, ...this.#obstacle, held: true, coordinating: true });
+    const terms = { held: true, coordinating: true, ...(this.#busy !== undefined && { busy: this.#busy }) };
+    this.context.progress({ stage: 'ffmpeg', percent, detail, ...this.#obstacle, ...terms });
   }
 }

@@ -43,7 +43,7 @@ export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInpu
       const { exitCode } = await execute('ffprobe', verdict.rebuild(), NO_LIMIT, { ...run, sessionDir }, sinks, {
         files,
       });
-      if (exitCode >= SIGNALLED) throw new TaskError('ffmpeg_failed', 'ffprobe was killed', { retryable: true });
+      if (exitCode >= SIGNALLED) throw new TaskError('killed', 'ffprobe was killed');
       return { exitCode, stderrTail: withTypedNames(Buffer.from(log.bytes()).toString(), names) };
     } finally {
       await removeTree(scratch);

@@ -1,6 +1,7 @@
 /**
  * Runs the ffmpeg commands of a chunked encode as ordinary local jobs: validated, sandboxed and delivered whole. The id
- * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it.
+ * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it. So
+ * does a later job that has taken over the folder of a failed one.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -24,7 +25,7 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import type { LocalJob } from '../local/own-command.js';
-import type { Reporter } from './reporter.js';
+import type { JobView, Reporter } from './reporter.js';
 
 export interface StepEnd {
   readonly exitCode: number;
@@ -67,7 +68,7 @@ export class StepJobs {
     onProgress?: (report: ProgressReport) => void,
   ): Promise<StepEnd> {
     const { stateDir, services } = this.job;
-    const key = [order.step, order.argv, order.terms, services.programs.version];
+    const key = [order.step?.mark, order.argv, services.programs.version];
     for (let serial = 0, faults = 0; ; serial += 1) {
       const id = digest([key, serial]);
       const handle = await this.#enqueue(id, order, signal);
@@ -90,6 +91,10 @@ export class StepJobs {
       } else if (type === 'ffmpeg_failed') return { exitCode, stderrTail };
       else throw new TaskError(type, message, { retryable });
     }
+  }
+
+  async inspect(id: string): Promise<JobView> {
+    return (await (await this.#broker()).inspect('job', { id })).data as JobView;
   }
 
   /** An abort alone does not tell: the broker also gives up an execution that was away too long, and starts another. */
@@ -151,6 +156,8 @@ export class StepJobs {
         });
       } catch (cause) {
         if (!(cause instanceof BrokerError)) throw cause;
+        const isOfEarlierJob = cause.code === 'invalid_enqueue' && (await client.status(id).then(Boolean, () => false));
+        if (isOfEarlierJob) return client.attach(id);
         if (!BROKER_BUSY.includes(cause.code)) throw new TaskError(cause.code, cause.message, { cause });
         await wait(ASK_AGAIN_MS, undefined, { signal });
       }
@@ -162,8 +169,7 @@ export class StepJobs {
     signal: AbortSignal,
     onProgress?: (report: ProgressReport) => void,
   ): Promise<JobOutcome> {
-    const client = await this.#broker();
-    const step = this.reporter.awaitStep(async () => (await client.inspect('job', { id: handle.jobId })).data);
+    const step = this.reporter.awaitStep(() => this.inspect(handle.jobId));
     void (async () => {
       for await (const report of handle.progress()) onProgress?.(report);
     })().catch(() => undefined);

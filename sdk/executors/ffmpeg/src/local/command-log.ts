@@ -1,13 +1,11 @@
 /** Saves what a user's own command prints. `reelhost run` follows the file, so the job does not depend on a terminal. */
 import { appendFileSync } from 'node:fs';
+import { damageIn } from '@reelhost/media';
 import { withTypedNames } from './names.js';
 
 /** The most that one job saves of one stream. */
 export const MAX_SPOOL_BYTES = 256 * 1024 * 1024;
 const MAX_LINE_BYTES = 65_536;
-/** ffmpeg's log has no levels by default. These are the phrases of its demuxers and decoders for damaged input. */
-const DAMAGE =
-  /partial file|Invalid data found|Invalid NAL|[Pp]acket corrupt|corrupt (?:decoded|input)|rror while decoding|ended prematurely|Impossible to open/;
 
 /** A bounded file that is created by its first byte. A full disk ends the file, not the job. */
 export class Spool {
@@ -59,9 +57,4 @@ export class CommandLog {
     this.spool.write(lines);
     this.damage ??= damageIn(lines.toString());
   }
-}
-
-/** The first line about damaged input. */
-export function damageIn(log: string): string | undefined {
-  return log.split(/[\r\n]/).find((line) => !/^(?:\[info\] )?(?:\s|Input #|Output #)/.test(line) && DAMAGE.test(line));
 }

@@ -70,6 +70,7 @@ function runJob(job: LocalJob): Promise<JsonObject> {
 async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   const { job } = coordinator;
   const { order, stateDir, context, services } = job;
+  await sweepWorkFolders(stateDir);
   refuseStaleStep(job);
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
     if (order.unchecked && typeof order.chunkSec === 'number')
@@ -127,7 +128,6 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
   ];
   const beside = main === undefined || isDry ? services.environment['HOME'] : existing(dirname(main));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
-  await sweepWorkFolders(stateDir);
   if (order.step === undefined) await sweepChunks(stateDir);
   const forget = noteWorkFolder(stateDir, context.jobId, folder);
   try {

@@ -1,0 +1,35 @@
+/** Removes what interrupted jobs of an encode have left at the gateway. `prefix` begins their executions' ids. */
+import { type FileStore, listAll } from '../file-store.js';
+import type { GatewayApi, Json, Patience } from '../gateway-api.js';
+import { cancelJob, readJob } from '../job.js';
+
+/** @returns whether there were any @throws GatewayAway, Refused */
+export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience: Patience): Promise<boolean> {
+  let count = 0;
+  // The waiting ones first, or they would take the slots that the others free.
+  for (const state of ['waiting', 'running']) {
+    for (let cursor: unknown = ''; typeof cursor === 'string'; ) {
+      const query: URLSearchParams = new URLSearchParams({ state, find: prefix, cursor });
+      const { body } = await api.call('GET', `/jobs?${query}`, undefined, patience);
+      const stale = ((body['jobs'] ?? []) as Json[]).filter((job) => belongs(job, prefix));
+      await Promise.all(stale.map(({ id }) => cancelJob(api, String(id), patience)));
+      count += stale.length;
+      cursor = body['next'];
+    }
+  }
+  return count > 0;
+}
+
+/** Results that runners have published and nobody has fetched. Their keys name only the job. */
+export async function unfetchedResults(api: GatewayApi, files: FileStore, prefix: string): Promise<string[]> {
+  const keys: string[] = [];
+  for (const key of await listAll(files, 'runner-staging/')) {
+    const job = await readJob(api, encodeURIComponent(key.split('/')[1] ?? ''), { until: 0 }).catch(() => ({}));
+    if (belongs(job, prefix)) keys.push(key);
+  }
+  return keys;
+}
+
+function belongs({ executionId }: Json, prefix: string): boolean {
+  return String(executionId).startsWith(prefix);
+}
