@@ -20,7 +20,7 @@ export interface Complaints {
   readonly error: string | undefined;
 }
 
-const TRUNCATED = /partial file|File ended prematurely|Read error at pos/;
+const TRUNCATED = /partial file$|File ended prematurely|Read error at pos/;
 const DAMAGED =
   /corrupt decoded frame|error while decoding MB|^concealing \d|tex damaged|Invalid NAL unit size|PES packet size mismatch|EBML number|exceeds containing master|CRC (?:mismatch|error)|cu_qp_delta -?\d{1,9} is outside|CABAC_MAX_BIN|Error during demuxing|Input\/output error/;
 const CORRUPT_PACKET = /corrupt input packet|^Packet corrupt/;
@@ -75,7 +75,9 @@ export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
     const [prefix, component, level] = LEVEL.exec(line) ?? [];
     // Plain `info` lines quote the file's name and tags, which may say anything.
     if (prefix === undefined || (level === 'info' && component === '')) return [];
-    return [{ level, text: line.slice(prefix.length).trim() }];
+    const text = line.slice(prefix.length).trim();
+    // A segmenting muxer quotes the output's name.
+    return text.startsWith("Opening '") ? [] : [{ level, text }];
   });
   const first = (pattern: RegExp, skipped = 0): string | undefined =>
     lines.filter(({ text }) => pattern.test(text))[skipped]?.text;
