@@ -15,7 +15,7 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
-import { BrokerHome } from '@reelhost/fixtures/harness';
+import { BrokerHome, until } from '@reelhost/fixtures/harness';
 import { resolveSocket } from '@reelhost/protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { prepareSocketDirectory } from './server.js';
@@ -168,6 +168,7 @@ test('a removed directory of the socket comes back private, with lock and socket
 test('without its state directory the broker takes no more work, says so, stays up and ends when it is told to', async () => {
   const broker = await home.start();
   const client = await RawPeer.client(home.socket);
+  await until(() => existsSync(join(home.stateDir, 'space-reserve')), { what: 'the space reserve' });
   rmSync(home.stateDir, { recursive: true });
   expect(await broker.event('broker.degraded', { timeoutMs: 20_000 })).toMatchObject({ code: 'journal_error' });
   const refused = await client.request('enqueue', { task: 't', args: {} });
