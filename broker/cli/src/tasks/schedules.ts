@@ -82,7 +82,7 @@ export async function addSchedule(
     if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
     else {
       print(name);
-      if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)}`);
+      if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);
     }
     return ExitCode.done;
   });

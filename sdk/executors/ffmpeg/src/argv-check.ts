@@ -17,7 +17,7 @@ export type ArgvCheckStreams = { stdin: Readable; stdout: Writable; stderr: Writ
 const USAGE = `usage: reelhost argv check [--session DIR] [--ffmpeg-version V] [--tool ffmpeg|ffprobe] [--json] -- ARGV...
        reelhost argv check --jsonl [--ffmpeg-version V] < lines
 
-Checks whether the executor would run ARGV in the session directory DIR (default: the current directory), and prints the words it would run.
+Checks whether the executor would run ARGV in the session directory DIR (default: the current directory), and prints the arguments it would run.
 --jsonl reads one object per line, {"id", "tool", "argv", "session"}, and prints {"id", "verdict", "rule", "argument", "argv"} for each.
 --ffmpeg-version is the release that will run, such as 7.1. The default is the installed ffmpeg. Without one, ARGV must be safe for every
 known release.
