@@ -48,7 +48,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   },
   'container.proven': ({ part, container }) => `${part} runs sessions in ${container}`,
   'bridge.started': ({ gateway }) => `connecting to ${gateway}`,
-  'link.open': ({ runnerId }) => `connected to the gateway as ${runnerId}`,
+  'link.open': ({ part, runnerId }) => `connected to the ${remoteOf(part)} as ${runnerId}`,
   'bridge.paused': () => 'paused: no new work is taken',
   'bridge.resumed': () => 'resumed: new work is taken',
   'guest.pauses': ({ reason }) => `no work now: ${reason}`,
@@ -93,10 +93,11 @@ const DETAILS: Readonly<Record<string, string>> = {
   'op.started': 'job {jobId}: {op} began',
   'op.settled': 'job {jobId}: {op} is done after {ms}',
   'op.answered': 'job {jobId}: the gateway has the answer to op {opId}',
-  'job.delivered': 'job {jobId}: the gateway has confirmed the end',
+  'job.waiting': 'job {jobId} has its image and waits for the host',
+  'job.delivered': 'job {jobId}: the {remote} has confirmed the end',
   'job.resumed': 'job {jobId} goes on with the new connection',
   'lease.lost': 'job {jobId} does not belong to this computer any more ({why})',
-  'link.redial': 'connects to the gateway again in {waitMs}',
+  'link.redial': 'connects to the {remote} again in {waitMs}',
   'link.silent': 'the gateway has said nothing for {silentMs}',
   'capabilities.changed': 'offers the gateway these job types: {jobTypes}',
   'drain.began': 'takes no new job, and finishes those it has within {limitMs}',
@@ -110,6 +111,7 @@ const DETAILS: Readonly<Record<string, string>> = {
 function detailOf(event: LoggedEvent): string | undefined {
   const text = Object.hasOwn(DETAILS, event.event) ? DETAILS[event.event] : undefined;
   return text?.replace(/\{(\w+)\}/g, (_all, name: string) => {
+    if (name === 'remote') return remoteOf(event['part']);
     // Lines of earlier releases have no name.
     const value = name === 'name' ? (event[name] ?? event['software'] ?? event['runtimeId']) : event[name];
     if (/^ms$|Ms$/.test(name)) return seconds(value);
@@ -150,7 +152,13 @@ function seconds(ms: unknown): string {
 
 /** The beginning of an id is enough to tell jobs apart. */
 function short(id: unknown): string {
-  return String(id).slice(0, 8);
+  const text = String(id);
+  // A UUIDv7, as Bencher uses, begins with 12 digits of time.
+  return /^\w{8}-\w{4}-7/.test(text) ? text.slice(0, 13).replace('-', '') : text.slice(0, 8);
+}
+
+function remoteOf(part: unknown): string {
+  return part === 'bencher' ? 'server' : 'gateway';
 }
 
 function textOf(value: unknown): string {

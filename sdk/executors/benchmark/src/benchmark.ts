@@ -14,9 +14,6 @@ const FAILURE_BYTES = 16 * 1024;
 const MAX_MESSAGE_LENGTH = 1_000;
 /** This long after its timeout, any executor may remove a container. */
 const SPARE_SEC = 600;
-/** Such an image works with `docker run`, so its author would not guess the cause. */
-const PERMISSION_HINT =
-  ". It runs as the image's USER without capabilities: even root cannot write to another user's files, chown or switch users";
 
 export type JobContext = Pick<TaskContext, 'jobId' | 'signal' | 'progress' | 'terms'>;
 
@@ -79,10 +76,9 @@ export async function runBenchmark(
     freeBytes -= jsonBytes(output) + 1;
     if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);
     if (output.exitCode === 0 || job.allowFailure) continue;
-    const hint = /permission denied|operation not permitted/i.test(output.stderr) ? PERMISSION_HINT : '';
     return ranOutOfMemory
       ? failed('memory_limit', `the benchmark needed more than its ${job.memoryBytes} bytes of memory`)
-      : failed('exit_code', `the benchmark ended with exit code ${output.exitCode} in ${detail}${hint}`);
+      : failed('exit_code', `the benchmark ended with exit code ${output.exitCode} in ${detail}`);
   }
   return { iterations };
 }

@@ -9,6 +9,11 @@ export const WORKSPACE = '/ws';
 /** The user and the group of all that runs in the box. */
 export const BOX_USER = 10_001;
 const HOSTNAME = 'box';
+/**
+ * Without these, root cannot write to a folder from `COPY --chown`, nor to `/` on Podman (mode 0555). They are never
+ * given together with a mount.
+ */
+const FILE_CAPABILITIES = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'];
 const MIB = 1024 ** 2;
 export const TMP_BYTES = 512 * MIB;
 export const SHM_BYTES = 64 * MIB;
@@ -80,6 +85,7 @@ function hardened(plan: ContainerPlan): ContainerCreateOptions {
       ...HostConfig,
       NetworkMode: plan.network ?? 'none',
       CapDrop: ['ALL'],
+      ...(plan.dedicated !== undefined && plan.volume === undefined && { CapAdd: FILE_CAPABILITIES }),
       SecurityOpt: ['no-new-privileges'],
       IpcMode: 'private',
       Memory: plan.memoryBytes,

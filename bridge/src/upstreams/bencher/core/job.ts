@@ -59,7 +59,7 @@ export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
     return finish(turn, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
   }
   if (job.stop !== null) return finish(turn, job.stop.terminal);
-  if (!outcome.ok) return finish(turn, failed(job.uuid, FAILURES.get(outcome.code) ?? outcome.message));
+  if (!outcome.ok) return finish(turn, failed(job.uuid, failureOf(outcome.code, outcome.message)));
   enter(turn, job, 'waiting');
   log(turn, 'info', 'job.waiting', { jobId: job.uuid });
   submit(turn);
@@ -92,6 +92,11 @@ export function signal(turn: Turn, job: string, event: 'running' | 'heartbeat'):
   if (link.phase !== 'executing') return;
   send(turn, { event });
   link.pending.push({ kind: 'liveness', job, sentAt: turn.now });
+}
+
+function failureOf(code: string, message: string): string {
+  if (code !== 'executor_lost') return FAILURES.get(code) ?? message;
+  return `the runner crashed or rebooted during the benchmark (${message}); submit the job again`;
 }
 
 function enter(turn: Turn, job: Job, stage: Job['stage']): void {

@@ -7,7 +7,9 @@ import { buildRuntime } from './build.js';
 const scope = new Scope();
 afterAll(() => scope.close());
 const folder = await scope.tempDir('root');
-const { status } = spawnSync('python3', ['-c', 'import os; os.setxattr(".", "user.provenance", b"1")'], { cwd: folder });
+const { status } = spawnSync('python3', ['-c', 'import os; os.setxattr(".", "user.provenance", b"1")'], {
+  cwd: folder,
+});
 
 it.runIf(requiresThat('xattrs', status === 0 ? undefined : 'python3 cannot set extended attributes here'))(
   "sends the engine no extended attributes, even if tar packs them by default, as Apple's does",
