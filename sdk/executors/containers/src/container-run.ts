@@ -100,8 +100,10 @@ export async function runAndKeep(
   const output = new OutputReader(command, plan.dedicated === undefined ? FREE_BYTES : Number.POSITIVE_INFINITY);
   try {
     await makeContainer(engine, name, { ...plan, argv: command.argv }, signal);
-    await output.attach(engine, container, signal);
-    const { wasAway, notStarted } = await start(place, container, signal);
+    const { wasAway, notStarted } = await output
+      .attach(engine, container, signal)
+      .then(() => start(place, container, signal))
+      .catch(asNotStarted);
     if (notStarted !== undefined) {
       command.onStderr(Buffer.from(`${command.argv[0]} cannot be started: it is missing or not executable\n`));
       const durationMs = Math.round(performance.now() - startedAt);
@@ -127,15 +129,19 @@ export async function runAndKeep(
 /** What a shell answers too: no program, and not found. The engine refuses to start such a container. */
 const NOT_STARTED = [126, 127];
 
+type Start = { readonly wasAway: boolean; readonly notStarted?: number };
+
+/** Podman sets no such exit code. It refuses the attach or the start with the message of runc or crun. */
+function asNotStarted(error: Error): Start {
+  if (!/exec: \\?"|executable file|open executable/.test(error.message)) throw error;
+  return { wasAway: false, notStarted: /not found|no such file/.test(error.message) ? 127 : 126 };
+}
+
 /**
  * An engine that was away in between may be another one, so each try waits for the proof.
  * @returns whether it was away. `notStarted` is the exit code of a program that the workspace does not have
  */
-async function start(
-  { engine, whenProven }: RunPlace,
-  container: Container,
-  signal: AbortSignal,
-): Promise<{ readonly wasAway: boolean; readonly notStarted?: number }> {
+async function start({ engine, whenProven }: RunPlace, container: Container, signal: AbortSignal): Promise<Start> {
   for (let wasAway = false; ; wasAway = true) {
     await whenProven?.(signal);
     try {
@@ -147,9 +153,6 @@ async function start(
       if (!(error instanceof EngineAway)) {
         const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
         if (NOT_STARTED.includes(State?.ExitCode)) return { wasAway, notStarted: State.ExitCode };
-        // Podman sets no exit code. It passes on the message of runc or crun.
-        if (/exec: "|executable file|open executable/.test(State?.Error))
-          return { wasAway, notStarted: /not found/.test(State.Error) ? 127 : 126 };
         throw refused(error);
       }
     }
