@@ -1,4 +1,5 @@
 /** Finds jobs by the ids that a user types. */
+import { pullIdOf } from '@reelhost/daemon/benchmark';
 import type { BrokerClient } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { findEntries, inBatches, type JobEntry } from './history.js';
@@ -26,6 +27,9 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   let found = await findEntries(client, id);
   const plain = withoutDashes(id);
   if (found.length === 0 && plain !== id && plain.length >= 4) found = await findEntries(client, plain);
+  // Until a benchmark has its image, the broker knows only the pull.
+  if (found.length === 0 && plain.length >= TIMED_ID_SHOWN)
+    found = (await findEntries(client, pullIdOf(plain))).filter(({ from }) => from === 'bencher');
   const [job] = found;
   if (job === undefined) throw new CommandError(ExitCode.usage, `no job here begins with ${id}; see: reelhost jobs`);
   if (found.length === 1) return job;

@@ -8,7 +8,7 @@ import type { Colors } from '../terminal/terminal.js';
 import type { HostStatus } from './host-status.js';
 import { fieldsOf, numberOf } from './json-fields.js';
 
-const NAME_WIDTH = 26;
+const HEAD_WIDTH = 36;
 const BAR = 12;
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
 const WAITING = ['available', 'retryable', 'scheduled'];
@@ -48,6 +48,6 @@ function runningLine({ id, from, what, ops, startedAt, createdAt }: JobEntry, co
 }
 
 function head(job: Parameters<typeof shortId>[0], name: string): string {
-  const shown = name.length <= NAME_WIDTH ? name : `${name.slice(0, NAME_WIDTH - 1)}…`;
-  return `  ${shortId(job)}  ${shown.padEnd(NAME_WIDTH)}  `;
+  const text = `${shortId(job)}  ${name}`;
+  return `  ${text.length <= HEAD_WIDTH ? text.padEnd(HEAD_WIDTH) : `${text.slice(0, HEAD_WIDTH - 1)}…`}  `;
 }

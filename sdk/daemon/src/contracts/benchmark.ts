@@ -71,3 +71,8 @@ export type BenchmarkResult = {
   readonly exitCode?: number;
   readonly stderrTail?: string;
 };
+
+/** The id of the job that pulls a benchmark's image. Each hex digit is inverted, so a prefix maps to a prefix. */
+export function pullIdOf(benchmarkId: string): string {
+  return benchmarkId.replace(/[0-9a-f]/g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16));
+}

@@ -1,6 +1,6 @@
 /** Translates a claimed job into its two broker jobs: the image pull, then the benchmark. */
 import type { ClaimedJob } from '@reelhost/bencher-protocol';
-import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK } from '@reelhost/daemon/benchmark';
+import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK, pullIdOf } from '@reelhost/daemon/benchmark';
 import type { TaskRequest } from '../../../core/work.js';
 import type { Job } from './state.js';
 
@@ -9,10 +9,10 @@ const MAX_TIMEOUT_MS = 86_400_000;
 /** The executor enforces the job's timeout, which keeps the output. The broker's is a backstop. */
 const BACKSTOP_MS = 120_000;
 
-/** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. The pull has it reversed. */
+/** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. */
 export function taskIdOf({ uuid, stage }: Pick<Job, 'uuid' | 'stage'>): string {
   const id = uuid.replaceAll('-', '').toLowerCase();
-  return stage === 'pulling' ? [...id].reverse().join('') : id;
+  return stage === 'pulling' ? pullIdOf(id) : id;
 }
 
 export function imageNameOf({ config }: ClaimedJob): string {
