@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
-import type { WatchOptions } from '../watch/watch.js';
+import type { WatchOptions } from '../watch/setup.js';
 import type { CommandMaker, Places } from './command-maker.js';
 import { afterFlag, withDistributionFlags, withJobFlags } from './job-flags.js';
 import { declareJobs } from './query-commands.js';
@@ -53,7 +53,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--once', 'end when all videos that are there now are done')
     .option('--retry', 'try failed videos again')
     .option('--at-once <number>', 'videos that are encoded side by side', parseCount, 1)
-    .option('--settle <duration>', 'how long a file must stand still (5s; network folders 60s)', parseDurationMs)
+    .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'one JSON document per line; the default when the output is no terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
     .action(async (folder: string, words: string[], options: WatchOptions) => {

@@ -94,7 +94,8 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     // Its executor takes no local job while the host may not work. The job waits at the broker.
     const gate = readGate(host.stateDir);
     if (!gate.isOpen) {
-      note(`new jobs wait, because this host does no work now. It is ${describeGate(gate)}`);
+      const exception = options.needsFfmpeg === false ? ' unless their task has ignore_pause' : '';
+      note(`new jobs wait${exception}, because this host does no work now. It is ${describeGate(gate)}`);
       return client;
     }
     if (options.needsFfmpeg === false) return client;

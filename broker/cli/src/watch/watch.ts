@@ -23,8 +23,6 @@ import { digest } from './identity.js';
 import { findPlaces, isFolder, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
 
-export type { WatchOptions };
-
 const LOOK_EVERY_MS = 2_000;
 /** Looking takes at most this part of the time, however many files there are. */
 const LOOK_SHARE = 0.05;
