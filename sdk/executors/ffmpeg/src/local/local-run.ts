@@ -43,6 +43,7 @@ import { isDiskFull } from '../core/disk-full.js';
 import type { MediaServices } from '../ops/services.js';
 import { type PresetEnd, runPreset } from '../preset/preset-run.js';
 import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
+import { JobTurns } from './job-turns.js';
 import { realPath } from './local-names.js';
 import { type RenamedArgv, renameFiles, withTypedNames } from './names.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './own-command.js';
@@ -51,6 +52,7 @@ import { existing, madeFiles, prepareFolder } from './work-folder.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
 const MAX_LISTED_BYTES = 3_500_000;
+const turns = new JobTurns();
 
 /** @returns outputs with their size, notices, and the end of the log @throws TaskError not_local, argv_not_allowed, ffmpeg_failed … */
 export async function runLocally(context: LocalContext, services: MediaServices): Promise<JsonObject> {
@@ -59,7 +61,7 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   if (order === null || sessionsDir === undefined) {
     throw new TaskError('not_local', 'this job was not ordered by the user of this executor, with "reelhost run"');
   }
-  return await runJob({ order, stateDir: dirname(sessionsDir), context, services });
+  return await turns.run(context.jobId, () => runJob({ order, stateDir: dirname(sessionsDir), context, services }));
 }
 
 function runJob(job: LocalJob): Promise<JsonObject> {
