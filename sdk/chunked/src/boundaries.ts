@@ -22,6 +22,8 @@ export interface Part {
   readonly packets: number;
   readonly bytes: number;
   readonly checksum: number;
+  /** False if a second field has no timestamp. The cut invents one. */
+  readonly isTimed: boolean;
 }
 
 /** A decoder may hold back so many frames. */
@@ -77,8 +79,8 @@ export class Timeline {
     return this.frame(next) - this.frame(next - 1);
   }
 
-  /** The first frame of each chunk: the nearest keyframe within half a chunk, or else any frame. */
-  starts(chunkTicks: number): number[] {
+  /** The first frame of each chunk: the nearest keyframe within half a chunk, or else any frame. A multiple of `step`. */
+  starts(chunkTicks: number, step: number): number[] {
     const { length } = this.frames;
     const starts = [0];
     for (;;) {
@@ -87,7 +89,8 @@ export class Timeline {
       const [nearest = wanted] = [this.#keyPts(before), this.#keyPts(before + 1)]
         .filter((pts) => Math.abs(pts - wanted) <= chunkTicks / 2)
         .sort((a, b) => Math.abs(a - wanted) - Math.abs(b - wanted));
-      const start = lowerBound(length, this.frame, nearest);
+      const steps = Math.round(lowerBound(length, this.frame, nearest) / step);
+      const start = Math.max(steps * step, (starts.at(-1) ?? 0) + step);
       // A short rest joins the last chunk.
       if (this.frame(length) - this.frame(start) < chunkTicks / 2) return starts;
       starts.push(start);
@@ -116,10 +119,13 @@ export class Timeline {
     const first = this.#keys[key] ?? 0;
     // In an open GOP, frames follow the next keyframe but are shown before it.
     let last = (this.#keys[this.#keyAtOrBefore(toPts) + 2] ?? packets.length) - 1;
-    while (packets.pts.at(last) > toPts) last -= 1;
+    while (last > first && !(packets.pts.at(last) <= toPts)) last -= 1;
     const count = Math.min(last + 1 + TAIL_PACKETS, packets.length) - first;
-    let bytes = 0;
-    for (let at = first; at < first + count; at += 1) bytes += packets.size.at(at);
+    let [bytes, isTimed] = [0, true];
+    for (let at = first; at < first + count; at += 1) {
+      bytes += packets.size.at(at);
+      isTimed &&= !Number.isNaN(packets.pts.at(at));
+    }
     const [pts, dts] = [packets.pts.at(first), packets.dts.at(first)];
     return {
       pts,
@@ -127,7 +133,8 @@ export class Timeline {
       previousKeyPts: key < 2 ? null : this.#keyPts(key - 1),
       packets: count,
       bytes,
-      checksum: packets.checksum(first, count),
+      checksum: packets.checksum(first, count, isTimed),
+      isTimed,
     };
   }
 }

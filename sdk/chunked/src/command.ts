@@ -23,14 +23,15 @@ const ENCODER = 'c filter b q profile flags threads strict';
 export const VIDEO_OPTIONS = names(`${ENCODER} crf qp preset tune level pix_fmt s aspect sws_flags g keyint_min bf refs
   sc_threshold aq-mode rc-lookahead x264-params x265-params svtav1-params cpu-used speed deadline row-mt tiles tile-columns
   tile-rows lossless vendor bits_per_mb colorspace color_primaries color_trc color_range chroma_sample_location
-  fps_mode r enc_time_base`);
+  x264opts aom-params qmin qmax qcomp coder trellis subq me_method me_range b_strategy b-pyramid aq-strength psy-rd deblock
+  a53cc quality usage auto-alt-ref lag-in-frames frame-parallel alpha_bits quant_mat fps_mode r enc_time_base bsf`);
 export const AUDIO_OPTIONS =
   names(`${ENCODER} ar ac sample_fmt channel_layout ch_layout compression_level vbr application
-  cutoff mapping_family`);
+  cutoff mapping_family aac_coder frame_duration dialnorm`);
 /** They pass to the join unchanged, because its streams are in the same order. */
 export const MUXER_OPTIONS =
   names(`movflags brand tag metadata map_metadata map_chapters attach timecode write_tmcd strict
-  max_muxing_queue_size max_interleave_delta`);
+  max_muxing_queue_size max_interleave_delta default_mode reserve_index_space cues_to_front`);
 const OTHER_OPTIONS = names('map disposition f');
 const SWITCHES = names('an sn dn');
 const IGNORED_SWITCHES = names('y n hide_banner nostdin stats nostats');
@@ -70,6 +71,8 @@ export function readCommand(argv: readonly string[]): Command {
     const value = SWITCHES.has(name) ? '' : (argv[at] ?? '');
     if (IGNORED_OPTIONS.has(name)) continue;
     if (outputs.length > 0) throw new NotChunkable(`${word} follows an output`);
+    // The decoder's threads change no frame.
+    if (name === 'threads' && inputs.length === 0) continue;
     if (word === '-i') inputs.push(value);
     else if (inputs.length === 0) throw new NotChunkable(`the input option ${word} cannot be applied to chunks`);
     else if ([VIDEO_OPTIONS, AUDIO_OPTIONS, MUXER_OPTIONS, OTHER_OPTIONS, SWITCHES].some((known) => known.has(name))) {

@@ -3,12 +3,25 @@ import type { Container } from './command.js';
 import { NotChunkable } from './not-chunkable.js';
 import type { Options } from './tracks.js';
 
-const ENCODERS = ['libx264', 'libx265', 'libsvtav1', 'libaom-av1', 'libvpx-vp9', 'prores', 'prores_ks', 'prores_aw'];
+const ENCODERS = [
+  'libx264',
+  'libx265',
+  'libsvtav1',
+  'libaom-av1',
+  'libvpx-vp9',
+  'prores',
+  'prores_ks',
+  'prores_aw',
+  'dnxhd',
+];
 const BY_CODEC = new Map([
   ['h264', 'libx264'],
   ['hevc', 'libx265'],
   ['vp9', 'libvpx-vp9'],
 ]);
+/** A longer one, such as `-g 9999`, only asks for few keyframes. */
+const MAX_FIXED_GOP = 600;
+const PARAMETERS = /-params$|^x264opts$/;
 /** Encoder parameters that spread bits over time, count frames or use a file. */
 const SPANS_CHUNKS =
   /(?:^|:)(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
@@ -22,10 +35,21 @@ export function judgeEncoder(options: Options, container: Container): string {
     throw new NotChunkable(`chunks of the encoder ${encoder} are not known to join exactly`);
   if (b !== '0') throw new NotChunkable('a target bitrate (-b:v) loses quality in chunks; -crf does not');
   for (const [name, value] of Object.entries(options)) {
-    const found = name.endsWith('-params') && SPANS_CHUNKS.exec(value)?.[1];
+    const found = PARAMETERS.test(name) && SPANS_CHUNKS.exec(value)?.[1];
     if (found) throw new NotChunkable(`${found} in -${name} applies to the whole video`);
   }
   return encoder;
+}
+
+/** The number of frames from keyframe to keyframe if the command fixes it, as packagers of HLS and DASH need. Otherwise 1. */
+export function fixedGopOf(options: Options, encoder: string): number {
+  const pairs = Object.entries(options).flatMap(([name, value]) => (PARAMETERS.test(name) ? value.split(':') : []));
+  const own: Options = Object.fromEntries(pairs.map((pair) => [...pair.split('='), '1']));
+  const gop = Number(own['keyint'] ?? options['g']);
+  const followsScenes =
+    encoder.startsWith('libx26') && (own['scenecut'] ?? options['sc_threshold']) !== '0' && own['no-scenecut'] !== '1';
+  const isFixed = !followsScenes || Number(own['min-keyint'] ?? options['keyint_min']) === gop;
+  return isFixed && Number.isInteger(gop) && gop > 0 && gop <= MAX_FIXED_GOP ? gop : 1;
 }
 
 /** Adds the parameters that make the codec headers of all chunks equal. */

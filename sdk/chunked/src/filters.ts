@@ -15,12 +15,18 @@ export interface FilterChain {
 const PER_FRAME = new Set(
   `null scale zscale format crop pad transpose hflip vflip eq hue curves unsharp gblur boxblur negate lut lutrgb lutyuv lut3d
   colorchannelmixer colorbalance colorlevels colorspace tonemap premultiply setsar setdar setparams setfield sidedata drawbox
-  drawtext subtitles ass fade`.split(/\s+/),
+  drawtext subtitles ass fade rotate perspective lenscorrection delogo drawgrid smartblur avgblur cas nlmeans deband deblock
+  gradfun colormatrix colortemperature vibrance exposure lut1d setrange fieldorder`.split(/\s+/),
 );
 const DEINTERLACERS = ['yadif', 'bwdif'];
 const WINDOWED = ['tmix', 'atadenoise', 'deflicker'];
 /** The largest default window of those filters. */
 const DEFAULT_WINDOW = 9;
+/**
+ * Filters that are known only as presets use them, with the frames that they must see around a chunk. `idet` votes on
+ * four frames. Where all its context is ambiguous it may judge a frame differently, so a user's own is not chunked.
+ */
+const OF_PRESETS = new Map(Object.entries({ idet: 12, fps: 2, tpad: 0, trim: 0 }));
 /** Frame numbers, file positions, the wall clock, text that we do not see, and values kept from the frame before. */
 const HAS_STATE = /\b(?:n|frame_num|pos|rand\w{0,3}|localtime|gmtime|timecode|textfile|ld)\b/;
 
@@ -39,8 +45,17 @@ export function splitChain(chain: string): string[] {
   return filters.map((filter) => filter.trim()).filter((filter) => filter !== '');
 }
 
+export function nameOf(filter: string): string {
+  return filter.split('=', 1)[0] ?? '';
+}
+
+export function needsContext(filter: string): boolean {
+  const name = nameOf(filter);
+  return DEINTERLACERS.includes(name) || WINDOWED.includes(name) || Boolean(OF_PRESETS.get(name));
+}
+
 /** @throws NotChunkable */
-export function judgeFilters(filters: readonly string[]): FilterChain {
+export function judgeFilters(filters: readonly string[], isPreset: boolean): FilterChain {
   const chain = { filters, contextFrames: 0, doublesFrames: false, readsFiles: false };
   for (const filter of filters) {
     const [name = '', args = ''] = filter.split(/=(.*)/s);
@@ -54,13 +69,27 @@ export function judgeFilters(filters: readonly string[]): FilterChain {
       chain.contextFrames += args
         .split(/[^\d.]/)
         .reduce((most, text) => Math.max(most, Math.ceil(Number(text) || 0)), DEFAULT_WINDOW);
+    } else if (isPreset && OF_PRESETS.has(name)) {
+      chain.contextFrames += OF_PRESETS.get(name) ?? 0;
     } else if (!PER_FRAME.has(name)) {
       throw new NotChunkable(`the filter ${name} may give other frames in chunks`);
     }
     if (hasState(name, args)) throw new NotChunkable(`the filter ${name} depends on frame numbers or earlier frames`);
-    chain.readsFiles ||= ['subtitles', 'ass', 'lut3d'].includes(name) || /(?:file|plot)=/.test(args);
+    chain.readsFiles ||= ['subtitles', 'ass', 'lut1d', 'lut3d'].includes(name) || /(?:file|plot)=/.test(args);
   }
   return chain;
+}
+
+/** `tff`, `bff`, or undefined for progressive frames. */
+export function fieldOrderAfter(filters: readonly string[], order: string | undefined): string | undefined {
+  return filters.reduce((before, filter) => {
+    const name = nameOf(filter);
+    if (DEINTERLACERS.includes(name)) return undefined;
+    if (name === 'fieldorder') return before && (/bff|0/.test(filter) ? 'bff' : 'tff');
+    if (name !== 'setfield' && name !== 'setparams') return before;
+    const mode = /(?:^set\w{5,6}|mode)=(tff|bff|prog|[012])/.exec(filter)?.[1];
+    return mode === undefined ? before : { tff: 'tff', 1: 'tff', bff: 'bff', 0: 'bff' }[mode];
+  }, order);
 }
 
 function hasState(name: string, args: string): boolean {

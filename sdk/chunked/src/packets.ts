@@ -63,6 +63,16 @@ export class Packets {
     return at;
   }
 
+  /** H.264 may have a packet for each field. The second has no timestamp, or one within the frame of the first. */
+  hideSecondFields(frameTicks: number): void {
+    for (let at = this.firstKey + 1; at < this.length; at += 1) {
+      if (Math.abs(this.pts.at(at) - this.pts.at(at - 1)) > 0.75 * frameTicks) continue;
+      this.#isHidden.set(at, 1);
+      this.isKey.set(at, 0);
+      at += 1;
+    }
+  }
+
   /** The sorted timestamps of what a player shows: nothing before the first keyframe or hidden by an edit list. */
   frames(): Float64Array {
     const frames = new Float64Array(this.length);
@@ -76,31 +86,36 @@ export class Packets {
     return frames.subarray(0, count).sort();
   }
 
-  /** A checksum (FNV-1a) of the sizes and relative times of a run of packets. */
-  checksum(first: number, count: number): number {
+  /** A checksum (FNV-1a) of the sizes and, if `isTimed`, the relative times of a run of packets. */
+  checksum(first: number, count: number, isTimed: boolean): number {
     let sum = 0x811c9dc5;
     for (let at = first; at < first + count; at += 1) {
       const timeUs = Math.round((this.pts.at(at) - this.pts.at(first)) * this.tickSec * 1e6);
-      for (const value of [this.size.at(at), timeUs]) sum = Math.imul(sum ^ value, 0x01000193);
+      for (const value of [this.size.at(at), isTimed ? timeUs : 0]) sum = Math.imul(sum ^ value, 0x01000193);
     }
     return sum >>> 0;
   }
 }
 
-const HEADER = 'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,time_base,extradata_hash';
+const HEADER =
+  'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,color_range,color_space,time_base,extradata_hash';
+
+/** Input options. An MPEG program stream, as on a DVD, stores the timestamps of some frames only. */
+export function readingOptions(demuxer: string): string[] {
+  return demuxer === 'mpeg' ? ['-fflags', '+genpts'] : [];
+}
 
 /** `hashesHeader` makes ffprobe hash every packet too, which is slow. @throws NotChunkable if ffprobe fails */
 export async function listPackets(
   ffprobe: StreamingFfprobe,
   file: string,
-  stream = 0,
-  hashesHeader = false,
+  { stream = 0, hashesHeader = false, demuxer = '' } = {},
 ): Promise<Packets> {
   const packets = new Packets();
   const hash = hashesHeader ? ' -show_data_hash sha256' : '';
   const question = `-select_streams ${stream}${hash} -show_entries packet=pts,dts,size,flags:stream=${HEADER} -of csv`;
   let rest = '';
-  await ask(ffprobe, question, file, (text) => {
+  await ask(ffprobe, [...readingOptions(demuxer), question].join(' '), file, (text) => {
     const lines = (rest + text).split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) packets.add(line);

@@ -24,6 +24,10 @@ test.each([
   ['-vf crop=9:9:x+1:0', 'earlier frames'],
   ['-vf split[a][b];[a][b]hstack', 'simple chain'],
   ['-filter_complex null', '-filter_complex'],
+  ['-vf idet,yadif', 'filter idet'],
+  ['-vf tpad=stop=9', 'filter tpad'],
+  ['-bsf:v setts=ts=N', '-bsf'],
+  ['-x264opts bitrate=900', 'bitrate'],
   ['-r 25', '-r 25'],
   ['-vsync cfr', 'cfr'],
   ['-t 5', 'option -t'],
@@ -46,8 +50,21 @@ test.each([
   '-c copy -vcodec libx265 -b:a 96k',
   "-vf scale='min(iw,640)':-2,fade=t=out:st=8:d=2",
   '-y -map 0:v -map 0:a?',
+  '-threads 4 -i in.mov -x264opts ref=2 -vf deband out.mp4',
+  '-g 60',
+  '-c:v libvpx-vp9 -g 9999',
 ])('%s runs in chunks', async (options) =>
   expect((await plan(options)).chunks.map(({ pts }) => pts)).toEqual([0, 200, 400, 600, 800]),
+);
+
+test.each([
+  '-g 60 -sc_threshold 0',
+  '-g 60 -keyint_min 60',
+  '-x264opts keyint=60:no-scenecut',
+  '-c:v libx265 -x265-params keyint=60:scenecut=0',
+  '-c:v libsvtav1 -g 60',
+])('%s keeps its keyframe interval across chunks', async (options) =>
+  expect((await plan(options)).chunks.map(({ gaps }) => gaps.length)).toEqual([60, 60, 60, 70]),
 );
 
 test.each([

@@ -1,11 +1,12 @@
 /** Turns an ffmpeg command and its input into a plan of chunks, or says why it must run in one piece. */
 import { type Notice, numberOf, type Stream } from '@reelhost/media';
-import { type Chunk, type Part, Timeline } from './boundaries.js';
+import { type Chunk, Timeline } from './boundaries.js';
 import { type Command, type Container, MUXER_OPTIONS, readCommand } from './command.js';
-import { judgeEncoder, withEqualHeaders } from './encoder.js';
-import { type FilterChain, judgeFilters, splitChain } from './filters.js';
+import { fixedGopOf, judgeEncoder, withEqualHeaders } from './encoder.js';
+import { type FilterChain, fieldOrderAfter, judgeFilters, nameOf, splitChain } from './filters.js';
 import { NotChunkable } from './not-chunkable.js';
 import { askFor, listPackets, type StreamingFfprobe } from './packets.js';
+import { fieldsOf, hasCleanKeyframes, type VideoStream } from './samples.js';
 import { type Options, selectTracks, type Track } from './tracks.js';
 
 export const MIN_CHUNK_SEC = 1;
@@ -31,6 +32,8 @@ export interface ChunkPlan extends FilterChain {
   readonly tracks: readonly Track[];
   readonly encoder: string;
   readonly videoOptions: Options;
+  /** Options of the video in the join. They restore what the files of chunks lose. */
+  readonly joinOptions: Options;
   readonly muxerOptions: readonly string[];
   readonly container: Container;
   /** The extensions, without a dot, that the files of parts, chunks and audio must have. */
@@ -42,6 +45,10 @@ export interface ChunkPlan extends FilterChain {
   readonly timeBase: string;
   /** The frame period, if the input's time base only approximates it. Frames are then moved onto its grid. */
   readonly grid: string | null;
+  /** A preset converts a variable rate: each place of the grid gets a frame. */
+  readonly fillsGrid: boolean;
+  /** A preset repeats the last frame for as long as it lasts. Releases of ffmpeg differ in how often. */
+  readonly repeatsLastFrame: boolean;
   /** The input's start time, from which `-ss` counts. */
   readonly startSec: number;
   /** The time of the input that is zero in the output. */
@@ -51,7 +58,7 @@ export interface ChunkPlan extends FilterChain {
 }
 
 interface Source {
-  readonly streams: readonly (Stream & { readonly time_base: string })[];
+  readonly streams: readonly VideoStream[];
   readonly format: { readonly format_name: string; readonly start_time?: string };
 }
 
@@ -66,20 +73,22 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   if (!SEEKABLE.includes(demuxer)) throw new NotChunkable(`the input format ${demuxer} cannot be cut exactly`);
   const tracks = selectTracks(command, streams);
   const video = tracks.find(({ from }) => from === 'chunks') as Track;
-  const stream = streams[video.index] as Source['streams'][number];
-  const { filter = '', fps_mode, r, enc_time_base, ...options } = video.options;
-  if (!isPreset) refuseRetiming({ fps_mode, r, enc_time_base });
+  const stream = streams[video.index] as VideoStream;
+  const { filter = '', fps_mode, r, enc_time_base, bsf, ...options } = video.options;
+  if (!isPreset) refuseRetiming({ fps_mode, r, enc_time_base, bsf });
   const encoder = judgeEncoder(options, container);
   refuseSideData(stream, encoder, isPreset, `${filter} ${options['pix_fmt']}`);
-  // A preset's `fps` changes nothing if the input has that rate, which is checked below.
-  const chain = judgeFilters(splitChain(filter).filter((each) => !(isPreset && each.startsWith('fps='))));
+  const { filters } = judgeFilters(splitChain(filter), isPreset);
   const muxerOptions = muxerOptionsOf(command);
 
-  const timeline = new Timeline(await listPackets(ffprobe, input, video.index));
+  const packets = await listPackets(ffprobe, input, { stream: video.index, demuxer });
+  const fields = await fieldsOf(packets.firstKey, stream, input, ffprobe);
+  if (fields?.frameTicks !== undefined) packets.hideSecondFields(fields.frameTicks);
+  const timeline = new Timeline(packets);
   const { frames, frame } = timeline;
   const tickSec = numberOf(stream.time_base);
   const durationSec = (frame(frames.length) + timeline.gap(frames.length) - frame(0)) * tickSec;
-  const starts = timeline.starts(chunkSec / tickSec);
+  const starts = timeline.starts(chunkSec / tickSec, fixedGopOf(options, encoder));
   if (starts.length < 2 || durationSec + tickSec < 2 * chunkSec)
     throw new NotChunkable('the video is shorter than two chunks');
   const isStream = demuxer.startsWith('mpeg');
@@ -91,7 +100,13 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   const period = divisor / perSec / tickSec;
   const slack = Math.min(1, 0.001 / tickSec);
   const isConstant = frames.every((pts, at) => Math.abs(pts - frame(0) - at * period) < slack);
-  if (r !== undefined && !isConstant) throw new NotChunkable('the variable frame rate is converted to a constant one');
+  const holds = filters.some((each) => nameOf(each) === 'tpad');
+  // A preset's `fps` changes nothing if the input has that rate.
+  const fillsGrid = r !== undefined && (holds || !isConstant);
+  const chain = judgeFilters(
+    filters.filter((each) => fillsGrid || nameOf(each) !== 'fps'),
+    isPreset,
+  );
 
   const { contextFrames } = chain;
   const isClean = await hasCleanKeyframes(timeline.firstCut(starts), stream, input, ffprobe);
@@ -110,11 +125,20 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
     videoOptions: withEqualHeaders(options, encoder, `${rate}/${divisor}`),
     partExtension:
       { matroska: 'mkv', mpegts: 'ts' }[demuxer] ?? (/^(?:vp9|av1)$/.test(stream.codec_name ?? '') ? 'mp4' : 'mov'),
-    chunkExtension: encoder.startsWith('prores') ? 'mov' : 'mp4',
+    chunkExtension: /^(?:prores|dnxhd)/.test(encoder) ? 'mov' : 'mp4',
+    joinOptions: {
+      ...lostTagsOf(stream, encoder, video.options, fieldOrderAfter(filters, fields?.order)),
+      // A preset sets the durations of packets.
+      ...(bsf !== undefined && { bsf }),
+      // Matroska states a frame rate, which would be the average of the first chunk.
+      ...((container === 'mkv' || container === 'webm') && { r: `${rate}/${divisor}` }),
+    },
     audioExtension: audioExtensionOf(tracks, container),
     videoIndex: video.index,
     timeBase: stream.time_base,
-    grid: isConstant && Math.abs(period - Math.round(period)) > 1e-6 ? `${divisor}/${rate}` : null,
+    fillsGrid,
+    repeatsLastFrame: fillsGrid || holds,
+    grid: fillsGrid || (isConstant && Math.abs(period - Math.round(period)) > 1e-6) ? `${divisor}/${rate}` : null,
     zeroSec: isStream ? Math.min(frame(0) * tickSec, ...usedStarts) : startSec,
     notices: isConstant || isPreset ? [] : [{ code: 'frame_rate', message }],
   };
@@ -123,7 +147,7 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
 function refuseRetiming(timing: Readonly<Record<string, string | undefined>>): void {
   for (const [name, value] of Object.entries(timing)) {
     if (value === undefined || (name === 'fps_mode' && /^(?:vfr|passthrough|0|2)$/.test(value))) continue;
-    throw new NotChunkable(`-${name} ${value} changes the frames or their times`);
+    throw new NotChunkable(`-${name} ${value} may change the frames or their times`);
   }
 }
 
@@ -135,6 +159,21 @@ function refuseSideData(stream: Stream, encoder: string, isPreset: boolean, form
   if (encoder === 'libvpx-vp9' && /yuva|rgba|argb|bgra|gbrap/.test(`${stream.pix_fmt} ${formats}`)) {
     throw new NotChunkable('VP9 chunks cannot keep an alpha channel');
   }
+}
+
+/** MP4 chunks store neither the field order, which the join would guess, nor the chroma location of VP9. */
+function lostTagsOf(
+  { chroma_location }: VideoStream,
+  encoder: string,
+  options: Options,
+  order: string | undefined,
+): Options {
+  const { filter = '', chroma_sample_location = /zscale|chroma_loc/.test(filter) ? undefined : chroma_location } =
+    options;
+  return {
+    ...(order !== undefined && { field_order: order === 'tff' ? 'tb' : 'bt' }),
+    ...(encoder === 'libvpx-vp9' && chroma_sample_location !== undefined && { chroma_sample_location }),
+  };
 }
 
 /** The output's own container, except for Opus: ffmpeg 5 moves it by 7 ms each time it passes through Matroska. */
@@ -161,18 +200,4 @@ function rateOf({ r_frame_rate: nominal = '', avg_frame_rate: average = '' }: St
   const countsFields = Math.abs(numberOf(nominal) - 2 * numberOf(average)) < 0.01;
   const isTimeBase = numberOf(nominal) > 210 && numberOf(average) > 0 && numberOf(average) < 70;
   return countsFields || isTimeBase ? average : nominal;
-}
-
-/** With intra refresh, a keyframe is not a whole picture, and a chunk must start decoding one keyframe earlier. */
-async function hasCleanKeyframes(
-  part: Part | undefined,
-  stream: Source['streams'][number],
-  input: string,
-  ffprobe: StreamingFfprobe,
-): Promise<boolean> {
-  if (part === undefined || !/^(?:h264|hevc)$/.test(stream.codec_name ?? '')) return true;
-  const at = (pts: number | null): string => (pts === null ? '' : (pts * numberOf(stream.time_base)).toFixed(6));
-  const interval = `${at(part.previousKeyPts)}%${at(part.pts + 1 / numberOf(stream.time_base))}`;
-  const question = `-select_streams ${stream.index} -skip_frame nointra -read_intervals ${interval} -show_entries frame=pts,pkt_pts -of csv`;
-  return (await askFor(ffprobe, question, input)).split(/[,\n]/).includes(String(part.pts));
 }

@@ -2,6 +2,8 @@
 import { fileArgument, frameSyncOption, LOGGING, numberOf } from '@reelhost/media';
 import type { Chunk } from './boundaries.js';
 import { chunkDurationSec, elapsedSec, onGrid, videoStartSec } from './clock.js';
+import { nameOf, needsContext } from './filters.js';
+import { readingOptions } from './packets.js';
 import type { ChunkPlan } from './plan.js';
 import type { Options } from './tracks.js';
 
@@ -57,6 +59,7 @@ export function cutArgv(plan: ChunkPlan, { part }: Chunk, { input, output }: Ste
       ...LOGGING,
       '-y',
       '-copyts',
+      ...readingOptions(plan.demuxer),
       '-itsoffset',
       String(liftSec),
       ...seek(plan, part.previousKeyPts),
@@ -80,25 +83,15 @@ export function encodeArgv(
   const tickSec = numberOf(plan.timeBase);
   const firstSec = onGrid(plan, videoStartSec(plan));
   const zeroSec = Math.round((plan.zeroSec + videoStartSec(plan) - firstSec) / tickSec) * tickSec;
-  const startSec = chunk.pts * tickSec - zeroSec;
-  // A limit lies a little before its frame, so that no rounding can move a frame across it.
-  const before = (time: number, gap = 1): string => seconds(time - (gap * tickSec) / 8);
-  const trim = (from: Chunk, gapBefore: number | undefined, to: Chunk): string => {
-    const endSec = to.pts * tickSec - zeroSec + chunkDurationSec(plan, to);
-    return `trim=start=${before(from.pts * tickSec - zeroSec, gapBefore)}:end=${before(endSec, to.gaps.at(-1))}`;
-  };
-  const [first = chunk, last = chunk] = [plan.chunks[0], plan.chunks.at(-1)];
-  const own = trim(chunk, plan.chunks[chunk.index - 1]?.gaps.at(-1) ?? chunk.gaps[0], chunk);
-  // Filters that need neighbours get them, except those that an edit list hides.
-  const filters =
-    plan.contextFrames > 0 ? [trim(first, first.gaps[0], last), ...plan.filters, own] : [own, ...plan.filters];
+  const startSec = plan.fillsGrid ? elapsedSec(plan, chunk.pts) : chunk.pts * tickSec - zeroSec;
+  const filters = filtersOf(plan, chunk, zeroSec);
   const [top, bottom = 1] = plan.timeBase.split('/').map(Number);
   const timeBase = plan.grid ?? `${top}/${plan.doublesFrames ? 2 * bottom : bottom}`;
   const perSec = Number(timeBase.split('/')[1]);
   const { part } = chunk;
   const hasIndex = ['mov', 'matroska'].includes(plan.demuxer) && part.dts !== null;
   return [
-    ...[...LOGGING, '-y', '-copyts', ...zeroAt(plan, zeroSec + (partShiftSec ?? 0))],
+    ...[...LOGGING, '-y', '-copyts', ...readingOptions(plan.demuxer), ...zeroAt(plan, zeroSec + (partShiftSec ?? 0))],
     ...(partShiftSec === undefined ? seek(plan, hasIndex ? part.pts : part.previousKeyPts) : []),
     ...['-i', fileArgument(input), '-map', `0:${partShiftSec === undefined ? plan.videoIndex : 0}`],
     ...['-map_chapters', '-1', '-map_metadata', '-1', '-vf', filters.join(',')],
@@ -110,6 +103,27 @@ export function encodeArgv(
     ...words(`-output_ts_offset ${seconds(-onGrid(plan, startSec))} -use_editlist 0`),
     ...['-video_track_timescale', String(perSec * Math.ceil(MIN_TIMESCALE / perSec)), fileArgument(output)],
   ];
+}
+
+/** The plan's filters, with the trims that leave a chunk its own frames. */
+function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
+  const { chunks, fillsGrid } = plan;
+  const tickSec = numberOf(plan.timeBase);
+  // A limit lies a little before its frame, so that no rounding can move a frame across it.
+  const before = (pts: number, gap = 1): string => seconds((pts - gap / 8) * tickSec - zeroSec);
+  const startOf = ({ index, pts, gaps }: Chunk): string => before(pts, chunks[index - 1]?.gaps.at(-1) ?? gaps[0]);
+  const endOf = (each: Chunk): string => before(each.pts + chunkDurationSec(plan, each) / tickSec, each.gaps.at(-1));
+  const next = chunks[chunk.index + 1];
+  // `tpad` holds the video's last frame. A constant rate starts at zero, even if the video is late.
+  const filters = plan.filters
+    .filter((filter) => next === undefined || nameOf(filter) !== 'tpad')
+    .map((filter) => (chunk.index === 0 && nameOf(filter) === 'fps' ? `${filter}:start_time=0` : filter));
+  if (plan.contextFrames === 0) return [`trim=start=${startOf(chunk)}:end=${endOf(chunk)}`, ...filters];
+  // Filters that need neighbours get them, except those that an edit list hides.
+  const shown = `trim=start=${startOf(chunks[0] ?? chunk)}:end=${endOf(chunks.at(-1) ?? chunk)}`;
+  const limitOf = (each: Chunk): string => (fillsGrid ? seconds(elapsedSec(plan, each.pts)) : startOf(each));
+  const own = `trim=start=${limitOf(chunk)}${next === undefined ? '' : `:end=${limitOf(next)}`}`;
+  return [shown, ...filters.toSpliced(filters.findLastIndex(needsContext) + 1, 0, own)];
 }
 
 /** Encodes all audio in one piece into a file with `plan.audioExtension`. Undefined if none is encoded. */
@@ -158,10 +172,11 @@ export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFi
   const trackOptions = tracks.flatMap((track, at) => {
     const { from, index, options, disposition, isRotated } = track;
     const source = { chunks: '1:0', audio: `2:${encodedAudio.indexOf(track)}`, input: `0:${index}` }[from];
+    const own = { chunks: { c: 'copy', ...plan.joinOptions }, audio: { c: 'copy' }, input: options }[from];
     // ffmpeg intercepts `rotate` in lower case, and would keep the tag.
     const staleTags = from === 'input' ? [] : ['encoder=', ...(isRotated ? ['ROTATE='] : [])];
     return [
-      ...['-map', source, ...optionsFor(at, { ...(from === 'input' ? options : { c: 'copy' }), disposition })],
+      ...['-map', source, ...optionsFor(at, { ...own, disposition })],
       ...(keepsTags ? [`-map_metadata:s:${at}`, `0:s:${index}`] : []),
       ...staleTags.flatMap((tag) => [`-metadata:s:${at}`, tag]),
     ];

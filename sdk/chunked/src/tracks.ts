@@ -1,5 +1,5 @@
 /** Works out the output's streams and their options by ffmpeg's rules ("Stream selection" in its manual). */
-import { DISPOSITIONS, isCover, type Stream, TEXT_SUBTITLES, tracksOf } from '@reelhost/media';
+import { DISPOSITIONS, isCover, type Stream, TEXT_SUBTITLES, tagOf, tracksOf } from '@reelhost/media';
 import { AUDIO_OPTIONS, type Command, VIDEO_OPTIONS } from './command.js';
 import { NotChunkable } from './not-chunkable.js';
 
@@ -20,11 +20,12 @@ export interface Track {
 const TYPES: Options = { v: 'video', V: 'video', a: 'audio', s: 'subtitle', t: 'attachment', d: 'data' };
 
 function matching(specifier: string, streams: readonly Stream[]): Stream[] {
-  const [whole, type, nth] = /^(?:([vVastd])(?::|$))?(\d+)?$/.exec(specifier) ?? [];
+  const [whole, type, nth, language] = /^(?:([vVastd])(?::|$))?(?:(\d+)|m:language:(\w+))?$/.exec(specifier) ?? [];
   if (whole === undefined) throw new NotChunkable(`the stream specifier ${specifier} cannot be applied to chunks`);
   const typed = streams.filter(
     (stream) => !type || (stream.codec_type === TYPES[type] && !(type === 'V' && isCover(stream))),
   );
+  if (language !== undefined) return typed.filter(({ tags }) => tagOf(tags, 'language') === language);
   return nth === undefined ? typed : typed.slice(Number(nth), Number(nth) + 1);
 }
 
@@ -71,10 +72,11 @@ export function selectTracks(command: Command, streams: readonly Stream[]): Trac
           .filter(({ name, specifier }) => known.has(name) && matching(specifier, selected).includes(stream))
           .map(({ name, value }) => [name, value]),
       );
-    const { c, disposition } = own(new Set(['c', 'disposition']));
+    const { c, disposition, bsf } = own(new Set(['c', 'disposition', 'bsf']));
     if (isCover(stream) && c !== 'copy') throw new NotChunkable('the cover art would be encoded as a second video');
     const isAudio = stream.codec_type === 'audio';
     const isVideo = videos.includes(stream);
+    if (bsf !== undefined && !isVideo) throw new NotChunkable('the option -bsf cannot be applied to chunks');
     return {
       index: stream.index,
       from: isVideo ? 'chunks' : isAudio && c !== 'copy' ? 'audio' : 'input',

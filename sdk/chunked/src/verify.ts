@@ -18,7 +18,7 @@ export async function verifyPart(
   ffprobe: StreamingFfprobe,
 ): Promise<number> {
   const packets = await listPackets(ffprobe, file);
-  if (packets.length !== part.packets || packets.checksum(0, packets.length) !== part.checksum) {
+  if (packets.length !== part.packets || packets.checksum(0, packets.length, part.isTimed) !== part.checksum) {
     throw new NotChunkable(`part ${index + 1} of the input cannot be cut exactly`);
   }
   return packets.pts.at(0) * packets.tickSec - part.pts * numberOf(plan.timeBase);
@@ -31,18 +31,14 @@ export async function verifyChunk(
   file: string,
   ffprobe: StreamingFfprobe,
 ): Promise<string> {
-  const packets = await listPackets(ffprobe, file, 0, true);
+  const packets = await listPackets(ffprobe, file, { hashesHeader: true });
   expectFrames(`chunk ${chunk.index + 1}`, packets, plan, [chunk], CHUNK_TOLERANCE_SEC);
   return packets.header;
 }
 
 /** Checks the time of every frame in the output. @throws NotChunkable */
 export async function verifyJoined(plan: ChunkPlan, file: string, ffprobe: StreamingFfprobe): Promise<void> {
-  const packets = await listPackets(
-    ffprobe,
-    file,
-    plan.tracks.findIndex(({ from }) => from === 'chunks'),
-  );
+  const packets = await listPackets(ffprobe, file, { stream: plan.tracks.findIndex(({ from }) => from === 'chunks') });
   expectFrames('the joined video', packets, plan, plan.chunks, OUTPUT_TOLERANCE_SEC);
 }
 
@@ -55,7 +51,9 @@ function expectFrames(
 ): void {
   const frames = packets.frames();
   const planned = chunks.reduce((sum, chunk) => sum + frameCount(plan, chunk), 0);
-  if (frames.length !== planned) throw new NotChunkable(`${what} has ${frames.length} frames instead of ${planned}`);
+  const mayHaveMore = plan.repeatsLastFrame && chunks.at(-1)?.index === plan.chunks.length - 1;
+  if (mayHaveMore ? frames.length < planned : frames.length !== planned)
+    throw new NotChunkable(`${what} has ${frames.length} frames instead of ${planned}`);
   const startSec = elapsedSec(plan, chunks[0]?.pts ?? 0);
   let at = 0;
   for (const time of frameTimes(plan, chunks)) {

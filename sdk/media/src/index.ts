@@ -12,6 +12,6 @@ export { planVideo, type VideoPlan, type VideoTarget } from './plan/video.js';
 export { PRESETS, type Preset } from './presets.js';
 export { probeCopiedAudio } from './probe/copied-audio.js';
 export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
-export { isCover, numberOf, type Stream, tracksOf } from './probe/streams.js';
+export { isCover, numberOf, type Stream, tagOf, tracksOf } from './probe/streams.js';
 export { explainStoreAnswer, isTransientStoreAnswer } from './store-answer.js';
 export { inputFault, verifyOutput } from './verify/verify.js';

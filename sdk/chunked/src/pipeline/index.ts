@@ -56,7 +56,7 @@ export class InputChanged extends Error {
 }
 
 /** Raise it when the plan or the record changes its form. */
-const FORMAT = 1;
+const FORMAT = 2;
 /** The output's size is unknown at first, so the first check assumes at most 2 Mbit/s. The one before the join is exact. */
 const ASSUMED_BYTES_PER_SEC = 250_000;
 

@@ -7,7 +7,14 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as chunked from '@reelhost/chunked';
 import { requires, Scope } from '@reelhost/fixtures/harness';
-import { beeps, differences, embeddedPrograms, numberedFrames, playback } from '@reelhost/fixtures/media';
+import {
+  beeps,
+  differences,
+  embeddedPrograms,
+  fieldCodedVideo,
+  numberedFrames,
+  playback,
+} from '@reelhost/fixtures/media';
 import { inputFault, planPreset, probeMedia, probeOutput, verifyOutput } from '@reelhost/media';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkArgv } from '../core/argv/check.js';
@@ -36,12 +43,16 @@ const EXACT = {
   'late-audio.mp4': '-i closed.mp4 -itsoffset 0.35 -i closed.mp4 -map 0:v -map 1:a -c copy',
   'late-video.mkv': '-itsoffset 0.35 -i closed.mp4 -i closed.mp4 -map 0:v -map 1:a -c copy',
   'vp9.webm': `${lavfi()} -deadline realtime -g 25`,
+  'fields.mts': '-i fields.h264 -i closed.mp4 -map 0 -map 1:a -c copy -bsf:v setts=ts=N*1800',
+  'dvd.vob': `${lavfi()} -s 256x192 -q:v 2 -bf 2 -c:a ac3`,
 };
 const SOURCES = {
   ...EXACT,
   'rich.mkv': `-i closed.mp4 -i text.srt -i tags.txt -map 0:a -map 0 -map 1 -map 1 -map_metadata 2 -c copy -c:a:1 flac -ac:a:1 2 -metadata:s:v title=Main -metadata:s:a:1 language=ger -disposition:s:1 forced -attach text.srt -metadata:s:t mimetype=font/ttf`,
   'hdr.mkv': `${lavfi()} -c:v libx265 -preset ultrafast -g 25 -pix_fmt yuv420p10le -color_trc smpte2084 -color_primaries bt2020 -colorspace bt2020nc -x265-params ${HDR}`,
   'interlaced.mov': `${lavfi()} ${X264} -vf setfield=tff,setsar=4/3 -flags +ildct -timecode 01:00:00:00`,
+  'bottom-first.mov': `${lavfi()} ${X264} -vf setfield=bff -flags +ildct`,
+  'held.mov': `-i prores.mov -c copy -bsf:v setts=duration='if(eq(N,149),2/TB,DURATION)'`,
   'no-pts.avi': `${lavfi()} ${X264}`,
 };
 const ENCODERS = ['libx264 -preset veryfast', 'libx265 -preset ultrafast', 'libsvtav1 -preset 12'];
@@ -50,6 +61,7 @@ const scope = new Scope();
 let dir: string;
 beforeAll(async () => {
   dir = await scope.tempDir('chunks');
+  writeFileSync(join(dir, 'fields.h264'), fieldCodedVideo(150));
   writeFileSync(join(dir, 'text.srt'), '1\n00:00:01,500 --> 00:00:04,250\nHello\n');
   writeFileSync(
     join(dir, 'tags.txt'),
@@ -65,7 +77,7 @@ function run(program: string, argv: readonly string[]) {
 }
 
 function source(name: string): string {
-  if (name !== 'closed.mp4') source('closed.mp4');
+  for (const word of SOURCES[name].split(' ')) if (word in SOURCES) source(word);
   if (!existsSync(join(dir, name))) run('ffmpeg', [...SOURCES[name].split(' '), name]);
   return name;
 }
@@ -123,7 +135,7 @@ async function expectSamePlayback(input: string, output: string) {
 /** All that is neither a frame nor a sample. */
 function description(file: string) {
   const stream =
-    'codec_name,codec_tag_string,width,height,pix_fmt,sample_aspect_ratio,color_space,color_transfer,color_primaries,channels';
+    'codec_name,codec_tag_string,width,height,pix_fmt,sample_aspect_ratio,color_space,color_transfer,color_primaries,chroma_location,field_order,channels';
   const ask = (question: string) => JSON.parse(run('ffprobe', [...question.split(' '), '-of', 'json', file]).stdout);
   const { frames } = ask('-select_streams v -read_intervals 3%+#9 -show_frames');
   return {
@@ -161,7 +173,8 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     ['rich.mkv', '-map 0 -c copy -c:v libx264 -c:a:1 libopus -metadata:s:s:0 title=Mine', 'mkv'],
     // ffmpeg 5 moves Opus in WebM by 7 ms, also in one pass.
     ['rich.mkv', `-crf 30 -deadline realtime -b:v 0${turn === 0 ? ' -c:a libvorbis' : ''}`, 'webm'],
-    ['rich.mkv', '-map 0:v -map 0:a -map 0:s:0 -c:s mov_text -movflags +faststart', 'mp4'],
+    ['rich.mkv', '-map 0:v -map 0:a:m:language:ger -map 0:a -map 0:s:0 -c:s mov_text -movflags +faststart', 'mp4'],
+    ['bottom-first.mov', '-flags +ildct -preset ultrafast -c:a flac', 'mkv'],
     ['hdr.mkv', '-c:v libx265 -preset ultrafast -tag:v hvc1', 'mp4'],
     ['rotated.mp4', '-c:a copy -map_metadata -1', 'mov'],
   ])('%s with %s has the tracks and metadata of one pass', async (input, options, container) => {
@@ -190,7 +203,10 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     ['archive-h265', 'hdr.mkv', 'mkv'],
     ['archive-h265', 'rich.mkv', 'mkv'],
     ['edit-proxy', 'interlaced.mov', 'mov'],
-  ])('the preset %s on %s passes its own verification', async (preset, input, container) => {
+    ['web-1080p', 'interlaced.mov', 'mp4'],
+    ['web-1080p', 'held.mov', 'mp4', 'repeats frames'],
+    ['edit-proxy', 'variable.mp4', 'mov', 'repeats frames'],
+  ])('the preset %s on %s passes its own verification', async (preset, input, container, repeatsFrames) => {
     const request = {
       preset,
       input,
@@ -203,7 +219,12 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     expect(encoded.flatMap(({ log }) => inputFault(plan, log)?.message ?? [])).toEqual([]);
     expect(verifyOutput(plan, await probeOutput(`out.${container}`, probe), '')).toEqual([]);
     expect(description(`out.${container}`)).toEqual(description(`one.${container}`));
-    await expectSamePlayback(input, `out.${container}`);
+    if (!repeatsFrames) return await expectSamePlayback(input, `out.${container}`);
+    const [wanted, found] = await Promise.all(
+      ['one', 'out'].map((name) => playback('ffmpeg', join(dir, `${name}.${container}`))),
+    );
+    expect(new Set(wanted.numbers).size).toBeLessThan(wanted.numbers.length);
+    expect(differences(wanted, found)).toEqual([]);
   });
 });
 

@@ -1,0 +1,45 @@
+/** Decodes a few frames, for what the packet list does not tell. */
+import { numberOf, type Stream } from '@reelhost/media';
+import type { Part } from './boundaries.js';
+import { askFor, type StreamingFfprobe } from './packets.js';
+
+export type VideoStream = Stream & { readonly time_base: string; readonly chroma_location?: string };
+
+export interface Fields {
+  readonly order: 'tff' | 'bff';
+  /** The length of a frame, if a packet may hold a single field. */
+  readonly frameTicks: number | undefined;
+}
+
+/** Enough for two adjacent frames, even in fields behind an open GOP. */
+const H264_PACKETS = 32;
+
+/** Undefined for progressive video. The stream's own `field_order` is often missing or guessed. */
+export async function fieldsOf(
+  firstKey: number,
+  stream: VideoStream,
+  input: string,
+  ffprobe: StreamingFfprobe,
+): Promise<Fields | undefined> {
+  if (stream.field_order === 'progressive') return undefined;
+  const packets = firstKey + (stream.codec_name === 'h264' ? H264_PACKETS : 1);
+  const question = `-select_streams ${stream.index} -read_intervals %+#${packets} -show_entries frame=pts,pkt_pts,interlaced_frame,top_field_first -of csv`;
+  const frames = [...(await askFor(ffprobe, question, input)).matchAll(/^frame,([^,\n]{1,20}),1,([01])/gm)];
+  if (frames.length === 0) return undefined;
+  const gaps = frames.map(([, pts], at) => Number(pts) - Number(frames[at - 1]?.[1])).filter((gap) => gap > 0);
+  return { order: frames[0]?.[2] === '1' ? 'tff' : 'bff', frameTicks: gaps.length > 0 ? Math.min(...gaps) : undefined };
+}
+
+/** With intra refresh, a keyframe is not a whole picture, and a chunk must start decoding one keyframe earlier. */
+export async function hasCleanKeyframes(
+  part: Part | undefined,
+  stream: VideoStream,
+  input: string,
+  ffprobe: StreamingFfprobe,
+): Promise<boolean> {
+  if (part === undefined || !/^(?:h264|hevc)$/.test(stream.codec_name ?? '')) return true;
+  const at = (pts: number | null): string => (pts === null ? '' : (pts * numberOf(stream.time_base)).toFixed(6));
+  const interval = `${at(part.previousKeyPts)}%${at(part.pts + 1 / numberOf(stream.time_base))}`;
+  const question = `-select_streams ${stream.index} -skip_frame nointra -read_intervals ${interval} -show_entries frame=pts,pkt_pts -of csv`;
+  return (await askFor(ffprobe, question, input)).split(/[,\n]/).includes(String(part.pts));
+}
