@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it } from 'vitest';
 
@@ -38,9 +38,10 @@ describe('the command', () => {
     expect(out).toContain('0 passed, 1 failed');
   });
 
-  it('does not blame an executor for a second process or a shell around it, but says what is wrong', async () => {
-    const twice = '"$0" "$1" & "$0" "$1"; wait';
-    const { out } = await run(...QUICK, '--', 'sh', '-c', twice, process.execPath, EXECUTOR);
+  it('does not blame an executor for a second copy or a shell around it, but says what is wrong', async () => {
+    // Two copies in one process connect together. A second process might start only after the checks.
+    const twice = [1, 2].map((copy) => `import "${pathToFileURL(EXECUTOR)}?${copy}";`).join('');
+    const { out } = await run(...QUICK, '--', process.execPath, '--input-type=module', '-e', twice);
     expect(out).toContain('start it with one process for this test');
     const wrapped = ['--', 'sh', '-c', '"$0" "$1"; exit $?', process.execPath, EXECUTOR];
     const stop = await run('--only', 'stop-without-broker', '--only', 'reports-once', ...wrapped);
