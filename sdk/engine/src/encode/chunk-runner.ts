@@ -166,7 +166,8 @@ export class FleetChunkRunner implements PipelineRunner {
       partShiftSec: part.shiftSec,
     };
     // From the limit a runner computes its percentage. The spare frame lets the verification see a surplus.
-    const limit = chunk === plan.chunks.at(-1) ? [] : ['-frames:v', String(frameCount(plan, chunk) + 1)];
+    const limit =
+      plan.repeatsLastFrame && chunk === plan.chunks.at(-1) ? [] : ['-frames:v', String(frameCount(plan, chunk) + 1)];
     const argvFor = (version = OLDEST_FFMPEG): string[] =>
       encodeArgv(plan, chunk, { ...files, version }).toSpliced(-1, 0, ...limit);
     const onEvent = (event: SessionEvent): void => {
