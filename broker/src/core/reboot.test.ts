@@ -34,3 +34,14 @@ describe.each([
     });
   },
 );
+
+it('a restored job does not run again on an executor whose process the broker cannot see', () => {
+  const h = new SharedHost();
+  const connect = () => h.worker(['a'], { runtime_id: 'a', pid: 7 });
+  connect();
+  const job = h.submit('a');
+  expect(h.started()).toEqual([job]);
+  h.crash();
+  connect();
+  expect([h.started(), h.job(job).error.type]).toEqual([[], 'executor_lost']);
+});

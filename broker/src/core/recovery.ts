@@ -68,6 +68,8 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
   const { executionId: id, runtimeId, pid, extension, idempotent, startedAt } = stored;
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, job, session, null);
   execution.terms = stored.terms;
+  // Without a mark, no executor can prove that it is the process which never received the job.
+  execution.started = stored.terms.mark === null;
   const elapsed = Math.min(job.definition.timeoutMs, Math.max(0, core.now.wall - startedAt));
   beginExecution(core, execution);
   limitTime(core, execution, job.definition.timeoutMs - elapsed);
