@@ -133,9 +133,10 @@ export class Transfers {
     }
   }
 
-  /** How full the store is. Running uploads count with their whole length. */
-  async usage(): Promise<Usage> {
-    return this.#room.usage(this.#uploads.values());
+  /** How full the store is. Running uploads count with their whole length, and `replaced` does not count. */
+  async usage(replaced?: { readonly org: string; readonly bytes: number }): Promise<Usage> {
+    const freed = replaced === undefined ? [] : [{ org: replaced.org, bytes: -replaced.bytes }];
+    return this.#room.usage([...this.#uploads.values(), ...freed]);
   }
 
   async #send({ key }: Grant, request: IncomingMessage, response: ServerResponse): Promise<void> {
