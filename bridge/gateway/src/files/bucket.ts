@@ -20,6 +20,7 @@ const FIX_BY_CODE = new Map([
   ['AuthorizationHeaderMalformed', "set AWS_REGION to the bucket's region"],
   ['PermanentRedirect', "use the endpoint of the bucket's region"],
   ['NoSuchBucket', 'create the bucket, or correct its name'],
+  ['InvalidBucketName', "correct the bucket's name"],
   ['InvalidAccessKeyId', 'check AWS_ACCESS_KEY_ID; temporary credentials also need AWS_SESSION_TOKEN'],
   ['SignatureDoesNotMatch', 'check AWS_SECRET_ACCESS_KEY and AWS_REGION'],
   ['InvalidToken', 'check AWS_SESSION_TOKEN'],
