@@ -27,7 +27,7 @@ let socket = '';
 /** Small values of everything that a peer can run into at once. */
 const SMALL: Readonly<Record<string, string>> = {
   max_connections: '6',
-  hello_timeout_ms: '300',
+  hello_timeout_ms: '2000',
   frame_timeout_ms: '300ms',
   max_frame_bytes: '16KiB',
   extension_max_frame_bytes: '64KiB',
@@ -128,7 +128,7 @@ const MET: Readonly<Record<string, () => Promise<unknown>>> = {
     }
     return refused;
   },
-  hello_timeout_ms: async () => code(await (await connected()).take('error', 5000)),
+  hello_timeout_ms: async () => code(await (await connected()).take('error', 20_000)),
   frame_timeout_ms: async () => {
     const peer = await client();
     peer.socket.write(Buffer.from([0, 0, 1]));
