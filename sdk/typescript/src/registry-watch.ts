@@ -11,6 +11,7 @@ export class RegistryWatch {
   readonly #connection: ClientConnection;
   readonly #event: EventListener;
   #values: LatestValues<RuntimeInfo[]> | undefined;
+  #updates = 0;
 
   constructor(connection: ClientConnection, event: EventListener) {
     this.#connection = connection;
@@ -28,6 +29,7 @@ export class RegistryWatch {
 
   /** The broker pushed a change. */
   push(runtimes: RuntimeInfo[]): void {
+    this.#updates += 1;
     this.#values?.push(runtimes);
   }
 
@@ -43,8 +45,12 @@ export class RegistryWatch {
       this.#values.end(new BrokerError('not_supported', `the broker does not speak ${EXTENSION}`));
       return;
     }
+    const updates = this.#updates;
     void this.#connection.request('watch_registry', {}, { repeatable: false }).then(
-      (reply) => this.push(readRuntimes(reply)),
+      (reply) => {
+        // A later push in the same read is handled before this callback, and is newer.
+        if (this.#updates === updates) this.push(readRuntimes(reply));
+      },
       (error: unknown) => this.#event('watch_registry.failed', { reason: String(error) }),
     );
   }
