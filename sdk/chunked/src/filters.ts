@@ -103,5 +103,7 @@ function hasState(name: string, args: string): boolean {
   }
   // There `x` and `y` are the position in the frame before.
   if ((name === 'crop' || name === 'drawtext') && /\b[xy]\b(?!=)/.test(args)) return true;
+  // Its frame numbers have other names.
+  if (name === 'perspective' && /\b(?:in|on)\b/.test(args)) return true;
   return HAS_STATE.test(args);
 }

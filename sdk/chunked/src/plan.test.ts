@@ -20,6 +20,7 @@ test.each([
   ['-vf scale=2:2,hqdn3d', 'filter hqdn3d'],
   ['-filter:v:0 fade=out:50:50', 'frame numbers'],
   ['-vf fade=in:st=1', 'frame numbers'],
+  ['-vf perspective=x0=in/4:eval=frame', 'frame numbers'],
   ["-vf drawtext=text='%{n}'", 'frame numbers'],
   ['-vf crop=9:9:x+1:0', 'earlier frames'],
   ['-vf split[a][b];[a][b]hstack', 'simple chain'],

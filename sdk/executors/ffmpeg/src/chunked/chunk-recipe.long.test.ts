@@ -177,6 +177,28 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     ['bottom-first.mov', '-flags +ildct -preset ultrafast -c:a flac', 'mkv'],
     ['hdr.mkv', '-c:v libx265 -preset ultrafast -tag:v hvc1', 'mp4'],
     ['rotated.mp4', '-c:a copy -map_metadata -1', 'mov'],
+    [
+      'open.mp4',
+      '-x264opts ref=2 -qmin 5 -qmax 40 -qcomp 0.7 -coder 1 -trellis 1 -subq 5 -me_range 8 -aac_coder fast',
+      'mp4',
+    ],
+    [
+      'open.mp4',
+      '-b_strategy 2 -b-pyramid strict -aq-strength 0.8 -psy-rd 1:0.1 -deblock 1:1 -a53cc 0 -me_method hex',
+      'mov',
+    ],
+    ['rich.mkv', '-map 0 -c:a ac3 -dialnorm -24 -default_mode infer -reserve_index_space 9999 -cues_to_front 1', 'mkv'],
+    [
+      'open.mp4',
+      '-crf 30 -quality good -speed 5 -auto-alt-ref 1 -lag-in-frames 16 -frame-parallel 1 -c:a libvorbis',
+      'webm',
+    ],
+    [
+      'open.mp4',
+      '-c:v libaom-av1 -usage realtime -cpu-used 8 -aom-params sharpness=1 -c:a libopus -frame_duration 40',
+      'mp4',
+    ],
+    ['open.mp4', '-c:v prores_ks -pix_fmt yuva444p10le -alpha_bits 8 -quant_mat hq', 'mov'],
   ])('%s with %s has the tracks and metadata of one pass', async (input, options, container) => {
     const argv = (name: string) => `-y -i ${source(input)} ${options} ${name}.${container}`.split(' ');
     run(ffmpeg, argv('one'));
@@ -188,6 +210,9 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
   test.each([
     ['open.mp4', 'yadif,tmix,fade=in:st=1:d=2.5,subtitles=text.srt'],
     ['interlaced.mov', "bwdif,hue=h=40*t,drawbox=enable='between(t,1.5,2.5)'"],
+    ['open.mp4', 'rotate=t/9,perspective=x0=5,lenscorrection=k1=0.1,delogo=9:9:20:20,drawgrid=w=20,nlmeans=p=3:r=3'],
+    ['open.mp4', 'smartblur,avgblur,cas=0.5,deband,deblock,gradfun,colormatrix=bt601:bt709,setrange=tv'],
+    ['interlaced.mov', 'fieldorder=bff,colortemperature=4000,vibrance=0.5,exposure=0.3,lut1d,format=yuv420p'],
   ])('%s through %s has the pixels of one pass', async (input, filters) => {
     const argv = (name: string) =>
       `-y -i ${source(input)} -vf ${filters} -qp 0 -preset ultrafast -an ${name}`.split(' ');
