@@ -10,10 +10,6 @@ export async function main(argv: string[]): Promise<number> {
   try {
     const daemon = await asDaemon(argv);
     if (daemon !== undefined) return daemon;
-    // With nothing to parse, the two most frequent commands do not wait for the parser to load.
-    const bare = argv.length === 1 ? argv[0] : undefined;
-    if (bare === 'status') return await (await import('./status/status.js')).status({ color: undefined });
-    if (bare === 'jobs') return await (await import('./jobs/jobs.js')).jobs(undefined, {});
     const { runCommand } = await import('./commands/commands.js');
     return await runCommand(argv);
   } catch (error) {
