@@ -28,7 +28,7 @@ const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/ma
  * files, and each costs a lookup and a compilation.
  */
 const GROUPS = [
-  { name: 'base', test: /cli\/dist\/(?:exit-codes|terminal\/(?:terminal|amounts)|host\/(?:paths|parent-pipe))\.js$/ },
+  { name: 'base', test: /cli\/dist\/(?:exit-codes|terminal\/(?:terminal|amounts)|config\/(?:paths|parent-pipe))\.js$/ },
   { name: 'command-line', test: /cli\/dist\/commands\/commands\.js$/ },
   { name: 'history', test: /cli\/dist\/jobs\/jobs\.js$/ },
   { name: 'host-status', test: /cli\/dist\/status\/status\.js$/ },

@@ -45,7 +45,7 @@ describe('the reader of imports', () => {
   let repositories = 0;
 
   /** Builds a repository with one file and returns the violations in it. */
-  function complaintsAbout(path: string, text: string, dependencies: string[] = []): string[] {
+  function complaintsAbout(path: string, text: string, dependencies: string[] = [], others = {}): string[] {
     const repository = join(sandbox, String(repositories++));
     const put = (file: string, content: string): void => {
       mkdirSync(dirname(join(repository, file)), { recursive: true });
@@ -56,7 +56,7 @@ describe('the reader of imports', () => {
       const own = path.startsWith(`${dir}/`) ? Object.fromEntries(dependencies.map((name) => [name, '1'])) : {};
       put(join(dir, 'package.json'), JSON.stringify({ name: names[dir], dependencies: own }));
     }
-    put(path, text);
+    for (const [file, content] of Object.entries({ ...others, [path]: text })) put(file, content);
     return checkImports(repository).violations.map((violation) => violation.says);
   }
 
@@ -113,6 +113,13 @@ describe('the reader of imports', () => {
       `import '../reelbolt/b.js';`,
       'must not import another one',
     ],
+    [
+      'a higher layer of the CLI',
+      'broker/cli/src/config/a.ts',
+      `import '../client/b.js';`,
+      'must not import from client',
+    ],
+    ['a command in a layer', 'broker/cli/src/client/a.ts', `import '../up/b.js';`, 'must not import a command'],
     ['an undeclared package', 'bridge/src/a.ts', `import ws from 'ws';`, 'is not in bridge/package.json'],
     ['an undeclared type import', 'bridge/src/a.ts', `type A = import('ws').Server;`, 'is not in bridge/package.json'],
     ['a builtin without its prefix', 'bridge/src/a.ts', `import 'fs';`, 'write node:fs'],
@@ -126,6 +133,17 @@ describe('the reader of imports', () => {
     ['a file outside every package', 'scripts/a.ts', 'export {};', 'belongs to no package'],
   ])('sees %s', (_name, path, text, complaint) => {
     expect(complaintsAbout(path, text).join('\n')).toContain(complaint);
+  });
+
+  it('sees two folders of the CLI that import each other through different files', () => {
+    const others = {
+      'broker/cli/src/run/b.ts': '',
+      'broker/cli/src/watch/c.ts': '',
+      'broker/cli/src/watch/d.ts': `import '../run/b.js';`,
+    };
+    expect(complaintsAbout('broker/cli/src/run/a.ts', `import '../watch/c.js';`, [], others)).toEqual([
+      'imports itself: broker/cli/src/run/ → broker/cli/src/watch/ → broker/cli/src/run/',
+    ]);
   });
 
   it('accepts what the table allows', () => {

@@ -136,13 +136,14 @@ const WITHOUT_UPSTREAM = /^bridge\/src\/(?:core|link|work)\//;
 /** A remote protocol: its folder in the bridge, or its wire language. */
 const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-protocol(?:\/|$))/;
 
-/**
- * Folders inside a core, from low to high. A file imports only from its own folder and lower ones. Files beside these
- * folders may import all of them.
- */
+/** Folders from low to high. A file imports only from its own folder and lower ones. Other files may import all. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/src/core/': ['model', 'jobs', 'sessions', 'schedules', 'peers'],
+  'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
 };
+
+/** The CLI's folders that are not layers hold commands. No layer imports one, and no two import each other. */
+const CLI_FOLDER = /^broker\/cli\/src\/([\w-]+)\//;
 
 /** One module specifier found in a source file. */
 export interface ImportSite {
@@ -249,6 +250,18 @@ function cyclesOf(imports: ReadonlyMap<string, readonly string[]>): Violation[] 
   return found;
 }
 
+/** The other folders of the CLI that the source of each one imports. */
+function betweenCliFolders(imports: ReadonlyMap<string, readonly string[]>): Map<string, string[]> {
+  const folders = new Map<string, string[]>();
+  for (const [file, targets] of imports) {
+    const from = CLI_FOLDER.exec(file)?.[0];
+    if (from === undefined || isTest(file)) continue;
+    const others = targets.flatMap((target) => CLI_FOLDER.exec(target)?.[0] ?? []).filter((to) => to !== from);
+    folders.set(from, [...new Set([...(folders.get(from) ?? []), ...others])]);
+  }
+  return folders;
+}
+
 function packageNameOf(specifier: string): string {
   return specifier
     .split('/')
@@ -341,7 +354,7 @@ export function checkImports(root: string): { violations: Violation[]; unused: s
       }
     }
   }
-  violations.push(...cyclesOf(imports));
+  violations.push(...cyclesOf(imports), ...cyclesOf(betweenCliFolders(imports)));
   const unused = PACKAGE_RULES.flatMap((rule) => {
     const manifest = manifests.get(rule.dir) as Manifest;
     return [...manifest.dependencies]
@@ -387,6 +400,8 @@ function checkRelative(
     if (!path.startsWith(core) || !target.startsWith(core) || isTest(path) || from === -1) continue;
     if ((to as number) > (from as number))
       say(site.line, `${layers[from as number]} must not import from ${layers[to as number]}`);
+    else if (to === -1 && CLI_FOLDER.test(target))
+      say(site.line, `${layers[from as number]} must not import a command: ${site.specifier}`);
   }
   const source = target.replace(/\.([cm]?)js$/, '.$1ts');
   const isJson = target.endsWith('.json');

@@ -21,13 +21,13 @@ export async function main(argv: string[]): Promise<number> {
 async function asDaemon(argv: string[]): Promise<number | undefined> {
   const [command, second, ...rest] = argv;
   const isFlag = second === undefined || second.startsWith('-');
-  if (command === 'broker') return (await import('./host/handover.js')).runBroker(argv.slice(1));
-  if (command === 'bridge') return (await import('./host/handover.js')).runBridge(argv.slice(1));
-  if (command === 'gateway' && isFlag) return (await import('./host/handover.js')).runGateway(argv.slice(1));
-  if (command === 'executor' && !isFlag) return (await import('./host/handover.js')).runExecutor(second, rest);
-  if (command === 'runtime') return (await import('./host/handover.js')).runRuntime(argv.slice(1));
-  if (command === 'conformance') return (await import('./host/handover.js')).runConformance(argv.slice(1));
-  if (command === 'argv' && second === 'check') return (await import('./host/handover.js')).runArgvCheck(rest);
+  if (command === 'broker') return (await import('./config/handover.js')).runBroker(argv.slice(1));
+  if (command === 'bridge') return (await import('./config/handover.js')).runBridge(argv.slice(1));
+  if (command === 'gateway' && isFlag) return (await import('./config/handover.js')).runGateway(argv.slice(1));
+  if (command === 'executor' && !isFlag) return (await import('./config/handover.js')).runExecutor(second, rest);
+  if (command === 'runtime') return (await import('./config/handover.js')).runRuntime(argv.slice(1));
+  if (command === 'conformance') return (await import('./config/handover.js')).runConformance(argv.slice(1));
+  if (command === 'argv' && second === 'check') return (await import('./config/handover.js')).runArgvCheck(rest);
   return undefined;
 }
 

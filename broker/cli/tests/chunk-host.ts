@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { until } from '@reelhost/fixtures/harness';
 import { beeps, differences, numberedFrames, playback } from '@reelhost/fixtures/media';
-import { endLocalHost } from '../src/run/local-host.js';
+import { endLocalHost } from '../src/client/local-host.js';
 
 const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
 const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';

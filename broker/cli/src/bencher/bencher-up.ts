@@ -1,12 +1,13 @@
 /** `reelhost bencher up`: `reelhost up` with a `[bencher]` table made from flags. It reads no configuration file. */
+
+import { type BencherConfig, BencherTable, withAbsolutePaths } from '../config/bencher-table.js';
+import { checkConfig } from '../config/config.js';
+import { expandHome, hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome, hostPaths, type PathOptions } from '../host/paths.js';
 import { remark } from '../terminal/terminal.js';
-import { checkConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';
 import { upWith } from '../up/up.js';
-import { type BencherConfig, BencherTable, withAbsolutePaths } from './table.js';
 
 /** The other flags are the table's keys in camel case. */
 export type BencherUpFlags = PathOptions & {

@@ -3,8 +3,8 @@
  * declarations of the commands, so it never lacks one. zsh reads the script of bash.
  */
 import type { Command, Option } from 'commander';
-import { EXECUTOR_NAMES } from '../host/handover.js';
-import { PRESETS } from '../run/presets.js';
+import { EXECUTOR_NAMES } from '../config/handover.js';
+import { PRESETS } from '../config/presets.js';
 
 /** Programs with a command line of their own, and the words that follow. */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {

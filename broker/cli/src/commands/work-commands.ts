@@ -65,7 +65,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .command('presets', 'What the presets of "run" and "watch" are for.')
     .option('--json', 'one JSON document')
     .action(async (options: { json?: boolean }) => {
-      maker.end((await import('../run/presets.js')).listPresets(options));
+      maker.end((await import('../config/presets.js')).listPresets(options));
     });
 
   declareJobs(maker);

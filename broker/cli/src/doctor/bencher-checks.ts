@@ -1,7 +1,7 @@
 import { type CheckResult, fail, skip } from '@reelhost/daemon/host-check';
-import { BencherTable } from '../bencher/table.js';
+import { BencherTable } from '../config/bencher-table.js';
+import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
-import type { UpConfig } from '../up/config.js';
 import { planParts } from '../up/plan.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 

@@ -5,14 +5,14 @@
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
+import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
+import { hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { checkExecutors, EXECUTOR_NAMES } from '../host/handover.js';
-import { hostPaths, type PathOptions } from '../host/paths.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
-import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { type PartPlan, planParts } from '../up/plan.js';
 import { version } from '../version.js';

@@ -2,13 +2,13 @@
 import { statfs } from 'node:fs/promises';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
+import { type Fields, fieldsOf } from '../client/json-fields.js';
 import { COMMAND_FILE } from '../command-file.js';
+import type { UpConfig } from '../config/config.js';
+import type { HostPaths } from '../config/paths.js';
 import { CommandError } from '../exit-codes.js';
 import { readDeviceKey } from '../host/device-key.js';
-import type { HostPaths } from '../host/paths.js';
-import { type Fields, fieldsOf } from '../status/json-fields.js';
 import { formatBytes } from '../terminal/amounts.js';
-import type { UpConfig } from '../up/config.js';
 import { askProgram } from '../up/part-check.js';
 import { sqliteVersion } from '../version.js';
 

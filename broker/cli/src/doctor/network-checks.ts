@@ -5,8 +5,8 @@
 import { lookup } from 'node:dns/promises';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
-import { connectionFailure, requestGateway, routeTo } from '../join/gateway-call.js';
-import type { UpConfig } from '../up/config.js';
+import { connectionFailure, requestGateway, routeTo } from '../client/gateway-call.js';
+import type { UpConfig } from '../config/config.js';
 import { planParts } from '../up/plan.js';
 
 const ANSWER_WITHIN_MS = 8_000;

@@ -1,7 +1,7 @@
 /** `reelhost gateway backup` and `restore`. */
 import { resolve } from 'node:path';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome } from '../host/paths.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type GatewayPlace, gatewayFolder } from './owner-access.js';
 

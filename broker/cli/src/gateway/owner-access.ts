@@ -6,8 +6,8 @@ import { existsSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { type GatewaySocket, gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/gateway-sockets';
+import { defaultStateDir, expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { defaultStateDir, expandHome } from '../host/paths.js';
 
 /** Which gateway. */
 export interface GatewayPlace {

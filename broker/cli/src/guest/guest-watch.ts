@@ -6,12 +6,12 @@ import { readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
+import { readLiveBridges } from '../client/bridge-status.js';
+import { readBrokerStatus } from '../client/broker-status.js';
+import type { UpLog } from '../client/host-log.js';
+import { numberOf } from '../client/json-fields.js';
+import type { UpConfig } from '../config/config.js';
 import { keepsAwake, NO_GUEST, whyClosed } from '../core/guest.js';
-import { readLiveBridges } from '../status/bridge-status.js';
-import { readBrokerStatus } from '../status/broker-status.js';
-import { numberOf } from '../status/json-fields.js';
-import type { UpConfig } from '../up/config.js';
-import type { UpLog } from '../up/log.js';
 import { isOnBattery, WakeHold } from './power.js';
 import { Presence } from './presence.js';
 

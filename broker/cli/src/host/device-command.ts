@@ -1,11 +1,11 @@
 /** `reelhost device init` and `show`: the key of this computer, whose public half the gateway must know. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { readConfig } from '../config/config.js';
+import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { readConfig } from '../up/config.js';
 import { createDeviceKey, readDeviceKey } from './device-key.js';
-import { hostPaths } from './paths.js';
 
 /** The key that belongs to a configuration file, unless it names another one. */
 export function defaultKeyFile(config: string): string {

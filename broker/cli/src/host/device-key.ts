@@ -9,8 +9,8 @@ import { dirname } from 'node:path';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
 import { flushFolder } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome } from './paths.js';
 
 /** The public half, in the two forms gateways take. */
 export interface DevicePublicKey {

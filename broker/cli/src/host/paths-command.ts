@@ -1,7 +1,7 @@
 /** `reelhost paths`: prints all places, whether or not they exist yet. */
 
+import { hostPaths, type PathOptions } from '../config/paths.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { hostPaths, type PathOptions } from './paths.js';
 
 /** Prints one place per line. */
 export async function paths(options: PathOptions & { json?: boolean }): Promise<number> {

@@ -8,13 +8,13 @@ import { type BridgeControlFile, MAX_NOTE_CHARS, readHostFile, writeHostFile } f
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
+import { readLiveBridges } from '../client/bridge-status.js';
+import { rereadGate } from '../client/broker-status.js';
+import { describeGate } from '../client/work-gate.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readLiveBridges } from '../status/bridge-status.js';
-import { rereadGate } from '../status/broker-status.js';
-import { describeGate } from '../status/work-gate.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { type PathOptions, runningHost } from './paths.js';
 import { untilNothingRuns, workLeft } from './work-left.js';
 
 const HEARD_WITHIN_MS = 5_000;

@@ -1,13 +1,13 @@
 /** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { readBrokerStatus } from '../client/broker-status.js';
+import { isConnected } from '../client/part-troubles.js';
+import { type PatienceFlags, patienceOf } from '../client/patience.js';
+import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/status-file.js';
+import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readBrokerStatus } from '../status/broker-status.js';
-import { isConnected } from '../status/part-troubles.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { type PatienceFlags, patienceOf } from '../up/patience.js';
-import { askUp, type UpChanges, type UpRequest } from '../up/requests.js';
-import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../up/status-file.js';
-import type { PathOptions } from './paths.js';
 import { runningUp } from './running-up.js';
 
 const LOOK_EVERY_MS = 100;

@@ -1,8 +1,9 @@
 /** Finds the `reelhost up` that a command wants to stop or change. */
+
+import { readBrokerStatus } from '../client/broker-status.js';
+import { isUpAlive, readUpStatus, type UpStatus } from '../client/status-file.js';
+import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readBrokerStatus } from '../status/broker-status.js';
-import { isUpAlive, readUpStatus, type UpStatus } from '../up/status-file.js';
-import { type PathOptions, type RunningHost, runningHost } from './paths.js';
 
 /** @throws CommandError notRunning; unhealthy if the daemons run without a supervisor */
 export async function runningUp(options: PathOptions): Promise<RunningHost & { readonly up: UpStatus }> {

@@ -1,14 +1,14 @@
 /** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { readRemoteJobs } from '../client/bridge-status.js';
+import { readBrokerStatus } from '../client/broker-status.js';
+import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
+import { askUp } from '../client/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
+import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
-import { readRemoteJobs } from '../status/bridge-status.js';
-import { readBrokerStatus } from '../status/broker-status.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../up/patience.js';
-import { askUp } from '../up/requests.js';
-import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../up/status-file.js';
-import type { PathOptions } from './paths.js';
 import { runningUp } from './running-up.js';
 
 const LOOK_EVERY_MS = 100;

@@ -1,12 +1,12 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { readRemoteJobs } from '../client/bridge-status.js';
+import { readBrokerStatus } from '../client/broker-status.js';
+import { withoutDashes } from '../client/job-ids.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { withoutDashes } from '../jobs/job-ids.js';
-import { ProgressLine } from '../run/progress-line.js';
-import { readRemoteJobs } from '../status/bridge-status.js';
-import { readBrokerStatus } from '../status/broker-status.js';
 import { count } from '../terminal/amounts.js';
-import { type PathOptions, runningHost } from './paths.js';
+import { ProgressLine } from '../terminal/progress-line.js';
 
 const LOOK_EVERY_MS = 500;
 /** A busy computer may need long for an answer. Without one nobody may say that nothing runs. */

@@ -5,14 +5,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { readBridgeStatus } from '../client/bridge-status.js';
+import { withBroker } from '../client/broker-access.js';
+import type { JobEntry } from '../client/history.js';
+import { findJobs, shortId } from '../client/job-ids.js';
+import { fieldsOf } from '../client/json-fields.js';
+import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
-import { readBridgeStatus } from '../status/bridge-status.js';
-import { fieldsOf } from '../status/json-fields.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { withBroker } from './broker-access.js';
-import type { JobEntry } from './history.js';
-import { findJobs, shortId } from './job-ids.js';
 
 /** Longest wait for the end of a cancelled job, in milliseconds. */
 const CANCEL_WITHIN_MS = 10_000;

@@ -1,6 +1,6 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../client/json-fields.js';
 
 export interface JobDetails {
   readonly task: string;

@@ -1,11 +1,13 @@
 /** What the list of jobs and the view of one job share. */
+
+import type { JobEntry, JobState, OpEntry } from '../client/history.js';
+import { ID_SHOWN } from '../client/job-ids.js';
+import { type Waiting, waitText } from '../client/waiting.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { progressText } from '../terminal/progress-text.js';
 import { cut } from '../terminal/table.js';
 import type { Colors } from '../terminal/terminal.js';
-import type { JobEntry, JobState, OpEntry } from './history.js';
-import { ID_SHOWN } from './job-ids.js';
-import { type Waiting, waitText, withShortIds } from './waiting.js';
+import { withShortIds } from '../terminal/wait-reasons.js';
 
 export const NO_HOST = 'No host runs now. What waits goes on with your next "run" or "submit", or with: reelhost up';
 /** Where a terminal does not tell its width. */

@@ -1,12 +1,13 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
+
+import { withBroker } from '../client/broker-access.js';
+import { type JobEntry, type JobState, readHistory } from '../client/history.js';
+import { shortId } from '../client/job-ids.js';
+import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { table } from '../terminal/table.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { withBroker } from './broker-access.js';
-import { type JobEntry, type JobState, readHistory } from './history.js';
-import { shortId } from './job-ids.js';
 import { NO_HOST, stateText, tookText, withoutHost, withResult } from './job-text.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */

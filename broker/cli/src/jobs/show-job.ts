@@ -1,18 +1,18 @@
 /** `reelhost jobs ID`: everything about one job. */
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import { withBroker } from '../client/broker-access.js';
+import { inBatches, type JobEntry } from '../client/history.js';
+import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
+import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
+import { LEVELS } from '../client/log-line.js';
+import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
 import { readJobLog } from '../logs/job-log.js';
-import { LEVELS } from '../logs/log-line.js';
-import { fieldsOf, listOf, textOf } from '../status/json-fields.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
-import { withBroker } from './broker-access.js';
-import { inBatches, type JobEntry } from './history.js';
 import { type JobDetails, readDetails } from './job-details.js';
-import { findJob, isSingleJob, shortId } from './job-ids.js';
 import { NO_HOST, paint, stateText, tookText, withoutHost, withResult } from './job-text.js';
 
 /** How much is shown without `--log`. */

@@ -6,9 +6,9 @@ import { isIP } from 'node:net';
 import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/pairing';
 import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/store-rule';
 import { z } from 'zod';
+import { callGateway } from '../client/gateway-call.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type DevicePublicKey, signWithDeviceKey } from '../host/device-key.js';
-import { callGateway } from './gateway-call.js';
 
 const text = z.string().min(1).max(1_000);
 const Answer = z.object({ deviceId: text, orgId: text, filesAt: text.nullable() });

@@ -2,13 +2,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { readHostLog } from '../client/host-log.js';
+import { lineText, readLine } from '../client/log-line.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type PathOptions, runningHost } from '../host/paths.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { readHostLog } from './host-log.js';
 import { namesJob } from './job-log.js';
-import { lineText, readLine } from './log-line.js';
 
 /** Lines that are shown when nobody asks for a number. */
 const SHOWN = 200;

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { browserProgram, requires } from '@reelhost/fixtures/harness';
 import { expect, it } from 'vitest';
+import type { JobEntry } from '../client/history.js';
 import { summarizeDay } from '../core/day-summary.js';
-import type { JobEntry } from '../jobs/history.js';
 import { reportPage, timeOf } from './report-page.js';
 
 const browser = browserProgram();

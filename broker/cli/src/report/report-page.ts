@@ -1,8 +1,8 @@
 /** The picture of a day as one HTML file: lanes, durations, failures by reason. */
 import { lanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
 import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
+import type { JobEntry } from '../client/history.js';
 import { assignLanes, type DaySummary } from '../core/day-summary.js';
-import type { JobEntry } from '../jobs/history.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 
 /** More jobs at once share the last lane. */

@@ -2,11 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
+import { withBroker } from '../client/broker-access.js';
+import { readHistory } from '../client/history.js';
+import { expandHome, type PathOptions } from '../config/paths.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome, type PathOptions } from '../host/paths.js';
-import { withBroker } from '../jobs/broker-access.js';
-import { readHistory } from '../jobs/history.js';
 import { count, formatDay, formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { reportPage, timeOf } from './report-page.js';

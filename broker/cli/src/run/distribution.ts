@@ -2,8 +2,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome } from '../host/paths.js';
 
 export interface DistributionFlags {
   /** Seconds. */

@@ -1,8 +1,8 @@
 /** Copies ffmpeg's log to standard error while the executor writes it. Measurements and errors are in that log. */
 import { createReadStream, rmSync, statSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
+import type { ProgressLine } from '../terminal/progress-line.js';
 import { printable } from '../terminal/terminal.js';
-import type { ProgressLine } from './progress-line.js';
 
 const POLL_MS = 100;
 

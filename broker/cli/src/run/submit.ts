@@ -13,8 +13,8 @@ import {
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import type { JobOptions } from '../client/job-options.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { JobOptions } from '../tasks/job-options.js';
 import type { Distribution } from './distribution.js';
 import { passedVariables } from './environment.js';
 

@@ -7,10 +7,10 @@ import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { stringify } from 'smol-toml';
+import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
+import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
+import type { HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { HostPaths } from '../host/paths.js';
-import { LOCAL_HOST_CONFIG } from '../run/local-host-config.js';
-import { checkConfig, readConfig, type UpConfig } from '../up/config.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';
 

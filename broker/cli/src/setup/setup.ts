@@ -6,13 +6,13 @@ import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
+import { checkExecutors } from '../config/handover.js';
+import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
 import { printResults } from '../doctor/doctor.js';
 import { checkBroker, checkPlatform } from '../doctor/host-checks.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
-import { checkExecutors } from '../host/handover.js';
-import { expandHome, type HostPaths, hostPaths } from '../host/paths.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { type GatewayEntry, refuseUsedConfig, writeConfig } from './config-file.js';
 

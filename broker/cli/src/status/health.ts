@@ -1,6 +1,7 @@
 /** `reelhost health`: the answer for probes is the exit code: 0 healthy, 3 not running, 4 not healthy. */
+
+import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { readHostStatus } from './host-status.js';
 

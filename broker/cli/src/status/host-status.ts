@@ -7,15 +7,15 @@ import type { GuestStatusFile } from '@reelhost/daemon/host-files';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
-import { type PathOptions, runningHost } from '../host/paths.js';
+import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
+import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { fieldsOf, isFields, numberOf, textOf } from '../client/json-fields.js';
+import { unconnected, upTroubles, upWarnings } from '../client/part-troubles.js';
+import { readUpStatus, type UpStatus } from '../client/status-file.js';
+import type { Trouble } from '../client/trouble.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
-import { readUpStatus, type UpStatus } from '../up/status-file.js';
-import { type BridgeName, type BridgeStatus, readBridgeStatus } from './bridge-status.js';
-import { type BrokerStatus, readBrokerStatus } from './broker-status.js';
-import { fieldsOf, isFields, numberOf, textOf } from './json-fields.js';
-import { unconnected, upTroubles, upWarnings } from './part-troubles.js';
 import { readSharing, type Sharing } from './sharing.js';
-import type { Trouble } from './trouble.js';
 
 /** The whole picture; printed as it is by `status --json`. */
 export interface HostStatus extends Sharing {

@@ -1,12 +1,12 @@
 /** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
 
-import type { JobEntry } from '../jobs/history.js';
-import { shortId } from '../jobs/job-ids.js';
+import type { JobEntry } from '../client/history.js';
+import { shortId } from '../client/job-ids.js';
+import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
 import type { Colors } from '../terminal/terminal.js';
 import type { HostStatus } from './host-status.js';
-import { fieldsOf, numberOf } from './json-fields.js';
 
 const HEAD_WIDTH = 36;
 const BAR = 12;

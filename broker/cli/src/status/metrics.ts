@@ -7,11 +7,11 @@
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
+import { fieldsOf, numberOf } from '../client/json-fields.js';
+import { expandHome, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome, type PathOptions } from '../host/paths.js';
 import { version } from '../version.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
-import { fieldsOf, numberOf } from './json-fields.js';
 
 /** The value of a series, and its label if it has one. */
 type Sample = readonly [value: number | null, ...labels: (readonly [name: string, value: string])[]];

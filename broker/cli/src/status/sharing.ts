@@ -1,10 +1,10 @@
 /** Who holds and awaits the host's resources, and which schedules fire next. */
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
+import { fieldsOf, listOf, numberOf } from '../client/json-fields.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import type { Colors } from '../terminal/terminal.js';
-import { ANSWER_WITHIN_MS, askBroker } from './broker-status.js';
-import { fieldsOf, listOf, numberOf } from './json-fields.js';
 
 const PAGE = 100;
 const SHOWN = 3;

@@ -1,19 +1,19 @@
 /** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { BRIDGES, type BridgeName, type BridgeStatus } from '../client/bridge-status.js';
+import type { ExecutorStatus } from '../client/broker-status.js';
+import { fieldsOf, listOf, numberOf } from '../client/json-fields.js';
+import { describeGate } from '../client/work-gate.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host-config.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { BRIDGES, type BridgeName, type BridgeStatus } from './bridge-status.js';
-import type { ExecutorStatus } from './broker-status.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
-import { fieldsOf, listOf, numberOf } from './json-fields.js';
 import { sharingLines } from './sharing.js';
-import { describeGate } from './work-gate.js';
 
 const WATCH_EVERY_MS = 1_000;
 const NO_ENCODER = 'no encoder works';

@@ -3,13 +3,13 @@
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import { shortId } from '../client/job-ids.js';
+import { showWaits } from '../client/wait-notes.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { shortId } from '../jobs/job-ids.js';
-import { ProgressLine } from '../run/progress-line.js';
 import { count, formatDuration } from '../terminal/amounts.js';
+import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
-import { showWaits } from './wait-notes.js';
 
 /** The exit code after Ctrl-C. */
 export const INTERRUPTED = 130;

@@ -1,7 +1,7 @@
 /** How a job ended, for scripts. */
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
-import { shortId } from '../jobs/job-ids.js';
-import { fieldsOf, numberOf } from '../status/json-fields.js';
+import { shortId } from '../client/job-ids.js';
+import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { oneLineJson, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
 
 export interface JobEnd {

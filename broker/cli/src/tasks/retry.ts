@@ -1,11 +1,11 @@
 /** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { withBroker } from '../client/broker-access.js';
+import { inBatches, type JobEntry, readHistory } from '../client/history.js';
+import { findJobs, isSingleJob, shortId } from '../client/job-ids.js';
+import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
-import { withBroker } from '../jobs/broker-access.js';
-import { inBatches, type JobEntry, readHistory } from '../jobs/history.js';
-import { findJobs, isSingleJob, shortId } from '../jobs/job-ids.js';
 import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';

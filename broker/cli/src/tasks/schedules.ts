@@ -1,16 +1,16 @@
 /** `reelhost schedules`: list, add and remove. */
 import { nearest } from '@reelhost/daemon/nearest';
+import { withBroker } from '../client/broker-access.js';
+import { shortId } from '../client/job-ids.js';
+import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type PathOptions, runningHost } from '../host/paths.js';
-import { withBroker } from '../jobs/broker-access.js';
-import { shortId } from '../jobs/job-ids.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { readArguments } from './arguments.js';
 import { numericCron } from './cron-text.js';
-import { type JobFlags, jobOptions } from './job-options.js';
-import { readSchedules, type ScheduleEntry } from './schedule-list.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
 
 const ARGS_SHOWN = 60;

@@ -1,13 +1,13 @@
 /** `reelhost submit`: jobs of any task. All input is validated before the first job is submitted. */
 import type { BrokerClient, EnqueueRequest, RawJson } from '@reelhost/sdk';
+import { asCommandError } from '../client/broker-access.js';
+import { type JobFlags, jobOptions } from '../client/job-options.js';
+import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { PathOptions } from '../host/paths.js';
-import { asCommandError } from '../jobs/broker-access.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { parseArgumentLines, readArguments, readInput } from './arguments.js';
 import { type FollowedJob, follow, INTERRUPTED, interruptSignal } from './follow.js';
-import { type JobFlags, jobOptions } from './job-options.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */

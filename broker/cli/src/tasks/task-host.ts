@@ -3,15 +3,15 @@ import { existsSync, realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
+import { asCommandError } from '../client/broker-access.js';
+import { type Fields, fieldsOf, listOf } from '../client/json-fields.js';
+import { type HostChoice, openHost } from '../client/local-host.js';
+import { isUpAlive, readUpStatus, type UpPartStatus } from '../client/status-file.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { hostPaths } from '../host/paths.js';
-import { asCommandError } from '../jobs/broker-access.js';
-import { type HostChoice, openHost } from '../run/local-host.js';
-import { LOCAL_HOST } from '../run/local-host-config.js';
 import { stateDirOf } from '../run/submit.js';
-import { type Fields, fieldsOf, listOf } from '../status/json-fields.js';
 import { remark } from '../terminal/terminal.js';
-import { isUpAlive, readUpStatus, type UpPartStatus } from '../up/status-file.js';
 
 /** How long a new executor gets to register, before a task is called unserved. */
 const REGISTER_WITHIN_MS = 10_000;

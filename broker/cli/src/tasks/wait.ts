@@ -1,9 +1,9 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
 import { BrokerClient } from '@reelhost/sdk';
+import { asCommandError, withBroker } from '../client/broker-access.js';
+import { findJobs, singleJobIds } from '../client/job-ids.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type PathOptions, runningHost } from '../host/paths.js';
-import { asCommandError, withBroker } from '../jobs/broker-access.js';
-import { findJobs, singleJobIds } from '../jobs/job-ids.js';
 import { follow, interruptSignal } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 

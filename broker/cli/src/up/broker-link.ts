@@ -4,9 +4,9 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerError } from '@reelhost/sdk/brief-client';
+import { askBroker } from '../client/broker-status.js';
+import type { UpConfig } from '../config/config.js';
 import type { PartExit } from '../core/supervision.js';
-import { askBroker } from '../status/broker-status.js';
-import type { UpConfig } from './config.js';
 
 const ANSWER_WITHIN_MS = 3_000;
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { checkConfig } from '../config/config.js';
 import { partsNamed } from './changes.js';
-import { checkConfig } from './config.js';
 import { changesBetween } from './host-parts.js';
 import { planParts } from './plan.js';
 

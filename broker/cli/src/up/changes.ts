@@ -1,11 +1,11 @@
 /** Decides what `reelhost reload` and `reelhost restart` touch, or refuses. Changes nothing. */
 import { isDeepStrictEqual } from 'node:util';
 import { nearest } from '@reelhost/daemon/nearest';
+import type { UpChanges } from '../client/requests.js';
+import type { PartPlan } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { changesBetween, type HostPlan } from './host-parts.js';
-import type { PartPlan } from './part.js';
 import { requireStartable } from './part-check.js';
-import type { UpChanges } from './requests.js';
 
 type Settings = Readonly<Record<string, unknown>>;
 

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { NICENESS } from '@reelhost/daemon/platform';
-import type { PartPlan } from './part.js';
+import type { PartPlan } from '../config/part.js';
 import { missingProgram } from './part-check.js';
 
 const NICE = ['/usr/bin/nice', '/bin/nice'].find((path) => existsSync(path));

@@ -5,13 +5,13 @@
  */
 import { dirname, join } from 'node:path';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
-import { bencherExecutor } from '../bencher/table.js';
 import { COMMAND_FILE } from '../command-file.js';
-import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
-import type { UpConfig } from './config.js';
-import { digestOf } from './config-source.js';
-import { defined, flag, type PartPlan, withOwnNames } from './part.js';
-import { Executor, type ExecutorConfig, type ProcessConfig, type TaskConfig } from './work-tables.js';
+import { bencherExecutor } from '../config/bencher-table.js';
+import type { UpConfig } from '../config/config.js';
+import { digestOf } from '../config/config-source.js';
+import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
+import { defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
+import { Executor, type ExecutorConfig, type ProcessConfig, type TaskConfig } from '../config/work-tables.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;

@@ -5,24 +5,25 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { readRemoteJobs } from '../client/bridge-status.js';
+import { readBrokerStatus, rereadGate } from '../client/broker-status.js';
+import type { UpLog } from '../client/host-log.js';
+import { watchIdle } from '../client/local-host.js';
+import { awaitedJobs, type Patience } from '../client/patience.js';
+import { NO_CHANGES, serveRequests, type UpChanges, type UpRequest } from '../client/requests.js';
+import { describePart, removeUpStatus, writeUpStatus } from '../client/status-file.js';
+import type { UpConfig } from '../config/config.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../core/supervision.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchGuest } from '../guest/guest-watch.js';
-import { watchIdle } from '../run/local-host.js';
-import { LOCAL_HOST } from '../run/local-host-config.js';
-import { readRemoteJobs } from '../status/bridge-status.js';
-import { readBrokerStatus, rereadGate } from '../status/broker-status.js';
 import { version } from '../version.js';
 import { BrokerLink } from './broker-link.js';
 import { checkReload, partsNamed } from './changes.js';
-import type { UpConfig } from './config.js';
 import { HostParts, type HostPlan } from './host-parts.js';
-import type { UpLog, UpOutput } from './log.js';
+import type { UpOutput } from './log.js';
 import { watchNpm } from './npm-watch.js';
-import { awaitedJobs, type Patience } from './patience.js';
-import { NO_CHANGES, serveRequests, type UpChanges, type UpRequest } from './requests.js';
 import { watchSilence } from './silence-watch.js';
-import { describePart, removeUpStatus, writeUpStatus } from './status-file.js';
 import { Supervisor } from './supervisor.js';
 
 /** Interval between two lines about the remote jobs that a stop waits for. */

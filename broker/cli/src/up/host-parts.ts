@@ -6,12 +6,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HostPolicy } from '@reelhost/protocol';
-import { readBrokerStatus } from '../status/broker-status.js';
+import { readBrokerStatus } from '../client/broker-status.js';
+import type { UpLog } from '../client/host-log.js';
+import { awaitedJobs, jobName, type Patience } from '../client/patience.js';
+import type { UpConfig } from '../config/config.js';
+import type { PartKind, PartPlan } from '../config/part.js';
 import type { BrokerLink } from './broker-link.js';
-import type { UpConfig } from './config.js';
-import type { UpLog } from './log.js';
-import type { PartKind, PartPlan } from './part.js';
-import { awaitedJobs, jobName, type Patience } from './patience.js';
 import type { Supervisor } from './supervisor.js';
 
 const LOOK_EVERY_MS = 250;

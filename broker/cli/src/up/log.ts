@@ -4,13 +4,10 @@
  */
 import type { Readable } from 'node:stream';
 import { createLog, stderrOutput } from '@reelhost/daemon';
+import { HostLog, type UpLog } from '../client/host-log.js';
+import { LEVELS, lineText, readLine } from '../client/log-line.js';
 import type { LoggedEvent } from '../core/narration.js';
-import { HostLog } from '../logs/host-log.js';
-import { LEVELS, lineText, readLine } from '../logs/log-line.js';
 import { colorsFor, fitted } from '../terminal/terminal.js';
-
-/** Writes one event with its fields. */
-export type UpLog = (level: 'info' | 'warn' | 'error', event: string, fields?: Record<string, unknown>) => void;
 
 /** The log of `up`, and the reader of its parts. */
 export interface UpOutput {

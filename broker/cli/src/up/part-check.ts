@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
+import { fieldsOf, textOf } from '../client/json-fields.js';
+import type { PartPlan } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { fieldsOf, textOf } from '../status/json-fields.js';
-import type { PartPlan } from './part.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 

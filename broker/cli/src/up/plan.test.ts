@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkConfig } from './config.js';
+import { checkConfig } from '../config/config.js';
 import { planParts } from './plan.js';
 
 const places = {

@@ -5,15 +5,15 @@
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { bencherBridgeFlags } from '../bencher/table.js';
 import { COMMAND_FILE } from '../command-file.js';
-import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
-import type { UpConfig } from './config.js';
+import { bencherBridgeFlags } from '../config/bencher-table.js';
+import type { UpConfig } from '../config/config.js';
+import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
+import { defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
+import type { WatchConfig } from '../config/work-tables.js';
 import { planExecutors } from './executor-plan.js';
-import { defined, flag, type PartPlan, withOwnNames } from './part.js';
-import type { WatchConfig } from './work-tables.js';
 
-export type { PartPlan } from './part.js';
+export type { PartPlan } from '../config/part.js';
 
 const STOP_WITHIN_MS = 15_000;
 /** Added to the bridge's drain limit, so that the bridge ends its drain itself. */

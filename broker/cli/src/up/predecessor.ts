@@ -11,12 +11,12 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { LifeLock, LockedError, type OpenLockDatabase } from '@reelhost/daemon/life-lock';
 import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { processMark } from '@reelhost/daemon/processes';
+import type { UpLog } from '../client/host-log.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
+import type { UpConfig } from '../config/config.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { defaultStateDir, notedSocket } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { defaultStateDir, notedSocket } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host-config.js';
-import type { UpConfig } from './config.js';
-import type { UpLog } from './log.js';
-import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';
 
 /** Longest time for the parts of a killed predecessor, in milliseconds. */
 const HURRY_MS = 5_000;

@@ -2,7 +2,7 @@
  * Notices parts that run but do not answer: a stuck broker, and executors whose last message to the broker is too old.
  * A part counts as silent only after two looks in a row, because everything is silent while the computer sleeps.
  */
-import { type BrokerStatus, readBrokerStatus } from '../status/broker-status.js';
+import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import type { Supervisor } from './supervisor.js';
 
 /** Starts to look. Returns a function that ends the watch. */

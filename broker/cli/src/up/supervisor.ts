@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { Socket } from 'node:net';
+import type { PartPlan, PartView } from '../config/part.js';
 import {
   beginPart,
   type PartEffect,
@@ -16,12 +17,6 @@ import {
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
 import type { UpOutput } from './log.js';
-import type { PartPlan } from './part.js';
-
-/** A part as others see it. */
-export interface PartView extends PartPlan {
-  readonly state: PartState;
-}
 
 /** What the supervisor needs from outside. */
 export interface SupervisorSurroundings extends UpOutput {

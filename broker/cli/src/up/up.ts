@@ -4,16 +4,16 @@
  */
 import { dirname } from 'node:path';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
+import { readBrokerStatus } from '../client/broker-status.js';
+import { readConfig, type UpConfig } from '../config/config.js';
+import { readLocalConfig } from '../config/local-config.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { watchParentPipe } from '../config/parent-pipe.js';
+import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { watchParentPipe } from '../host/parent-pipe.js';
-import { hostPaths } from '../host/paths.js';
-import { LOCAL_HOST } from '../run/local-host-config.js';
-import { readBrokerStatus } from '../status/broker-status.js';
 import { print } from '../terminal/terminal.js';
-import { readConfig, type UpConfig } from './config.js';
 import { runHost } from './host-life.js';
 import type { HostPlan } from './host-parts.js';
-import { readLocalConfig } from './local-config.js';
 import { upOutput } from './log.js';
 import { requireStartable } from './part-check.js';
 import { planParts } from './plan.js';

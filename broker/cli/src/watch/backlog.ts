@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { fileMark } from '@reelhost/daemon/local-run';
 import type { JobOutcome } from '@reelhost/sdk';
-import { runningHost } from '../host/paths.js';
+import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
+import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
-import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
 import { endOf } from '../tasks/job-end.js';
 import { afterFailure } from './after-failure.js';
 import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
-import { endLocalHost } from '../run/local-host.js';
+import { endLocalHost } from '../client/local-host.js';
 
 let home: string;
 let ledger: string;

@@ -3,14 +3,14 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
+import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { type HostChoice, openHost } from '../client/local-host.js';
+import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type DistributionFlags, distributionOf } from '../run/distribution.js';
-import { type HostChoice, openHost } from '../run/local-host.js';
-import { fillIn, findPreset, type PresetFlags, presetOrder } from '../run/presets.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
 import { parseArguments } from '../tasks/arguments.js';
-import { type JobFlags, jobOptions } from '../tasks/job-options.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../tasks/task-host.js';
 import { remark } from '../terminal/terminal.js';
 import type { Film } from './folder.js';

@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome } from '../host/paths.js';
 import type { Feed, FeedFlags } from './feed.js';
 import type { Voice } from './voice.js';
 

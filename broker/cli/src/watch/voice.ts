@@ -1,8 +1,8 @@
 /** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
 import { basename, extname } from 'node:path';
 import type { Notice } from '@reelhost/media';
-import { ProgressLine } from '../run/progress-line.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
+import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson } from '../terminal/terminal.js';
 
 /** Everything that can happen. */

@@ -11,11 +11,11 @@
  */
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
+import { asCommandError } from '../client/broker-access.js';
+import { untilLost } from '../client/local-host.js';
+import { watchParentPipe } from '../config/parent-pipe.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { watchParentPipe } from '../host/parent-pipe.js';
-import { asCommandError } from '../jobs/broker-access.js';
-import { withoutFigures, withShortIds } from '../jobs/waiting.js';
-import { untilLost } from '../run/local-host.js';
+import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
 import type { Film } from './folder.js';

@@ -1,8 +1,9 @@
 /** What the status file of `reelhost up` says is wrong, or not finished yet. */
+
+import { hasChanged } from '../config/config-source.js';
 import { formatDuration } from '../terminal/amounts.js';
-import { hasChanged } from '../up/config-source.js';
-import type { UpPartStatus, UpStatus } from '../up/status-file.js';
 import type { BrokerStatus } from './broker-status.js';
+import type { UpPartStatus, UpStatus } from './status-file.js';
 import type { Trouble } from './trouble.js';
 
 /** An executor that needs longer may never connect. */

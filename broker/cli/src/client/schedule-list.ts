@@ -1,6 +1,6 @@
 /** Reads the schedules of a broker. */
 import type { BrokerClient } from '@reelhost/sdk';
-import { type Fields, fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { type Fields, fieldsOf, listOf, numberOf, textOf } from './json-fields.js';
 
 /** Times are RFC 3339, UTC. */
 export interface ScheduleEntry {

@@ -3,10 +3,10 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { processMark } from '@reelhost/daemon/processes';
-import type { BencherConfig } from '../bencher/table.js';
+import type { BencherConfig } from '../config/bencher-table.js';
+import type { ConfigSource } from '../config/config-source.js';
+import type { PartView } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { ConfigSource } from './config-source.js';
-import type { PartView } from './supervisor.js';
 
 /** One part in the file. Times are unix milliseconds. */
 export interface UpPartStatus {

@@ -17,9 +17,9 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { hasChanged } from '../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
-import { hasChanged } from './config-source.js';
-import type { UpLog } from './log.js';
+import type { UpLog } from './host-log.js';
 import type { Patience } from './patience.js';
 import { isUpAlive, signalUp, type UpStatus } from './status-file.js';
 

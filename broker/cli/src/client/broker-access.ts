@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
+import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
+import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { PARENT_PIPE_VARIABLE } from '../host/parent-pipe.js';
-import { type PathOptions, type RunningHost, runningHost } from '../host/paths.js';
 
 const JOURNAL_FILE = 'broker.sqlite';
 const CONNECT_WITHIN_MS = 4_000;

@@ -1,9 +1,9 @@
 /** The configuration of a host that a command starts on demand: the owner's, as far as it concerns local jobs. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { HostPaths } from '../host/paths.js';
-import { LOCAL_HOST, LOCAL_HOST_CONFIG } from '../run/local-host-config.js';
 import { checkConfig, readConfig, type UpConfig } from './config.js';
+import { LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-config.js';
+import type { HostPaths } from './paths.js';
 
 /** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */
 export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {

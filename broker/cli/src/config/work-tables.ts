@@ -4,9 +4,9 @@ import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, readUses, usesFault } from '@reelhost/protocol';
 import { z } from 'zod';
-import { EXECUTOR_NAMES } from '../host/handover.js';
-import { PRESETS } from '../run/presets.js';
 import { parseChunkSec } from '../terminal/flag-values.js';
+import { EXECUTOR_NAMES } from './handover.js';
+import { PRESETS } from './presets.js';
 
 const DAY_SEC = 86_400;
 

@@ -1,7 +1,8 @@
 /** Shows how far a job is. */
-import { withoutFigures, withShortIds } from '../jobs/waiting.js';
-import { progressBar, progressText } from '../terminal/progress-text.js';
-import { canRedraw, printable, remark } from '../terminal/terminal.js';
+
+import { progressBar, progressText } from './progress-text.js';
+import { canRedraw, printable, remark } from './terminal.js';
+import { withoutFigures, withShortIds } from './wait-reasons.js';
 
 /** Without a terminal a line is written this often. */
 const TELL_EVERY_MS = 30_000;

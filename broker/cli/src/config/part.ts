@@ -1,5 +1,6 @@
 /** One process of `reelhost up`, and the pieces from which its plan is built. */
 import type { ExecutorPolicy } from '@reelhost/protocol';
+import type { PartState } from '../core/supervision.js';
 
 /** The kinds of parts. A command task is an executor. */
 export type PartKind = 'broker' | 'executor' | 'bridge' | 'watch';
@@ -24,6 +25,11 @@ export interface PartPlan {
   readonly executor?: string;
   /** What the broker enforces for it. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
+}
+
+/** A part as others see it. */
+export interface PartView extends PartPlan {
+  readonly state: PartState;
 }
 
 /** A flag with its value; nothing without a value. */

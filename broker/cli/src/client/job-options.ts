@@ -1,6 +1,6 @@
 /** Turns the flags that commands share into the options of a job. */
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
-import { findJobs, singleJobIds } from '../jobs/job-ids.js';
+import { findJobs, singleJobIds } from './job-ids.js';
 
 /** The longest that the broker allows. Its own default of 30 s would end most real work. */
 const TIMEOUT_MS = 86_400_000;

@@ -13,6 +13,9 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { safeLine } from '@reelhost/daemon/log-output';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 
+/** Writes one event with its fields. */
+export type UpLog = (level: 'info' | 'warn' | 'error', event: string, fields?: Record<string, unknown>) => void;
+
 /** Bounds of the log. */
 export const HOST_LOG_LIMITS = { pieceBytes: 1024 * 1024, pieces: 8 } as const;
 const LOOK_EVERY_MS = 200;

@@ -10,11 +10,11 @@ import { readOwnedFile } from '@reelhost/daemon/owned-file';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
-import { withAbsolutePaths } from '../bencher/table.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { expandHome, type HostPaths } from '../host/paths.js';
+import { withAbsolutePaths } from './bencher-table.js';
 import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
+import { expandHome, type HostPaths } from './paths.js';
 import { asMeant } from './typed-text.js';
 import type { ProcessConfig } from './work-tables.js';
 

@@ -1,9 +1,9 @@
 /** The tables of the configuration file: keys, defaults and ranges. docs/reference/configuration.md */
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import { z } from 'zod';
-import { BencherTable } from '../bencher/table.js';
 import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
+import { BencherTable } from './bencher-table.js';
 import { checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
 
 const LogLevel = z.enum(['trace', 'debug', 'info', 'warn', 'error']);

@@ -1,6 +1,6 @@
 /** Which running jobs a stop or a restart waits for before it sends SIGTERM. The others get `stop_sec`. */
-import type { BrokerStatus, HeldJob } from '../status/broker-status.js';
-import { numberOf } from '../status/json-fields.js';
+import type { BrokerStatus, HeldJob } from './broker-status.js';
+import { numberOf } from './json-fields.js';
 
 /** `unrepeatable`: the jobs that would fail for good if they were interrupted. */
 export type Patience = 'all' | 'unrepeatable' | 'none';

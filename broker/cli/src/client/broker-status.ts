@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
-import { type Activity, readActivity } from '../jobs/history.js';
+import { type Activity, readActivity } from './history.js';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
 
 /** A job that occupies an executor, also while it is being cancelled. */

@@ -1,8 +1,8 @@
 /** Tells a waiting user why a job has not started. The broker pushes progress, but not this. */
 import type { BrokerClient } from '@reelhost/sdk';
-import { findEntries } from '../jobs/history.js';
-import { waitText } from '../jobs/waiting.js';
-import type { ProgressLine } from '../run/progress-line.js';
+import type { ProgressLine } from '../terminal/progress-line.js';
+import { findEntries } from './history.js';
+import { waitText } from './waiting.js';
 
 const LOOK_EVERY_MS = 1_000;
 

@@ -11,18 +11,18 @@ import { processMark } from '@reelhost/daemon/processes';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { type HostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type HostPaths, type PathOptions, runningHost } from '../host/paths.js';
-import { HostLog, readHostLog } from '../logs/host-log.js';
-import { LEVELS, readLine } from '../logs/log-line.js';
-import { readBrokerStatus } from '../status/broker-status.js';
-import { fieldsOf, listOf, numberOf, textOf } from '../status/json-fields.js';
-import { describeGate } from '../status/work-gate.js';
-import { readSchedules } from '../tasks/schedule-list.js';
-import { reloadIfChanged } from '../up/requests.js';
-import { isUpAlive, isUpStopping, readUpStatus } from '../up/status-file.js';
-import { LOCAL_HOST } from './local-host-config.js';
+import { readBrokerStatus } from './broker-status.js';
+import { HostLog, readHostLog } from './host-log.js';
+import { fieldsOf, listOf, numberOf, textOf } from './json-fields.js';
+import { LEVELS, readLine } from './log-line.js';
+import { reloadIfChanged } from './requests.js';
+import { readSchedules } from './schedule-list.js';
+import { isUpAlive, isUpStopping, readUpStatus } from './status-file.js';
+import { describeGate } from './work-gate.js';
 
 const START_WITHIN_MS = 60_000;
 const MAX_TRIES = 5;
@@ -75,7 +75,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host runs at ${host.socket}`);
     } else if (starting === undefined) {
       // Here the user sees the whole error.
-      if (existsSync(host.config)) await (await import('../up/local-config.js')).readLocalConfig(host);
+      if (existsSync(host.config)) await (await import('../config/local-config.js')).readLocalConfig(host);
       note('no host runs yet: starting one, it ends by itself when it is idle');
       starting = startHost(host);
     }

@@ -10,7 +10,7 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import type { BriefClient } from '@reelhost/sdk/brief-client';
-import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../status/json-fields.js';
+import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
 import { type Waiting, waitingOf } from './waiting.js';
 
 /** How a job, or one op of it, stands. */

@@ -1,0 +1,11 @@
+/** Shortens the broker's reasons for a wait, for one line of a terminal. */
+
+/** The broker names other jobs by their whole id, which leaves a line no room for the cause. */
+export function withShortIds(message: string): string {
+  return message.replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2');
+}
+
+/** Reasons that differ only in counts and job ids are told once. */
+export function withoutFigures(message: string): string {
+  return message.replace(/\b(?:\d{1,9}|[0-9a-f]{32})\b/g, '');
+}
