@@ -12,6 +12,8 @@ const Bridge = z
   .strictObject({
     enabled: z.boolean().default(true),
     gateway: z.url({ protocol: /^wss?$/, error: 'must be a wss:// address' }).optional(),
+    /** The ReelBolt platform that paired this host. It is not the gateway, and `leave` needs it. */
+    platform_url: z.url({ protocol: /^https?$/, error: 'must be an https:// address' }).optional(),
     insecure_dev: z.boolean().default(false),
     device_id: z.string().min(1).optional(),
     device_key: z.string().min(1).optional(),
