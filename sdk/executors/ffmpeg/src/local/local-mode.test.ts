@@ -60,9 +60,9 @@ it.each([
   expect(await judge(line)).toMatchObject({ rule });
 });
 
-it("the user's protocol whitelist does not replace the executor's", async () => {
+it("the user's protocol whitelist only narrows the executor's", async () => {
   const argv = (await judge('-protocol_whitelist file,http,tcp -i a.ts o.mp4')).rebuild();
-  expect(argv[argv.lastIndexOf('-protocol_whitelist') + 1]).toBe('file,pipe');
+  expect(argv[argv.lastIndexOf('-protocol_whitelist') + 1]).toBe('file');
 });
 
 it('a playlist stays below its folder, and is not followed in a watched folder', async () => {

@@ -21,6 +21,7 @@ import { SessionPaths } from './session-paths.js';
 import { timeUs } from './time.js';
 import { type Denial, denial } from './verdict.js';
 import { columnsFor } from './version.js';
+import { narrowed, PROTOCOL_WHITELIST, type Whitelists, wideningDenial } from './whitelists.js';
 import { checkWords } from './words.js';
 
 /** One argv for one tool in one session. `version` is the version that `ffmpeg -version` prints. */
@@ -156,19 +157,30 @@ function checkInput(file: GivenFile, context: OptionContext): CommandModel['file
     if ('verdict' in checked) return checked;
     options.push(checked);
   }
+  const widening = paths.local === undefined ? wideningDenial(file.options, kind.kind) : undefined;
+  if (widening !== undefined) return widening;
   const more = paths.local === 'typed' && kind.demuxer === undefined ? `,${LOCAL_DEMUXERS}` : '';
   const formats = formatWhitelist(kind.kind, kind.demuxer) + more;
-  const input = { role: 'input', name: file.name, kind: kind.kind, formatWhitelist: formats, options } as const;
+  const lists = (protocolWhitelist: string, formatWhitelist: string): Whitelists =>
+    narrowed({ protocolWhitelist, formatWhitelist }, file.options);
+  const input = {
+    role: 'input',
+    name: file.name,
+    kind: kind.kind,
+    options,
+    ...lists(PROTOCOL_WHITELIST, formats),
+  } as const;
   if (isHls) {
     const problem = hlsProblem(file.name, paths);
     if (problem !== undefined) return denial(problem, file.index, file.name);
-    return { ...input, formatWhitelist: `hls,${formats}`, protocol: 'crypto' };
+    return { ...input, ...lists(`${PROTOCOL_WHITELIST},crypto`, `hls,${formats}`) };
   }
   if (paths.local !== undefined && (kind.kind === 'media' || kind.kind === 'raw')) {
     if (file.name === 'pipe:0') return input;
     if (file.name.startsWith('concat:')) {
       const problem = joinedProblem(file.name, paths);
-      return problem === undefined ? { ...input, protocol: 'concat' } : denial(problem, file.index, file.name);
+      if (problem !== undefined) return denial(problem, file.index, file.name);
+      return { ...input, ...lists(`${PROTOCOL_WHITELIST},concat`, formats) };
     }
   }
   const glob = last(file.options, 'pattern_type')?.value === 'glob';

@@ -9,6 +9,7 @@ import { LOCAL_OPTIONS } from './local-policy.js';
 import { FFMPEG_OPTIONS, FFPROBE_OPTIONS, type OptionRule, REFUSED_OPTIONS } from './option-policy.js';
 import { isSpecifier } from './value-types.js';
 import { type Denial, denial } from './verdict.js';
+import { isWhitelist, WHITELIST_RULE } from './whitelists.js';
 
 /** An option in an argv. `name` has no specifier. The option is at `index`, its value at `index + 1`. */
 export type GivenOption = {
@@ -146,7 +147,7 @@ function readOption(
       index,
       word,
     );
-  const rule = localRule ?? table.get(name);
+  const rule = isWhitelist(name) ? WHITELIST_RULE : (localRule ?? table.get(name));
   const value = argv[index + 1];
   if (rule !== undefined) {
     if (colon >= 0 && !rule.specifier)

@@ -8,7 +8,7 @@ import type { Problem } from './verdict.js';
 
 /** Demuxers for session media. -format_whitelist needs one name of each, also where ffmpeg lists several. */
 export const MEDIA_DEMUXERS: readonly string[] = (
-  'mov matroska mpegts mp3 wav aac flac ogg avi gif image2 png_pipe jpeg_pipe webp_pipe srt ass webvtt ffmetadata ' +
+  'mov matroska mpegts mp3 wav aac flac ogg avi gif image2 png_pipe jpeg_pipe jpegls_pipe webp_pipe srt ass webvtt ffmetadata ' +
   'flv asf mpeg mpegvideo m4v h263 h264 hevc vvc av1 obu ivf vc1 mjpeg dv mxf gxf nut rm w64 aiff au caf ac3 eac3 dts truehd mlp amr amrnb amrwb ape tta wv tak ' +
   'gsm voc apng bmp_pipe tiff_pipe gif_pipe jpegxl_pipe jpegxl_anim webp_anim qoi_pipe ppm_pipe pgm_pipe pbm_pipe pam_pipe exr_pipe dpx_pipe psd_pipe tga_pipe j2k_pipe hdr_pipe ico ' +
   'yuv4mpegpipe dnxhd dirac sup microdvd mpl2 jacosub sami subviewer subviewer1 stl scc lrc xwma wtv loas latm spdif oma qcp sbc aptx aptx_hd live_flv'
@@ -57,8 +57,17 @@ export function inputKind(
   if (format === 'lavfi') return { ok: true, kind: 'lavfi', demuxer: 'lavfi' };
   const problem = demuxerProblem(format);
   if (problem !== undefined) return { ok: false, problem };
-  const demuxer = Object.hasOwn(DEMUXER_ALIASES, format) ? DEMUXER_ALIASES[format] : format;
-  return { ok: true, kind: RAW_DEMUXERS.includes(format) ? 'raw' : 'media', demuxer };
+  return { ok: true, kind: RAW_DEMUXERS.includes(format) ? 'raw' : 'media', demuxer: canonicalDemuxer(format) };
+}
+
+/** The name under which the lists here have a demuxer. */
+export function canonicalDemuxer(name: string): string {
+  return (Object.hasOwn(DEMUXER_ALIASES, name) ? DEMUXER_ALIASES[name] : undefined) ?? name;
+}
+
+/** Whether the demuxer must never be chosen by a file's content. */
+export function isRefusedDemuxer(name: string): boolean {
+  return name === 'concat' || name === 'lavfi' || Object.hasOwn(REFUSED_DEMUXERS, name);
 }
 
 /** Why a demuxer may not be named, or undefined. */

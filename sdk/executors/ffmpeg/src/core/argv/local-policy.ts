@@ -17,9 +17,8 @@ export const LOCAL_OPTIONS: ReadonlyMap<string, OptionRule> = tableFrom(
         'read-file': 'attach',
         'write-file': 'stats_enc_pre stats_enc_post stats_mux_pre',
         'params-with-stats': 'x264-params x264opts x265-params',
-        // The whitelist that the executor adds comes later and wins.
         text:
-          'protocol_whitelist allowed_extensions allowed_segment_extensions extension_picky ' +
+          'allowed_extensions allowed_segment_extensions extension_picky ' +
           'target strftime strftime_mkdir ts_from_file hls_base_url segment_list_entry_prefix utc_timing_url ' +
           'stats_enc_pre_fmt stats_enc_post_fmt stats_mux_pre_fmt dump_separator tune vb vprofile aprofile vlevel',
       },

@@ -1,17 +1,15 @@
 /** The meaning of an accepted argv. The words to run are built from this model alone. */
 import { withUpload } from '../gpu.js';
 import type { InputKind, OutputKind } from './format-policy.js';
+import type { Whitelists } from './whitelists.js';
 
 /** An option in the words to run. */
 export type ModelOption = { words: readonly string[]; name: string };
 
 /** An input: its own options and how it is opened. */
-export type ModelInput = {
+export type ModelInput = Whitelists & {
   name: string;
   kind: InputKind;
-  formatWhitelist: string;
-  /** A protocol that a local job needs besides the whitelisted ones. */
-  protocol?: 'concat' | 'crypto';
   options: readonly ModelOption[];
 };
 
@@ -43,9 +41,6 @@ export type CommandModel = {
  */
 export type RebuildOptions = { progress?: boolean | string; vaapiDevice?: string | undefined };
 
-/** Protocols an input may use (remote specification, "Media session ops and argv validation"). */
-export const PROTOCOL_WHITELIST = 'file,pipe';
-
 /** The words to run, without the program. */
 export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): string[] {
   const words = model.tool === 'ffmpeg' ? ['-nostdin', '-hide_banner'] : ['-hide_banner'];
@@ -64,8 +59,8 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
     const own = file.role === 'output' && vaapiDevice !== undefined ? withUpload(file) : file.options;
     for (const option of own) if (!skipped.has(option.name)) words.push(...option.words);
     if (file.role === 'input') {
-      const protocols = file.protocol === undefined ? PROTOCOL_WHITELIST : `${PROTOCOL_WHITELIST},${file.protocol}`;
-      words.push('-protocol_whitelist', protocols, '-format_whitelist', file.formatWhitelist, '-i', file.name);
+      words.push('-protocol_whitelist', file.protocolWhitelist, '-format_whitelist', file.formatWhitelist);
+      words.push('-i', file.name);
     } else words.push(file.name);
   }
   for (const option of model.trailing ?? []) words.push(...option.words);

@@ -153,6 +153,12 @@ function checkSpecial(
         ],
       };
     }
+    case 'whitelist':
+      // An input gets its lists from whitelists.ts. Before an output, the user's list can only restrict ffmpeg.
+      if (place === 'input') return { name, words: [] };
+      return context.paths.local === undefined
+        ? refused({ rule: 'option.place', message: 'the option belongs to an input; put it before -i' })
+        : { name, words: [word, value] };
     case 'bsf': {
       const problem = bsfProblem(value);
       return problem === undefined ? { name, words: [word, value] } : refused(problem);

@@ -13,6 +13,7 @@ export type SpecialValue =
   | 'graph-script'
   | 'bsf'
   | 'passlog'
+  | 'whitelist'
   | 'read-file'
   | 'write-file'
   | 'params-with-stats';
@@ -136,9 +137,7 @@ export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   hex: 'it prints every packet',
   autorotate: 'it takes a value in some versions and none in others; use -noautorotate',
   autoscale: 'it takes a value in some versions and none in others; use -noautoscale',
-  protocol_whitelist: 'the worker sets it before every input',
   protocol_blacklist: 'the worker decides about protocols',
-  format_whitelist: 'the worker sets it before every input',
   codec_whitelist: 'the worker decides about formats and coders',
   o: 'standard output is the result of ffprobe',
 };

@@ -1,0 +1,65 @@
+/**
+ * Combines the executor's protocol and format whitelists with those of the argv. An input gets only the names that are
+ * on both, so an argv can narrow the executor's lists and never widen them.
+ */
+import type { GivenOption } from './command-line.js';
+import { canonicalDemuxer, type InputKind, isRefusedDemuxer } from './format-policy.js';
+import type { OptionRule } from './option-policy.js';
+import { type Denial, denial, type Problem } from './verdict.js';
+
+/** The values of -protocol_whitelist and -format_whitelist for one input. */
+export type Whitelists = { protocolWhitelist: string; formatWhitelist: string };
+
+/** Protocols an input may use (remote specification, "Media session ops and argv validation"). */
+export const PROTOCOL_WHITELIST = 'file,pipe';
+
+/** The rule of both options. They are options of libavformat, so the tables of the command line lack them. */
+export const WHITELIST_RULE: OptionRule = { arity: 1, value: 'whitelist', global: false, specifier: false };
+
+/** Engines list `concat` for the concat demuxer, which does not use the protocol of that name. It is dropped. */
+const NAMEABLE_PROTOCOLS: ReadonlySet<string> = new Set(['file', 'pipe', 'concat']);
+
+/** Matches no protocol or format. ffmpeg then fails as it would with the argv's own list. */
+const NOTHING = 'none';
+
+/** Whether this is the name of one of the two options. */
+export function isWhitelist(name: string): boolean {
+  return name === 'protocol_whitelist' || name === 'format_whitelist';
+}
+
+/** Refuses a list that asks for the network, or for a format that opens other files. For a gateway's job. */
+export function wideningDenial(options: readonly GivenOption[], kind: InputKind): Denial | undefined {
+  for (const { name, value = '', index } of options) {
+    if (!isWhitelist(name)) continue;
+    const isRefused = (one: string): boolean =>
+      name === 'protocol_whitelist' ? !NAMEABLE_PROTOCOLS.has(one) : one !== kind && isRefusedDemuxer(one);
+    const refused = value.split(',').find(isRefused);
+    if (refused !== undefined) return denial(widens(name, refused), index + 1, value);
+  }
+  return undefined;
+}
+
+function widens(option: string, entry: string): Problem {
+  return {
+    rule: 'option.whitelist',
+    message: `-${option} may only narrow the executor's list, which lacks "${entry.slice(0, 40)}"; remove that name`,
+  };
+}
+
+/** The lists to run with. As in ffmpeg, the last option of each name counts. */
+export function narrowed(own: Whitelists, options: readonly GivenOption[]): Whitelists {
+  const given = (name: string): string | undefined => options.findLast((option) => option.name === name)?.value;
+  // Since 6.0 ffmpeg reads "-" with the protocol `fd`. A local job reads it with `pipe`.
+  const protocols = given('protocol_whitelist')?.replace(/\bfd\b/, 'pipe');
+  return {
+    protocolWhitelist: intersection(own.protocolWhitelist, protocols, (name) => name),
+    formatWhitelist: intersection(own.formatWhitelist, given('format_whitelist'), canonicalDemuxer),
+  };
+}
+
+/** Keeps the order and spelling of `given`, because ffmpeg quotes the list in its log. */
+function intersection(own: string, given: string | undefined, canonical: (name: string) => string): string {
+  if (given === undefined) return own;
+  const allowed = new Set(own.split(','));
+  return [...new Set(given.split(','))].filter((name) => allowed.has(canonical(name))).join(',') || NOTHING;
+}
