@@ -100,10 +100,16 @@ export class MediaSession extends TransferSession {
     return runPreset(runner, { ...options, preset, input, output });
   }
 
-  /** Looks at a file of the session. @throws ProgramFailed if it is no media */
-  async ffprobe(path: string, options: RunOptions = {}): Promise<Probe> {
+  /**
+   * Looks at a file of the session. `inputOptions` stand before it, such as `-format_whitelist mov`.
+   * @throws ProgramFailed if it is no media
+   */
+  async ffprobe(
+    path: string,
+    options: RunOptions & { readonly inputOptions?: readonly string[] } = {},
+  ): Promise<Probe> {
     const label = options.label ?? `probe ${path}`;
-    const argv = ['-v', 'error', '-of', 'json', '-show_format', '-show_streams', path];
+    const argv = ['-v', 'error', '-of', 'json', '-show_format', '-show_streams', ...(options.inputOptions ?? []), path];
     const step = this.#program('ffprobe', label, argv, options);
     const result = await this.run(step);
     this.#done.push({ step, result });
