@@ -9,7 +9,7 @@
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
 
-/** Where a job may run. Jobs never change their target. */
+/** Where a job may run. Only the engine moves a job to another target, and only while it is queued. */
 export type Target = 'CloudPool' | 'OrgRunner';
 
 /** The peer, after its hello was verified. */

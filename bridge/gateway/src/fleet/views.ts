@@ -25,6 +25,7 @@ export function quarantineView(quarantine: Quarantine | undefined): Quarantine<s
 export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   const held = runners.ofJob(job.id)?.held;
   const requires = parsed(job.requires) as object;
+  const error = parsed(job.failure) as { readonly class: string } | null;
   return {
     id: job.id,
     name: job.name ?? null,
@@ -54,9 +55,14 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
     startedAt: time(job.startedAt),
     finishedAt: time(job.finishedAt),
     cancel: job.cancelReason === null ? null : { reason: job.cancelReason, why: job.cancelWhy },
-    error: parsed(job.failure),
+    error,
     progress: parsed(held?.progress ?? job.progress),
     claims: { result: parsed(job.result), metrics: parsed(job.metrics) },
+    // ReelBolt's engine reads these names. Never add `result`: it cannot parse a job that has an object there.
+    jobId: job.id,
+    status: job.state,
+    errorClass: error?.class ?? null,
+    sessionLost: job.state === 'Expired',
   };
 }
 
@@ -86,6 +92,14 @@ export interface RunnerView {
   readonly jobs: readonly JobNow[];
 }
 
+/** The fields of a runner that ReelBolt's engine reads at the top level. */
+interface RunnerPresence extends Pick<Capabilities, 'container' | 'agentVersion'> {
+  readonly name: string;
+  readonly running: number;
+  /** Empty while the gateway gives it no job. That engine would otherwise choose it and wait in vain. */
+  readonly jobTypes: readonly string[];
+}
+
 function jobNow({ hold, sessionId, progress, answered }: Held, ops: Ops): JobNow {
   const running = sessionId === undefined ? undefined : ops.running(sessionId);
   const latest = parsed(progress) as (JobNow['progress'] & { opId?: string }) | null;
@@ -108,7 +122,7 @@ export function runnersView(
   { runners, ops }: { readonly runners: Runners; readonly ops: Ops },
   org: string | undefined,
   caps: readonly string[],
-): RunnerView[] {
+): (RunnerView & RunnerPresence)[] {
   return runners.all.flatMap((connection) => {
     const { welcomed, freeSlots, isDraining, isPaused, held } = connection;
     if (welcomed === undefined) return [];
@@ -118,12 +132,15 @@ export function runnersView(
       unmet({ jobType, requires: {}, maxOutputBytes: 0 }, capabilities) !== undefined;
     if (caps.some(lacks)) return [];
     const { runnerId, kind, orgId } = identity;
-    const { slots } = capabilities;
+    const { slots, container, agentVersion } = capabilities;
+    const quarantined = connection.slotLimit === 0;
+    const jobTypes = isPaused || quarantined || welcomed.isOutdated ? [] : capabilities.jobTypes;
     const jobs = [...held.values()].map((one) => jobNow(one, ops));
     return [
       {
         ...{ runnerId, kind, orgId, slots, freeSlots, draining: isDraining, paused: isPaused },
-        ...{ quarantined: connection.slotLimit === 0, connectedAt: time(since), capabilities, jobs },
+        ...{ quarantined, connectedAt: time(since), capabilities, jobs },
+        ...{ name: runnerId, running: jobs.length, jobTypes, container, agentVersion },
       },
     ];
   });

@@ -5,13 +5,14 @@
 import { randomUUID } from 'node:crypto';
 import { isJsonObject, RawJson } from '@reelhost/reelbolt-protocol';
 import { MOST_ROWS, type Question, USUAL_ROWS, viewOf } from '../core/fleet.js';
+import type { Target } from '../core/routing.js';
 import { isTerminal } from '../core/transitions.js';
 import type { FailedOps } from '../fleet/failed-ops.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import { jobView, runnersView, scalingView } from '../fleet/views.js';
 import type { Assigner } from '../jobs/assigner.js';
-import { jobRequestOf, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
+import { jobRequestOf, laneAt, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
 import type { JobWatch } from '../jobs/job-watch.js';
 import type { JobsInHand } from '../jobs/jobs-in-hand.js';
 import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
@@ -80,13 +81,23 @@ async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer
   const { store, assigner, limits, clock, runners, log } = parts;
   const wanted = jobRequestOf(request, limits, clock.now());
   await store.queue.addLane(wanted.lane);
-  const { job, created } = await store.jobs.create(wanted.job);
-  if (created) {
-    log('info', 'job.created', { jobId: job.id });
+  const { job: stored, created } = await store.jobs.create(wanted.job);
+  const isMoved = stored.state === 'Queued' && stored.target !== wanted.job.target;
+  const job = isMoved ? await retarget(parts, stored, wanted.job.target) : stored;
+  if (created || isMoved) {
+    log('info', created ? 'job.created' : 'job.retargeted', { jobId: job.id });
     assigner.waits(job.lane);
     void assigner.assign();
-  } else if (job.abandonAfterSec != null) await store.jobs.keepAlive([job.id], clock.now());
-  return json(created ? 201 : 200, jobView(job, runners));
+  }
+  if (!created && job.abandonAfterSec != null) await store.jobs.keepAlive([job.id], clock.now());
+  return json(created ? 201 : 200, Object.assign(jobView(job, runners), { created }));
+}
+
+/** The key of a job does not name its target, so an engine that has changed its mind repeats the request. */
+async function retarget({ store }: ApiParts, job: Job, target: Target): Promise<Job> {
+  const lane = laneAt(target, job);
+  await store.queue.addLane(lane);
+  return await store.jobs.retarget(job.id, lane);
 }
 
 /** Parses `30s`, `500ms`, or seconds. Undefined means no wait. */
@@ -102,13 +113,14 @@ async function read(parts: ApiParts, jobId: string, { query, signal }: HttpReque
   const goal = query.get('until') ?? 'finished';
   if (goal !== 'started' && goal !== 'finished')
     throw new HttpError(400, 'bad_request', 'until must be started or finished');
-  const until = clock.now() + waitMsOf(query.get('wait'));
+  const waitMs = waitMsOf(query.get('wait'));
+  const until = clock.now() + waitMs;
   for (;;) {
     // Listen first: the job may end between the look and the wait.
     const change = clock.now() < until ? watch.change(jobId, until, goal === 'started') : undefined;
     const job = known(await store.jobs.readDetailed(jobId));
     const isReached = isTerminal(job.state) || (goal === 'started' && job.state === 'Running');
-    if (change === undefined || isReached) return await jobDetail(parts, job);
+    if (change === undefined || isReached) return await jobDetail(parts, job, waitMs > 0 && !isReached);
     await change;
     if (clock.isStopped) throw new HttpError(503, 'gateway_stopping', 'the gateway is going away');
     if (signal.aborted) return json(200, {});
@@ -173,7 +185,12 @@ function runners(parts: ApiParts, query: URLSearchParams): HttpAnswer {
   const caps = (query.get('caps') ?? '').split(',').filter((cap) => cap !== '');
   const org = query.get('org') ?? '';
   const found = runnersView(parts, org === '' ? undefined : org, caps);
-  return json(200, { gatewayInstance: parts.store.instance, runners: found, failedOps: parts.failedOps.latest });
+  return json(200, {
+    gatewayInstance: parts.store.instance,
+    online: found.length,
+    runners: found,
+    failedOps: parts.failedOps.latest,
+  });
 }
 
 async function scaling({ store, runners, limits }: ApiParts): Promise<HttpAnswer> {
@@ -181,9 +198,9 @@ async function scaling({ store, runners, limits }: ApiParts): Promise<HttpAnswer
 }
 
 async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): Promise<HttpAnswer> {
-  const { opId = randomUUID(), op, args = {}, timeoutSec } = request.body ?? {};
-  const isDuration = timeoutSec === undefined || (Number.isSafeInteger(timeoutSec) && Number(timeoutSec) >= 1);
-  if (!isDuration) throw new HttpError(400, 'bad_request', 'timeoutSec must be a whole number of 1 or more');
+  const { opId = randomUUID(), op, args = {}, timeoutSec = 0 } = request.body ?? {};
+  const isDuration = Number.isSafeInteger(timeoutSec) && Number(timeoutSec) >= 0;
+  if (!isDuration) throw new HttpError(400, 'bad_request', "timeoutSec must be a whole number; 0 means the job's own");
   if (typeof opId !== 'string' || UNSTORABLE.test(opId) || typeof op !== 'string' || !isJsonObject(args)) {
     throw new HttpError(400, 'bad_request', 'op and opId must be texts, and args an object');
   }
@@ -195,7 +212,7 @@ async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): 
     opId,
     op,
     args: raw,
-    timeoutSec: timeoutSec === undefined ? undefined : Number(timeoutSec),
+    timeoutSec: timeoutSec === 0 ? undefined : Number(timeoutSec),
     signal: request.signal,
   };
   const outcome = await runWhereItIs(parts, ask, request);

@@ -102,7 +102,7 @@ async function waitingOf(
 }
 
 /** The answer to `GET /jobs/{id}`. */
-export async function jobDetail(parts: JobsParts, job: DetailedJob): Promise<HttpAnswer> {
+export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = false): Promise<HttpAnswer> {
   const nameOf = (key: string | null): string | null =>
     key === null ? null : ((key === job.runnerKey ? job.runnerName : null) ?? runnerIdOf(key));
   const stored = job.failureCount === 0 ? [] : await parts.store.failures.ofJob(job.id);
@@ -118,7 +118,7 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob): Promise<Htt
       log,
     }),
   );
-  const details = { runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job) };
+  const details = { runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job), timedOut };
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 

@@ -111,6 +111,7 @@ export class Assigner {
     if (shares.length === 0) return full.size > before;
     const wanted = shares.map(({ job, taker }) => ({
       jobId: job.id,
+      lane: job.lane,
       runnerKey: taker.identity.key,
       link: taker.link,
       sessionId: randomUUID(),

@@ -33,6 +33,7 @@ export { UNSTORABLE };
 
 const MAX_AVOIDED = 32;
 const MAX_ABANDON_SEC = 86_400;
+const MAX_FFMPEG_MAJOR = 999;
 const SMALL_SPEC = 100_000;
 /** As long as the longest token: its claims hold an organisation of 256 characters. */
 const LONGEST_TOKEN = 'x'.repeat(2_048);
@@ -48,7 +49,7 @@ export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: n
   const executionId = textOf(body, 'executionId');
   const stepId = body['stepId'] === undefined ? '' : textOf(body, 'stepId');
   const iteration = wholeOf(body, 'iteration', 0, Number.MAX_SAFE_INTEGER);
-  const purpose = textOf(body, 'purpose');
+  const purpose = body['purpose'] === '' ? '' : textOf(body, 'purpose');
   const jobType = textOf(body, 'jobType');
   const idempotencyKey = idempotencyKeyOf(executionId, stepId, iteration, purpose);
   if (body['idempotencyKey'] !== undefined && body['idempotencyKey'] !== idempotencyKey) {
@@ -107,7 +108,8 @@ export function demandOf(
   target: Target,
 ): { lane: Lane; requires: JsonObject; maxOutputBytes: number } {
   const jobType = textOf(body, 'jobType');
-  const requires = objectOf(body, 'requires');
+  const pins = objectOf(body, 'requiredCaps');
+  const requires = { ...requirementsOfPins(pins), ...objectOf(body, 'requires') };
   const flaw = malformedRequirement(requires);
   if (flaw !== undefined) throw bad(flaw);
   const avoided = body['avoidRunners'] == null ? [] : textsOf(body, 'avoidRunners', MAX_AVOIDED);
@@ -115,8 +117,26 @@ export function demandOf(
   return {
     lane: laneOf(target, textOf(body, 'orgId'), jobType, requires, avoided),
     requires,
-    maxOutputBytes: wholeOf(objectOf(body, 'limits'), 'maxOutputBytes', cap, Number.MAX_SAFE_INTEGER),
+    maxOutputBytes: Math.max(
+      wholeOf(objectOf(body, 'limits'), 'maxOutputBytes', cap, Number.MAX_SAFE_INTEGER),
+      wholeOf(pins, 'minOutputBytes', 0, Number.MAX_SAFE_INTEGER),
+    ),
   };
+}
+
+/** ReelBolt's engine states its requirements as `requiredCaps`, where 0 and an empty text require nothing. */
+function requirementsOfPins(pins: JsonObject): JsonObject {
+  const texts = ['container', 'runtimeImageDigest', 'fontsetVersion'].filter((name) => (pins[name] ?? '') !== '');
+  const major = wholeOf(pins, 'ffmpegMajor', 0, MAX_FFMPEG_MAJOR);
+  return {
+    ...Object.fromEntries(texts.map((name) => [name, textOf(pins, name)])),
+    ...(major === 0 ? {} : { ffmpegVersion: `>=${major}` }),
+  };
+}
+
+/** The lane of a stored job at another target. */
+export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners }: NewJob): Lane {
+  return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
 }
 
 function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {

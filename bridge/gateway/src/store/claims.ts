@@ -14,6 +14,8 @@ export interface Share {
   readonly runnerKey: string;
   readonly link: number;
   readonly sessionId: string;
+  /** The lane that fitted the runner. A job that has left it since is not claimed. */
+  readonly lane?: string;
 }
 
 /** The times of a claim. */
@@ -136,7 +138,8 @@ export class Queue {
         `WITH free AS MATERIALIZED (
            SELECT j.id AS job, j.target AS place, j.org_id AS org, j.priority AS rank, j.seq AS age,
              value->>'runnerKey' AS runner, CAST(value->>'link' AS BIGINT) AS number, value->>'sessionId' AS session
-           FROM runner_jobs j JOIN ${rows(':shares')} ON j.id = value->>'jobId' WHERE j.state = 'Queued' ${skipLocked}),
+           FROM runner_jobs j JOIN ${rows(':shares')} ON j.id = value->>'jobId'
+           WHERE j.state = 'Queued' AND j.lane = coalesce(value->>'lane', j.lane) ${skipLocked}),
          counted AS (SELECT free.*, row_number() OVER (PARTITION BY place, org ORDER BY rank DESC, age) AS place_in_org
            FROM free),
          room AS MATERIALIZED (SELECT id, coalesce(pool_slots, :slots) - (SELECT count(*) FROM runner_jobs

@@ -2,6 +2,7 @@
  * Jobs in the database: created, read, settled, cancelled, ended. Each method is one transaction. A message about a held
  * job changes it only under the guard; no result means that the sender does not hold it any more.
  */
+import type { Lane } from '../core/routing.js';
 import type { JobEvent } from '../core/transitions.js';
 import type { Database, Row, Statement, Value } from './database.js';
 import { type NewFailure, reportedFailure } from './failures.js';
@@ -127,6 +128,18 @@ export class JobTable {
     const key = job.idempotencyKey;
     const [known] = await this.database.run(['SELECT * FROM runner_jobs WHERE idempotency_key = :key', { key }]);
     return { job: fromRow(known?.[0] as Row), created: false };
+  }
+
+  /** Moves a job to the target of this lane, if it is still queued. Returns the job as it is then. */
+  async retarget(id: string, { id: lane, target }: Lane): Promise<Job> {
+    const [, rows] = await this.database.run(
+      [
+        `UPDATE runner_jobs SET lane = :lane, target = :target WHERE id = :id AND state = 'Queued'`,
+        { id, lane, target },
+      ],
+      ['SELECT * FROM runner_jobs WHERE id = :id', { id }],
+    );
+    return fromRow(rows?.[0] as Row);
   }
 
   async read(id: string): Promise<Job | undefined> {

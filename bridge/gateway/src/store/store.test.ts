@@ -160,6 +160,18 @@ describe.each(databases)('%s', (name, prepare) => {
     ]);
   });
 
+  its('a job that moves to another target escapes a claim for its old lane, and a claimed job stays', async () => {
+    const store = await gateway();
+    const other = { ...lane, id: 'other-lane', target: 'OrgRunner' } as const;
+    await store.queue.addLane(other);
+    const { job } = await store.jobs.create(newJob());
+    expect(await store.jobs.retarget(job.id, other)).toMatchObject({ target: 'OrgRunner', lane: other.id });
+    const share = { jobId: job.id, runnerKey: 'pool:w', link: 1, sessionId: 's' };
+    expect(await store.queue.claim([{ ...share, lane: lane.id }], LEASE)).toEqual([]);
+    expect(await store.queue.claim([{ ...share, lane: other.id }], LEASE)).toHaveLength(1);
+    expect(await store.jobs.retarget(job.id, lane)).toMatchObject({ state: 'Assigned', target: 'OrgRunner' });
+  });
+
   its('no job is claimed twice, and no organisation gets more than its slots, by many claims at once', async () => {
     const stores = await gateways(4, 5);
     const [store] = stores as [Store];

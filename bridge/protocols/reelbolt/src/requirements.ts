@@ -9,6 +9,8 @@ export interface Requirements {
   readonly runtimeImageDigest?: string | null;
   /** The oldest acceptable version. */
   readonly fontsetVersion?: string | null;
+  /** The container engine, such as `docker`. */
+  readonly container?: string;
   readonly os?: string;
   readonly arch?: string;
   /** A prefix (`9`, `5.1`), a range (`>=5.1 <7`), or the exact name of a build. */
@@ -26,6 +28,7 @@ type Fields = { readonly [Key in Name]?: unknown };
 const KINDS: Readonly<Record<Name, 'equal' | 'minimum' | 'range' | 'list'>> = {
   runtimeImageDigest: 'equal',
   fontsetVersion: 'minimum',
+  container: 'equal',
   os: 'equal',
   arch: 'equal',
   ffmpegVersion: 'range',
