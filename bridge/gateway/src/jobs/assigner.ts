@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import type { Context } from '../context.js';
 import { fitsLane, type Lane, shareOut, type Taker } from '../core/routing.js';
-import type { Connection } from '../runners/connection.js';
+import type { Connection, Held } from '../runners/connection.js';
 import type { Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
@@ -29,7 +29,10 @@ interface Free extends Taker {
 interface AssignerParts extends Context {
   readonly runners: Runners;
   readonly availability: Availability;
-  readonly jobsInHand: { offer(connection: Connection, job: Offered, link: number): void };
+  readonly jobsInHand: {
+    tokenFor?(job: Offered): Promise<Held['token']>;
+    offer(connection: Connection, job: Offered, link: number, token?: Held['token']): void;
+  };
 }
 
 export class Assigner {
@@ -82,7 +85,7 @@ export class Assigner {
 
   /** One claim. Returns whether another one may bring more. It notes in `full` who has all its pool slots. */
   async #claim(full: Set<string>): Promise<boolean> {
-    const { store, clock, limits, availability } = this.parts;
+    const { store, clock, limits, availability, jobsInHand } = this.parts;
     if (availability.isAway) return false;
     const lanes = [...this.#waiting]
       .flatMap((id) => store.queue.lanes.get(id) ?? [])
@@ -121,11 +124,14 @@ export class Assigner {
       if (shares.length > 1) this.#notBefore = performance.now() + TOGETHER_MS;
       const now = clock.now();
       const times = { now, leaseEndsAt: now + limits.leaseMs, answerBy: now + limits.acceptWithinMs };
-      const claimed = new Map((await store.queue.claim(wanted, times)).map((job) => [job.id, job]));
+      const signing = (await store.queue.claim(wanted, times)).map(
+        async (job) => [job.id, { job, token: await jobsInHand.tokenFor?.(job) }] as const,
+      );
+      const claimed = new Map(await Promise.all(signing));
       for (const { job, taker } of shares) {
         const mine = claimed.get(job.id);
         if (mine === undefined) continue;
-        this.parts.jobsInHand.offer(taker.connection, mine, taker.link);
+        jobsInHand.offer(taker.connection, mine.job, taker.link, mine.token);
         // The next job goes to somebody who has waited longer.
         if (this.parts.runners.free.delete(taker.connection)) this.parts.runners.free.add(taker.connection);
       }

@@ -3,7 +3,7 @@
  * the next claim. The database has decided before; this file tells everybody concerned.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
-import type { JobTokens } from '../auth/tokens.js';
+import type { JobTokens, TokenClaims } from '../auth/tokens.js';
 import type { Context } from '../context.js';
 import { isTerminal } from '../core/transitions.js';
 import type { Health } from '../fleet/health.js';
@@ -20,6 +20,8 @@ import type { Ops } from './ops.js';
 
 /** The token may outlive the job's timeout by this much (Job token). */
 const TOKEN_SPARE_SEC = 300;
+
+type OfferToken = NonNullable<Held['token']>;
 
 interface JobsInHandParts extends Context {
   readonly runners: Runners;
@@ -38,21 +40,36 @@ export class JobsInHand {
 
   constructor(private readonly parts: JobsInHandParts) {}
 
+  /** Signs the token for the offer of a claimed job. */
+  async tokenFor(job: Offered): Promise<OfferToken> {
+    const claims = this.#claimsOf(job);
+    return { text: await this.parts.tokens.sign(claims), endsAt: claims.exp * 1000 };
+  }
+
+  #claimsOf({ id: jobId, sessionId, leaseEpoch: epoch, orgId, timeoutSec }: Offered): TokenClaims {
+    const exp = Math.floor(this.parts.clock.now() / 1000) + timeoutSec + TOKEN_SPARE_SEC;
+    return { jobId, ...(sessionId === null ? {} : { sessionId }), epoch, orgId, exp };
+  }
+
+  /** For released callers of {@link offer}, which pass no token. */
+  #blockingTokenFor(job: Offered): OfferToken {
+    const claims = this.#claimsOf(job);
+    return { text: this.parts.tokens.mint(claims), endsAt: claims.exp * 1000 };
+  }
+
   /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when its time is over. */
-  offer(connection: Connection, job: Offered, link: number): void {
-    const { clock, runners, tokens, tally, log } = this.parts;
-    const { id: jobId, leaseEpoch: epoch, orgId, timeoutSec } = job;
+  offer(connection: Connection, job: Offered, link: number, token: OfferToken = this.#blockingTokenFor(job)): void {
+    const { clock, runners, tally, log } = this.parts;
+    const { id: jobId, leaseEpoch: epoch, timeoutSec } = job;
     const sessionId = job.sessionId ?? undefined;
     if (sessionId === undefined && job.isOneShot === 0) {
       log('warn', 'job.without_session', { jobId, executionId: job.executionId, why: 'its execution has an open one' });
     }
-    const exp = Math.floor(clock.now() / 1000) + timeoutSec + TOKEN_SPARE_SEC;
-    const jobToken = tokens.mint({ jobId, ...(sessionId === undefined ? {} : { sessionId }), epoch, orgId, exp });
     const held: Held = {
       hold: { jobId, epoch, link },
       sessionId,
       timeoutSec,
-      token: { text: jobToken, endsAt: exp * 1000 },
+      token,
       state: 'offered',
       leaseEndsAt: job.leaseExpiresAt ?? clock.now(),
       isCancelled: false,
@@ -61,7 +78,7 @@ export class JobsInHand {
     runners.take(connection, held);
     tally.claims += 1;
     connection.declaredFreeSlots -= 1;
-    connection.send(assignOf(job, jobToken));
+    connection.send(assignOf(job, token.text));
     this.#offers.push({ held, answerBy: job.answerBy ?? clock.now() });
     if (this.#offers.length === 1) this.#awaitFirst();
   }

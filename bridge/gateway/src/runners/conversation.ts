@@ -205,7 +205,7 @@ export class Conversation {
     const isHeld = held !== undefined && held.hold.epoch === payload.leaseEpoch && held.leaseEndsAt > now;
     const own = isHeld ? held.token : undefined;
     const isOwn = own !== undefined && own.endsAt > now && tokens.isSame(payload.jobToken, own.text);
-    const flaw = isOwn ? undefined : tokens.flaw(payload.jobToken, { jobId, epoch: payload.leaseEpoch, now });
+    const flaw = isOwn ? undefined : await tokens.verify(payload.jobToken, { jobId, epoch: payload.leaseEpoch, now });
     if (flaw !== undefined || !isHeld || !(await this.#obey(connection, held, message))) {
       await this.#fence(connection, message, flaw);
     }
