@@ -4,6 +4,7 @@
  * up the nonces of others. The log gets the exact reason; the peer gets only the close code.
  */
 import { createPublicKey, verify } from 'node:crypto';
+import { Point } from '@noble/ed25519';
 import { type Auth, CLOSE_CODES, HELLO_SKEW_SEC, helloSignatureText } from '@reelhost/reelbolt-protocol';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { LinkTable } from '../store/links.js';
@@ -70,7 +71,10 @@ async function checkDevice(auth: Auth & { kind: 'device' }, links: LinkTable, di
 /** Checks an Ed25519 signature. `publicKey` as {@link publicKeyOf} returns it, `sig` in base64url. */
 export function isSigned(text: string, sig: string, publicKey: string): boolean {
   try {
-    const key = Buffer.concat([SPKI_HEAD, Buffer.from(publicKey, 'base64url')]);
+    const raw = Buffer.from(publicKey, 'base64url');
+    // An earlier release may have stored such a key.
+    if (!isSoundKey(raw)) return false;
+    const key = Buffer.concat([SPKI_HEAD, raw]);
     const spki = createPublicKey({ key, format: 'der', type: 'spki' });
     return verify(null, Buffer.from(text), spki, Buffer.from(sig, 'base64url'));
   } catch {
@@ -92,5 +96,16 @@ export function publicKeyOf(text: string): string {
       'publicKey must be an Ed25519 key: 32 bytes as base64url, or a PEM "PUBLIC KEY" as printed by `reelhost device init`',
     );
   }
+  if (!isSoundKey(raw))
+    throw new Error('publicKey is not a usable Ed25519 key; create one with `reelhost device init`');
   return raw.toString('base64url');
+}
+
+/** node:crypto accepts keys of small order, for which one fixed signature verifies any text. */
+function isSoundKey(raw: Uint8Array): boolean {
+  try {
+    return !Point.fromBytes(raw).isSmallOrder();
+  } catch {
+    return false;
+  }
 }

@@ -152,6 +152,7 @@ describe('a stranger', () => {
   test.each([
     ['a key that is not his', { publicKey: newKey().export({ format: 'jwk' }).x }, 400, 'wrong_signature'],
     ['a signature for another code', { code: 'AAAA-2222' }, 400, 'wrong_signature'],
+    ['the identity as key', { publicKey: `AQ${'A'.repeat(41)}`, sig: `AQ${'A'.repeat(84)}` }, 400, 'bad_request'],
     ['no key', { publicKey: 'x' }, 400, 'bad_request'],
     ['an old request', { ts: '2020-01-01T00:00:00Z' }, 400, 'clock_skew'],
     ['a name that no database keeps', { name: 'a\0b' }, 400, 'bad_request'],
