@@ -6,7 +6,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test, vi } from 'vitest';
-import { bucketOptions, openBucket } from './bucket.js';
+import { BucketMisconfigured, bucketOptions, openBucket } from './bucket.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' };
 const scope = new Scope();
@@ -80,6 +80,33 @@ test("a final error has the store's words, and a missing bucket is not a missing
   const bucket = openBucket(bucketOptions(url, KEYS));
   await expect(bucket.list('')).rejects.toThrow("403 AccessDenied to GET: it's so");
   await expect(bucket.remove(['a'])).rejects.toThrow('create the bucket');
+});
+
+test.each([
+  [403, 'AccessDenied'],
+  [401, 'Unauthorized'],
+  [403, undefined],
+])('%i %s is a fault of the configuration', async (status, code) => {
+  const { url } = await store([status, code]);
+  const error = await openBucket(bucketOptions(url, KEYS))
+    .list('')
+    .catch((cause) => cause);
+  expect(error).toBeInstanceOf(BucketMisconfigured);
+  expect(error.message).toContain('AWS_ACCESS_KEY_ID');
+});
+
+test('a key is sent as SigV4 signs it: only unreserved characters stay unescaped', async () => {
+  const { url, server } = await store([200], [204]);
+  const sent: unknown[] = [];
+  server.on('request', (request) => sent.push([request.url, request.headers['x-amz-copy-source']]));
+  const bucket = openBucket(bucketOptions(url, KEYS));
+  const [key, path] = ["a/it's (1)!*~-_.mp4", '/videos/a/it%27s%20%281%29%21%2A~-_.mp4'];
+  expect(new URL(await bucket.presign({ method: 'GET', key })).pathname).toBe(path);
+  await bucket.move(key, `${key}2`);
+  expect(sent).toEqual([
+    [`${path}2`, path],
+    [path, undefined],
+  ]);
 });
 
 test('a silent store times out, also after a garbage collection', async () => {

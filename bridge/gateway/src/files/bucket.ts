@@ -26,6 +26,9 @@ const FIX_BY_CODE = new Map([
   ['InvalidToken', 'check AWS_SESSION_TOKEN'],
   ['ExpiredToken', 'renew the credentials; with --bucket-credentials-file that needs no restart'],
 ]);
+/** Garage and R2 have codes of their own for a wrong key. */
+const FIX_OF_DENIAL =
+  'check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read and write the bucket';
 
 /** The store refuses the bucket's name, region or credentials. */
 export class BucketMisconfigured extends FileError {}
@@ -40,7 +43,7 @@ interface Reply {
 function refusal(method: string, { status, text, code }: Reply): FileError {
   const message = plain(/<Message>([^<]*)</.exec(text)?.[1] ?? '').slice(0, MAX_MESSAGE_CHARS);
   const said = `the object store answered ${status} ${code} to ${method}${message === '' ? '' : `: ${message}`}`;
-  const fix = FIX_BY_CODE.get(code);
+  const fix = FIX_BY_CODE.get(code) ?? (status === 401 || status === 403 ? FIX_OF_DENIAL : undefined);
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
   return new FileError('store_failed', said);

@@ -107,7 +107,8 @@ function isKey(key: string): boolean {
   return key.split('/').every((segment) => !/^\.{0,2}$/.test(segment));
 }
 
-/** The path of a key in a URL. */
+/** The path of a key in a URL, escaped as SigV4 signs it. Garage checks the signature against the path as sent. */
 export function keyPath(key: string): string {
-  return key.split('/').map(encodeURIComponent).join('/');
+  const escaped = key.split('/').map(encodeURIComponent).join('/');
+  return escaped.replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 }

@@ -8,6 +8,11 @@ describe('the judgement of an answer', () => {
     [301, '', { kind: 'refused', retryable: false, detail: 'redirect' }],
     [400, '<Code>ExpiredRequest</Code>', { kind: 'refused', retryable: true, detail: 'url_expired' }],
     [400, '<Code>MalformedXML</Code>', { kind: 'refused', retryable: false }],
+    [
+      400,
+      '<Message>Bad request: Date is too old</Message>',
+      { kind: 'refused', retryable: true, detail: 'url_expired' },
+    ],
     [403, 'Request has expired', { kind: 'refused', retryable: true, detail: 'url_expired' }],
     [403, 'SignatureDoesNotMatch', { kind: 'refused', retryable: true }],
     [404, '', { kind: 'refused', retryable: false, detail: 'not_found' }],

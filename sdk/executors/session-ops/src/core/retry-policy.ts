@@ -33,7 +33,8 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
       detail: 'redirect',
     };
   }
-  const expired = /ExpiredRequest|ExpiredToken|AccessDenied[\s\S]*expired|[Rr]equest has expired|expired/.test(body);
+  const expired =
+    /ExpiredRequest|ExpiredToken|AccessDenied[\s\S]*expired|[Rr]equest has expired|expired|Date is too old/.test(body);
   if (status === 403) {
     return expired
       ? { kind: 'refused', reason: 'the URL has expired (403)', retryable: true, detail: 'url_expired' }
