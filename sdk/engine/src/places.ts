@@ -2,14 +2,16 @@
  * Where files come from and where they go: a path, a stream or an object of the store. A path gets the whole new file or
  * keeps its old one.
  */
+
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, mkdtemp, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
+import { flushFolder, makeFolder } from './folders.js';
 import { type Content, type Digest, download, type Moved, upload } from './transfer.js';
 
 /** A file of this computer, bytes, a stream, or an object of the store. */
@@ -117,11 +119,12 @@ async function fileAt(path: string): Promise<Content> {
 async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
   const partial = `${path}.${randomUUID().slice(0, 8)}.partial`;
   // Hours of work must not end with a missing folder.
-  await mkdir(dirname(path), { recursive: true });
+  await makeFolder(dirname(path));
   try {
     const file = await open(partial, 'wx');
     await pipeline(bytes, file.createWriteStream({ flush: true }));
     await rename(partial, path);
+    // The store's copy is removed next.
     await flushFolder(dirname(path));
   } finally {
     await rm(partial, { force: true });
@@ -133,16 +136,5 @@ export async function removePartial(path: string): Promise<void> {
   for (const name of await readdir(dirname(path)).catch(() => [])) {
     const isPartial = name.replace(/\.[0-9a-f]{8}\.partial$/, '/') === `${basename(path)}/`;
     if (isPartial) await rm(join(dirname(path), name), { force: true });
-  }
-}
-
-/** The store's copy is removed next, so the new name must survive a power cut. Not every system can flush a folder. */
-export async function flushFolder(path: string): Promise<void> {
-  try {
-    const folder = await open(path, 'r');
-    await folder.sync().finally(() => folder.close());
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    if (!['EINVAL', 'EACCES', 'EPERM', 'ENOTSUP', 'EISDIR'].includes(code)) throw error;
   }
 }

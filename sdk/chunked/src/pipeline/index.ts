@@ -157,7 +157,8 @@ class Pipeline {
     // An interrupted join must not take the space of this one.
     await rm(path, { force: true });
     await expectSpace(dirname(path), bytes);
-    await writeFile(resolve(cwd, list), concatList(plan, chunks));
+    // The join may be a durable job, which starts again after a power cut before this code does.
+    await writeFile(resolve(cwd, list), concatList(plan, chunks), { flush: true });
     const log = await this.#step('join', joinArgv(plan, { input, list, audio, output }));
     await Promise.all([verifyJoined(plan, output, ffprobe), flush(path)]);
     return log;

@@ -1,13 +1,13 @@
 /** `engine.encode`: in chunks if they are wanted and exact, otherwise in one piece. */
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join, resolve } from 'node:path';
 import { DEFAULT_CHUNK_SEC, MIN_CHUNK_SEC, NotChunkable, readCommand } from '@reelhost/chunked';
 import { encodeInChunks, expectUndamaged } from '@reelhost/chunked/pipeline';
 import { damageIn, MediaError } from '@reelhost/media';
 import { MediaRejected } from '../errors.js';
+import { flushFolder, makeFolder } from '../folders.js';
 import { throwIfCancelled } from '../gateway-api.js';
-import { flushFolder } from '../places.js';
 import { FleetChunkRunner } from './chunk-runner.js';
 import type { Fleet } from './job-group.js';
 import { localTools, ToolMissing } from './local-tools.js';
@@ -74,7 +74,7 @@ async function inChunks(
   const joined = join(dirname(output), `${hidden}${extname(named)}`);
   let mayResume = false;
   try {
-    await mkdir(workDir, { recursive: true });
+    await makeFolder(workDir);
     const recipe: Recipe | undefined =
       'argv' in request
         ? { argv: request.argv, checkLog: (log) => expectUndamaged(damageIn(log)) }

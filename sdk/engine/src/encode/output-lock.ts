@@ -1,11 +1,13 @@
 /** One encode per output on this host. The kernel holds the lock, so neither a kill nor a reboot leaves a stale one. */
+
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { constants, mkdir, open, stat } from 'node:fs/promises';
+import { constants, open, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { Refused } from '../errors.js';
+import { makeFolder } from '../folders.js';
 
 interface Lock {
   close(): unknown;
@@ -30,7 +32,7 @@ export async function withOutputLocks<T>(outputs: readonly string[], work: () =>
 }
 
 async function lockOutput(path: string): Promise<Lock> {
-  await mkdir(dirname(path), { recursive: true });
+  await makeFolder(dirname(path));
   // The same under every name of the folder.
   const { dev, ino } = await stat(dirname(path), { bigint: true });
   const hash = createHash('sha512').update(`${dev} ${ino} ${basename(path)}`);
