@@ -2,14 +2,9 @@
  * What a person needs who has just started a gateway: a worker for this computer, and the first calls. Everything is
  * written into the state folder, for its owner only.
  */
-import { chmodSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
 
-/** Writes a file of mode 0600, also over an existing one. */
-export function writeOwn(file: string, text: string): void {
-  writeFileSync(file, text, { mode: 0o600 });
-  chmodSync(file, 0o600);
-}
+import { join, relative } from 'node:path';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 
 /**
  * Writes `worker.toml`: the configuration for `reelhost up` on this computer. The port may change at each start.
@@ -32,7 +27,7 @@ export function writeWorkerConfig(url: string, stateDir: string, caFile: string 
     'name = "ffmpeg"',
     '',
   ];
-  writeOwn(join(stateDir, 'worker.toml'), lines.join('\n'));
+  writeWhole(join(stateDir, 'worker.toml'), lines.join('\n'));
 }
 
 /** The next steps, in sentences. */

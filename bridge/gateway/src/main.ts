@@ -4,6 +4,7 @@
  *
  * Exit codes: 0 stopped, 2 usage, 75 the database is not up, 78 configuration: an unusable address, file or database.
  */
+
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -14,6 +15,7 @@ import { isLoopback } from '@reelhost/daemon/loopback';
 import { NativeModuleError, tryNativeModule } from '@reelhost/daemon/native-module';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 import { gatewayHostOf } from '@reelhost/reelbolt-protocol';
 import Sqlite from 'better-sqlite3';
 import { CommanderError } from 'commander';
@@ -23,7 +25,7 @@ import { BucketMisconfigured } from './files/bucket.js';
 import { bucketOptions, type FileStore, openBucket, openLocalFiles } from './files/index.js';
 import { type Flags, readFlags } from './flags.js';
 import { type Gateway, startGateway } from './gateway.js';
-import { guidance, writeOwn, writeWorkerConfig } from './guidance.js';
+import { guidance, writeWorkerConfig } from './guidance.js';
 import type { GatewayOptions } from './options.js';
 import { type Database, DatabaseAway } from './store/database.js';
 import { openPostgres } from './store/postgres.js';
@@ -90,7 +92,7 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
   const secret = async (name: string, file: string | undefined): Promise<string> => {
     if (file !== undefined) return read(file).trim();
     const text = await sharedSecret(database, name);
-    writeOwn(join(stateDir, name), `${text}\n`);
+    writeWhole(join(stateDir, name), `${text}\n`);
     return text;
   };
   let gateway: Gateway | undefined;
@@ -192,7 +194,7 @@ async function certificateOf(
   if (tlsOwn !== true) return undefined;
   const key = authorityKey(Buffer.from(await sharedSecret(database, 'authority'), 'base64url'));
   const authority = createAuthority('reelhost gateway', OWN_CERTIFICATE_DAYS, key);
-  writeOwn(join(stateDir, AUTHORITY), authority.caPem);
+  writeWhole(join(stateDir, AUTHORITY), authority.caPem);
   const own = authority.issue(hosts);
   return { cert: own.cert + authority.caPem, key: own.key };
 }

@@ -9,8 +9,21 @@
  * Never open and close the index (`-shm`) while SQLite has the journal open. Closing a file releases all locks that
  * this process holds on it.
  */
-import { closeSync, openSync, readFileSync, readSync, renameSync, rmSync, statSync, writeSync } from 'node:fs';
+
+import {
+  closeSync,
+  fdatasyncSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { endianness } from 'node:os';
+import { dirname } from 'node:path';
+import { flushFolderSync } from '@reelhost/daemon/platform';
 
 /** The first salt grows by one at each restart of the log. `frames` counts the committed frames. */
 interface LogPosition {
@@ -68,6 +81,11 @@ export class UseMark {
     if (text === this.#written) return;
     this.#file ??= openSync(markPath(this.path), 'w', 0o600);
     writeSync(this.#file, text.padEnd(MARK_BYTES), 0);
+    // The mark of an earlier run must not come back after a power cut: this run's log would seem foreign.
+    if (this.#written === '') {
+      fdatasyncSync(this.#file);
+      flushFolderSync(dirname(this.path));
+    }
     this.#written = text;
   }
 

@@ -4,9 +4,11 @@
  *
  * A borrower registers before it takes the lock, so a lock that no registered process can hold is a host's.
  */
+
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { bootId } from '@reelhost/daemon/internal';
 import { LockedError } from '@reelhost/daemon/life-lock';
 import { processMark } from '@reelhost/daemon/processes';
 
@@ -52,7 +54,7 @@ function evictBorrowers(stateDirectory: string): boolean {
   return notes.length > 0;
 }
 
-/** The start time tells the borrower from a later process with its pid. */
+/** Start time and boot tell the borrower from a later process with its pid. */
 function noteOf(pid: number): string {
-  return `${PREFIX}${pid}.${encodeURIComponent(processMark(pid) ?? '')}`;
+  return `${PREFIX}${pid}.${encodeURIComponent(processMark(pid) ?? '')}.${bootId() ?? ''}`;
 }

@@ -26,7 +26,8 @@ export class SessionDirectories {
   /** Makes a directory; one that is there already is kept. @throws the error of the file system. */
   make(sessionId: string): void {
     const path = this.pathOf(sessionId);
-    makePrivateFolder(path);
+    // A flush would block the broker. The executor that writes there flushes the name.
+    makePrivateFolder(path, { flush: false });
     chmodSync(path, 0o700);
   }
 
@@ -41,7 +42,7 @@ export class SessionDirectories {
     stamp: string,
   ): { readonly directories: number; readonly done: Promise<void> } {
     const orphans = readdirSync(this.root).filter((name) => !isAlive(name));
-    if (orphans.length > 0) makePrivateFolder(join(this.#trash, stamp));
+    if (orphans.length > 0) makePrivateFolder(join(this.#trash, stamp), { flush: false });
     for (const name of orphans) {
       // A program may have closed its session's directory, and a closed one cannot be moved.
       chmodSync(join(this.root, name), 0o700);

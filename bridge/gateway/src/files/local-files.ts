@@ -44,7 +44,7 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
   const blobs = join(folder, 'blobs');
   makePrivateFolder(blobs);
   const index = openFileIndex(folder);
-  for (const parent of [folder, options.stateDir]) flushFolderSync(parent);
+  flushFolderSync(folder);
   const settings: TransferOptions = {
     now: options.now ?? Date.now,
     lifeSec: options.lifeSec ?? 7 * 24 * 3600,

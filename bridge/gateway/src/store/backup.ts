@@ -1,7 +1,7 @@
 /** Backup and restore of a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
 import { existsSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { flushFile, flushFolder, flushFolderSync } from '@reelhost/daemon/platform';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import Sqlite from 'better-sqlite3';
 import { SQLITE_FILE } from './sqlite.js';
@@ -39,6 +39,7 @@ export async function restore(stateDir: string, file: string): Promise<BackupCon
       replaced ??= mkdtempSync(join(stateDir, 'replaced-'));
       renameSync(join(stateDir, name), join(replaced, name));
     }
+    if (replaced !== null) for (const folder of [replaced, stateDir]) flushFolderSync(folder);
   });
   return { ...contents, replaced };
 }

@@ -2,7 +2,9 @@
  * Reads the bridge's status file, and never waits for the bridge. The bridge writes it at every change and at least
  * every 5 s. If the process lives and the file is old, the bridge is stuck. If the process is gone, no bridge runs.
  */
+
 import { type BridgeJob, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
+import { isEarlierBoot } from '@reelhost/daemon/internal';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { isFields, listOf, numberOf, textOf } from './json-fields.js';
 
@@ -58,7 +60,8 @@ export async function readBridgeStatus(
   let file: Unread<BridgeStatusFile> = {};
   let unreadable: string | null = null;
   try {
-    const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`));
+    // A power cut can leave it empty.
+    const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`) || '{}');
     if (isFields(json)) file = json;
     else unreadable = `${name}.status.json has another form than expected`;
   } catch (error) {
@@ -67,7 +70,7 @@ export async function readBridgeStatus(
   }
   const pid = numberOf(file.pid);
   const state = textOf(file.state);
-  const alive = pid !== null && state !== 'stopped' && isProcessAlive(pid);
+  const alive = pid !== null && state !== 'stopped' && isProcessAlive(pid) && !isEarlierBoot(file.boot);
   const updatedAt = Date.parse(textOf(file.updatedAt) ?? '');
   const ageMs = Number.isNaN(updatedAt) ? null : Math.max(0, now - updatedAt);
   const stuck = alive && (ageMs ?? Number.POSITIVE_INFINITY) > STALE_AFTER_MS;

@@ -91,7 +91,9 @@ export function serveRequests(stateDir: string, log: UpLog, handle: (request: Up
   };
   const answerAll = async (): Promise<void> => {
     for (const name of readdirSync(folder).filter((each) => each.endsWith('.request'))) {
-      writeWhole(join(folder, name.replace('.request', '.reply')), JSON.stringify(await answer(join(folder, name))));
+      writeWhole(join(folder, name.replace('.request', '.reply')), JSON.stringify(await answer(join(folder, name))), {
+        flush: false,
+      });
     }
   };
   let queue = Promise.resolve();

@@ -1,7 +1,9 @@
 /** `up.status.json`: the state of the supervisor for `reelhost status`. Written at every change. */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
+import { isEarlierBoot } from '@reelhost/daemon/internal';
 import { processMark } from '@reelhost/daemon/processes';
 import type { BencherConfig } from '../config/bencher-table.js';
 import type { ConfigSource } from '../config/config-source.js';
@@ -33,6 +35,8 @@ export interface UpStatus {
   readonly schema: 'reelhost.up-status/1';
   readonly pid: number;
   readonly mark: string | null;
+  /** The boot in which all its processes ran. Missing before 0.3.0. */
+  readonly boot?: string | null;
   readonly config: string;
   readonly startedAt: number;
   /** The file that a reload reads. */
@@ -60,11 +64,13 @@ export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema'
   writeHostFile(stateDir, 'upStatus', status);
 }
 
-/** Reads the file; null when it is missing or broken. */
+/** Reads the file; null when it is missing, broken or from an earlier boot. */
 export function readUpStatus(stateDir: string): UpStatus | null {
   try {
     const status = JSON.parse(readHostFile(stateDir, 'upStatus')) as UpStatus;
-    return status.schema === 'reelhost.up-status/1' ? status : null;
+    // This process would have written `boot`, so a file without it is from an earlier owner of the pid.
+    const isStale = status.boot === undefined ? status.pid === process.pid : isEarlierBoot(status.boot);
+    return status.schema === 'reelhost.up-status/1' && !isStale ? status : null;
   } catch {
     return null;
   }

@@ -3,12 +3,10 @@
  * private key never leaves the file. The public key is registered at the gateway. An existing file is never changed.
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
-import { constants } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
-import { flushFolder } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -32,15 +30,7 @@ export async function createDeviceKey(out: string): Promise<DevicePublicKey> {
   const { privateKey, publicKey } = generateKeyPairSync('ed25519');
   try {
     makePrivateFolder(dirname(file));
-    // O_EXCL also refuses a symbolic link, whatever it points to.
-    const handle = await open(file, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);
-    try {
-      await handle.writeFile(privateKey.export({ format: 'pem', type: 'pkcs8' }));
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-    await flushFolder(dirname(file));
+    writeWhole(file, privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(), { replace: false });
   } catch (error) {
     const { code, path } = error as NodeJS.ErrnoException;
     if (code === 'EEXIST' && path === file) {

@@ -8,6 +8,7 @@ import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
+import { flushFileSystems } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { COMMAND_FILE } from '../command-file.js';
@@ -57,8 +58,10 @@ export async function installService(options: { config?: string; print?: boolean
     throw new CommandError(ExitCode.alreadyRunning, `reelhost up runs already as process ${up.pid}: stop it first`);
   }
   makePrivateFolder(dirname(manager.file));
-  writeWhole(manager.file, text, { flush: true });
+  writeWhole(manager.file, text);
   await startService(manager);
+  // systemd does not flush the link that enables the service.
+  await flushFileSystems(dirname(manager.file));
   const startedAt = Date.now();
   const host = await whenHealthy(config);
   const linger = places.mode === 'user' ? lingerFault() : null;
@@ -88,6 +91,7 @@ export async function uninstallService(options: { print?: boolean; json?: boolea
     await stopService(manager);
     rmSync(file);
     for (const command of forget) await runProgram(command);
+    await flushFileSystems(dirname(file));
   }
   if (options.json === true) printJson({ schema: 'reelhost.service/1', file, removed: isThere });
   else print(isThere ? `stopped, and removed ${file}` : `there is no service (${file})`);

@@ -1,7 +1,7 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
 
-import { mkdirSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
+import { makeFolder } from '@reelhost/daemon/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
@@ -108,7 +108,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     },
     async submit(client, { id, film, out }) {
       const values = { in: film.path, name: film.name, out: join(out, stemOf(film.name)) };
-      if (hasOut) makeFolder(dirname(values.out));
+      if (hasOut) makeOutFolder(dirname(values.out));
       // In valid JSON a placeholder can only stand inside a string.
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
@@ -118,9 +118,9 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
   };
 }
 
-function makeFolder(path: string): void {
+function makeOutFolder(path: string): void {
   try {
-    mkdirSync(path, { recursive: true });
+    makeFolder(path);
   } catch (cause) {
     throw new CommandError(ExitCode.unhealthy, (cause as Error).message, { cause });
   }

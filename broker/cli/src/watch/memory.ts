@@ -2,8 +2,11 @@
  * Remembers which films of a watched folder were done or have failed. The broker forgets old jobs, but the films stay in
  * the folder. Each outcome is one line at the end of a file; the last line of a film counts.
  */
-import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { appendDurably } from '@reelhost/daemon/internal';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -34,7 +37,7 @@ export class WatchMemory {
     private readonly file: string,
     retries: boolean,
   ) {
-    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    makePrivateFolder(dirname(file));
     const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
     for (const line of lines) {
       const memo = parse(line);
@@ -45,12 +48,12 @@ export class WatchMemory {
       if (memo?.name !== undefined) this.#memos.set(memo.name, memo);
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
-    if (!lines.includes(HEADER)) appendFileSync(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`, { mode: 0o600 });
+    if (!lines.includes(HEADER)) appendDurably(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`);
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
     const text = [...this.#memos.values()].map((memo) => `${JSON.stringify(memo)}\n`).join('');
-    writeWhole(file, `${HEADER}\n${text}`, { flush: true });
+    writeWhole(file, `${HEADER}\n${text}`);
   }
 
   /** The last outcome of a film of this name. */
@@ -68,7 +71,7 @@ export class WatchMemory {
     this.#memos.set(memo.name, memo);
     this.#added.add(memo.name);
     // A kill may have cut the last line, so each one begins with a line break.
-    appendFileSync(this.file, `\n${JSON.stringify(memo)}`, { mode: 0o600 });
+    appendDurably(this.file, `\n${JSON.stringify(memo)}`);
   }
 }
 

@@ -1,7 +1,9 @@
 /** The options and folders of a watch. */
-import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { makeFolder } from '@reelhost/daemon/internal';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
@@ -41,8 +43,7 @@ export async function findPlaces(
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
   for (let told = ''; ; await wait(SOON_MS)) {
     // Only the last folder is made: the others may belong to a disk that is not there.
-    // `recursive` tolerates a second watch that makes it at the same moment.
-    if (to !== from && !existsSync(to) && isFolder(dirname(to))) mkdirSync(to, { recursive: true });
+    if (to !== from && !existsSync(to) && isFolder(dirname(to))) makeFolder(to);
     const missing = [from, to].find((path) => !isFolder(path));
     if (missing === undefined) break;
     const reason = `${missing} is not a folder; make it first`;

@@ -2,10 +2,12 @@
  * The small files in a state directory by which daemons and commands know of each other. Each has one writer, which
  * replaces it as a whole. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
  */
+
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { redactLine } from '@reelhost/protocol';
 import { writeWhole } from '../fs/whole-file.js';
+import { bootId } from '../platform/boot.js';
 
 /** `broker.address.json`: where the broker listens, or listened last. A command of cron or su finds it here. */
 export interface BrokerAddressFile {
@@ -17,6 +19,8 @@ export interface BrokerAddressFile {
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';
   readonly pid: number;
+  /** The boot in which `pid` ran. */
+  readonly boot?: string | null;
   readonly protocol?: string;
   readonly gateway: string;
   /** Device id or worker name. */
@@ -81,6 +85,7 @@ export interface BridgeControlFile {
 export interface GuestStatusFile {
   readonly schema: 'reelhost.guest-status/1';
   readonly pid: number;
+  readonly boot?: string | null;
   /** Why the host may not work now; null when it may. `reason` is a part of a sentence. */
   readonly closed: { readonly code: GuestCode; readonly reason: string; readonly until: string | null } | null;
   readonly rules: GuestRules;
@@ -136,7 +141,12 @@ export function readHostFile(stateDir: string, name: keyof typeof HOST_FILES): s
   }
 }
 
-/** Replaces a file as a whole. @throws the error of the file system */
+/**
+ * Replaces a file as a whole. One with a `pid` describes a running process: it gets the field `boot` and no flush,
+ * because it means nothing after a reboot. @throws the error of the file system
+ */
 export function writeHostFile(stateDir: string, name: keyof typeof HOST_FILES, content: object): void {
-  writeWhole(join(stateDir, HOST_FILES[name]), `${redactLine(JSON.stringify(content))}\n`);
+  const isStatus = 'pid' in content;
+  const text = redactLine(JSON.stringify(isStatus ? { ...content, boot: bootId() } : content));
+  writeWhole(join(stateDir, HOST_FILES[name]), `${text}\n`, { flush: !isStatus });
 }

@@ -2,12 +2,15 @@
  * Remembers where each chunked encode keeps its temporary files. Unlike a work folder, this folder outlives its
  * executor. It goes when the job succeeds, fails for good or is cancelled, and at the latest with the job's order.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
+import { makePrivateFolder } from '../fs/private-folder.js';
 import { writeWhole } from '../fs/whole-file.js';
+import { flushFolder } from '../platform/flush.js';
 import { type LocalRunOrder, readLocalOrder, workFolderName } from './local-run.js';
 
 interface Note {
@@ -27,7 +30,7 @@ const FOLDER = /^\.reelhost-[0-9a-f]{32}-chunks$/;
 /** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
 export function openChunkFolder(stateDir: string, jobId: string, parent: string, order: Command): string {
   const command = keyOf(order);
-  mkdirSync(join(stateDir, NOTES), { recursive: true, mode: 0o700 });
+  makePrivateFolder(join(stateDir, NOTES));
   for (const other of notedJobs(stateDir)) {
     const note = readNote(stateDir, other);
     if (note?.isFree !== true || note.command !== command || existsSync(join(stateDir, NOTES, jobId))) continue;
@@ -36,7 +39,7 @@ export function openChunkFolder(stateDir: string, jobId: string, parent: string,
   const folder =
     chunkFolderOf(stateDir, jobId) ?? join(parent, `${workFolderName(randomBytes(16).toString('hex'))}-chunks`);
   writeNote(stateDir, jobId, { schema: 'reelhost.kept-chunks/1', folder, command, isFree: false });
-  if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
+  makePrivateFolder(folder);
   return folder;
 }
 
@@ -60,6 +63,7 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
   const folder = chunkFolderOf(stateDir, jobId);
   if (folder !== undefined) await removeTree(folder).catch(() => undefined);
   if (chunkFolderOf(stateDir, jobId) !== undefined) return false;
+  await flushFolder(dirname(note.folder));
   rmSync(join(stateDir, NOTES, jobId), { force: true });
   return folder !== undefined;
 }
@@ -86,7 +90,7 @@ function notedJobs(stateDir: string): string[] {
 }
 
 function writeNote(stateDir: string, jobId: string, note: Note): void {
-  writeWhole(join(stateDir, NOTES, jobId), JSON.stringify(note), { flush: true });
+  writeWhole(join(stateDir, NOTES, jobId), JSON.stringify(note));
 }
 
 function readNote(stateDir: string, jobId: string): Note | undefined {

@@ -5,22 +5,25 @@
  * nothing: its order is a file in the state directory, under the id of the job. A gateway cannot make one, because the
  * ops of its sessions write in their own folders only. Neither can another user who may open the broker's socket.
  */
+
 import {
   type BigIntStats,
   existsSync,
   lstatSync,
-  mkdirSync,
   readdirSync,
   rmSync,
   statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
+import { makePrivateFolder } from '../fs/private-folder.js';
 import { writeWhole } from '../fs/whole-file.js';
+import { bootId, isEarlierBoot } from '../platform/boot.js';
+import { flushFolderSync } from '../platform/flush.js';
 import { hasProcessEnded, processMark } from '../platform/processes.js';
 
 export { LOCAL_RUN_TASK } from './local-run-task.js';
@@ -135,13 +138,13 @@ const JOB_ID = /^[0-9a-f]{32}$/;
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
   const folder = openOrders(stateDir);
   removeOldOrders(folder);
-  // Two watches of one folder order the same job.
+  // Two watches of one folder order the same job. A step that has lost its order is ordered again.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order), { flush: order.step === undefined });
 }
 
 /** Creates the private folder of the orders. @returns its path */
 export function openOrders(stateDir: string): string {
-  mkdirSync(join(stateDir, FOLDER), { recursive: true, mode: 0o700 });
+  makePrivateFolder(join(stateDir, FOLDER));
   return join(stateDir, FOLDER);
 }
 
@@ -183,15 +186,16 @@ interface WorkFolder {
   /** The executor that works there. */
   readonly pid: number;
   readonly mark: string | null;
+  readonly boot?: string | null;
 }
 
-/** Notes the folder before it is made, so that it is found after a kill. Returns a function that forgets it. */
+/** Notes the folder before it is made, so that it is found after a crash. Call the result when it is removed. */
 export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
-  mkdirSync(join(stateDir, WORK), { recursive: true, mode: 0o700 });
+  makePrivateFolder(join(stateDir, WORK));
   const file = join(stateDir, WORK, jobId);
-  const work: WorkFolder = { folder, pid: process.pid, mark: processMark(process.pid) };
-  writeFileSync(file, JSON.stringify(work), { mode: 0o600 });
-  return () => rmSync(file, { force: true });
+  const work: WorkFolder = { folder, pid: process.pid, mark: processMark(process.pid), boot: bootId() };
+  writeWhole(file, JSON.stringify(work));
+  return () => dropNote(file, folder);
 }
 
 /** A complete output that waits for its final name, under a hidden one. */
@@ -201,14 +205,14 @@ export interface FinishedFile {
   /** Its name when `to` is taken. */
   readonly instead: string;
   readonly replaces: boolean;
-  /** Device and inode: the same under every name. */
+  /** Device and inode: the same under every name. A reboot may change the device. */
   readonly id: string;
   readonly bytes: number;
 }
 
 /** Notes all outputs of a job, durably, before the first gets its name. */
 export function noteFinished(stateDir: string, jobId: string, files: readonly FinishedFile[]): void {
-  writeWhole(join(stateDir, FOLDER, `${jobId}${FINISHED}`), JSON.stringify(files), { flush: true });
+  writeWhole(join(stateDir, FOLDER, `${jobId}${FINISHED}`), JSON.stringify(files));
 }
 
 /** The outputs that an earlier run of the job has noted. */
@@ -223,15 +227,27 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
   for (const name of existsSync(notes) ? readdirSync(notes) : []) {
     const note = join(notes, name);
     const work = readWorkFolder(note);
-    if (work !== null && !hasProcessEnded(work.pid, work.mark)) continue;
-    const isOurs = work !== null && basename(work.folder) === workFolderName(name);
+    if (work !== null && !isEarlierBoot(work.boot) && !hasProcessEnded(work.pid, work.mark)) continue;
+    // Another executor may be writing its note at this moment.
+    const writer = /\.(\d+)$/.exec(name)?.[1];
+    if (writer !== undefined && !hasProcessEnded(Number(writer), null)) continue;
+    if (work === null || basename(work.folder) !== workFolderName(name)) {
+      rmSync(note, { force: true });
+      continue;
+    }
     // Its disk may be read-only, or gone.
-    if (isOurs && existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
-    if (!isOurs || !existsSync(work.folder)) rmSync(note, { force: true });
+    if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
+    if (!existsSync(work.folder)) dropNote(note, work.folder);
   }
 }
 
-/** Null when a kill has cut the note, or when another process has just removed it. */
+/** The folder may be on another disk. If only the note's removal survived a power cut, the folder would stay. */
+function dropNote(note: string, folder: string): void {
+  if (existsSync(dirname(folder))) flushFolderSync(dirname(folder));
+  rmSync(note, { force: true });
+}
+
+/** Null for the empty note of an earlier release, or when another process has just removed it. */
 function readWorkFolder(note: string): WorkFolder | null {
   try {
     return JSON.parse(readOwnedFile(note)) as WorkFolder;

@@ -7,6 +7,7 @@
  * An unreadable file changes nothing.
  */
 
+import { isEarlierBoot } from '../platform/boot.js';
 import { isProcessAlive } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, type HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 
@@ -41,7 +42,8 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
 /** Reads the file of the `[guest]` rules; null when no living process has written it. */
 export function readGuest(stateDir: string): GuestStatusFile | null {
   const value = objectIn(textOf(stateDir, 'guestStatus') ?? '') as GuestStatusFile | null;
-  return value?.schema === 'reelhost.guest-status/1' && isProcessAlive(value.pid) ? value : null;
+  if (value?.schema !== 'reelhost.guest-status/1') return null;
+  return isProcessAlive(value.pid) && !isEarlierBoot(value.boot) ? value : null;
 }
 
 /** The gate as it is now. An unreadable pause counts as none. */

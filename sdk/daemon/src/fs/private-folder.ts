@@ -8,8 +8,8 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { flushFolderSync } from '../platform/flush.js';
 import { Refusal } from '../process/refusal.js';
+import { flushNewFolders } from './durable-names.js';
 
 /** The files of our daemons in a state directory. */
 const OURS = /^(?:broker|bridge|gateway|up)\.|^space-reserve/;
@@ -24,10 +24,7 @@ const NOBODYS = 'lost+found';
  */
 export function takeStateFolder(path: string): string {
   if (path === '') throw new Refusal('invalid_state_dir', '--state-dir must not be empty');
-  const existing = nearestFolder(resolve(path));
   makePrivateFolder(resolve(path));
-  // A flushed journal is lost with its folder unless that folder's name is on the disk too.
-  for (let made = resolve(path); made !== existing; made = dirname(made)) flushFolderSync(dirname(made));
   const folder = realpathSync(path);
   checkStateFolder(folder);
   if ((statSync(folder).mode & 0o077) !== 0 && !isOthers(folder)) chmodSync(folder, 0o700);
@@ -75,11 +72,20 @@ function isOthers(folder: string): boolean {
   return names.length > 0 && !names.some((name) => OURS.test(name));
 }
 
-/** Makes a folder and its parents. Leaves existing ones unchanged. @throws the error of the file system */
-export function makePrivateFolder(path: string): void {
+/**
+ * Makes a folder and its parents, and flushes their names. Leaves existing ones unchanged.
+ * @throws the error of the file system
+ */
+export function makePrivateFolder(path: string, { flush = true } = {}): void {
+  const existing = nearestFolder(resolve(path));
+  makeLevels(path);
+  if (flush) flushNewFolders(path, existing);
+}
+
+function makeLevels(path: string): void {
   if (isThere(path)) return;
   const above = dirname(path);
-  if (above !== path) makePrivateFolder(above);
+  if (above !== path) makeLevels(above);
   if (isThere(path)) return;
   // The parent exists, but the system reports it as missing. That happens below /proc.
   const message = `ENOENT: no folder can be made in ${above}, mkdir '${path}'`;

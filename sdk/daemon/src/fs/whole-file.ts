@@ -1,20 +1,37 @@
-/** Writes files that others see whole or not at all. */
-import { renameSync, rmSync, writeFileSync } from 'node:fs';
+/** The durable write. docs/reference/durability.md lists every file, and says which need no flush. */
+import { linkSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { flushFolderSync } from '../platform/flush.js';
 
 /**
- * Replaces a file in one step. It is readable by its owner only. Two processes may write the same file: the last one
- * wins. With `flush` content and name are on the disk when this returns. @throws the error of the file system
+ * Writes a file that others see whole or not at all, readable by its owner only. Content and name are on the disk when
+ * this returns. Two processes may write the same file: the last one wins.
+ * @param flush false for a file whose reader copes with finding it missing, empty or old
+ * @param replace false refuses an existing file or link with EEXIST
+ * @throws the error of the file system
  */
-export function writeWhole(file: string, text: string, { flush = false } = {}): void {
+export function writeWhole(file: string, text: string, { flush = true, replace = true } = {}): void {
   const partial = `${file}.${process.pid}`;
   try {
-    writeFileSync(partial, text, { mode: 0o600, flush });
-    renameSync(partial, file);
+    // A crash may have left this name, and in a shared folder it could be a link.
+    rmSync(partial, { force: true });
+    writeFileSync(partial, text, { mode: 0o600, flag: 'wx', flush });
+    if (replace) renameSync(partial, file);
+    else renameIfFree(partial, file);
     if (flush) flushFolderSync(dirname(file));
   } catch (error) {
     rmSync(partial, { force: true });
     throw error;
+  }
+}
+
+function renameIfFree(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+    rmSync(from);
+  } catch {
+    // The name is taken, or this file system has no hard links.
+    writeFileSync(to, '', { mode: 0o600, flag: 'wx' });
+    renameSync(from, to);
   }
 }

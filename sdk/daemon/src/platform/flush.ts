@@ -4,8 +4,8 @@
  */
 import { closeSync, fsyncSync, openSync, promises } from 'node:fs';
 
-/** A write-only drop folder cannot be opened. Some network and FUSE file systems cannot flush a folder. */
-const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF']);
+/** A write-only drop folder cannot be opened. Windows and some network and FUSE file systems cannot flush a folder. */
+const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'EISDIR', 'ENOTSUP', 'ENOSYS', 'EBADF']);
 
 /** Flushes a file's content and attributes, but not its name. @throws the error of the file system */
 export async function flushFile(path: string): Promise<void> {
@@ -31,7 +31,8 @@ export function flushFolderSync(path: string): void {
   }
 }
 
-function ignoreNotFlushable(error: unknown): void {
+/** @throws the error, unless it only says that a folder cannot be flushed */
+export function ignoreNotFlushable(error: unknown): void {
   if (!FOLDER_NOT_FLUSHABLE.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
 }
 

@@ -1,5 +1,8 @@
 /** Saves what a user's own command prints. `reelhost run` follows the file, so the job does not depend on a terminal. */
+
 import { appendFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { damageIn } from '@reelhost/media';
 import { withTypedNames } from './names.js';
 
@@ -22,6 +25,16 @@ export class Spool {
       appendFileSync(this.path, chunk, { mode: 0o600 });
     } catch {
       this.isCut = true;
+    }
+  }
+
+  async flush(): Promise<void> {
+    if (this.bytes === 0) return;
+    try {
+      await Promise.all([flushFile(this.path), flushFolder(dirname(this.path))]);
+    } catch (error) {
+      // `reelhost run` removes a log that it has shown.
+      this.isCut ||= (error as NodeJS.ErrnoException).code !== 'ENOENT';
     }
   }
 }

@@ -44,11 +44,7 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   await rm(beside, { force: true });
   const created = createAs(beside, terms.creator);
   try {
-    if (created !== undefined) {
-      terms.notice('folder_created', `created the folder ${dir}`);
-      for (let folder = dir; folder.length >= created.length; folder = dirname(folder))
-        await flushFolder(dirname(folder));
-    }
+    if (created !== undefined) terms.notice('folder_created', `created the folder ${dir}`);
     const permissions = old ?? permissionsOfNew(beside, terms.creator);
     // A renamed file keeps the ACL of the folder it was made in, so an output for another folder is copied.
     const staged = dirname(created ?? to) === terms.madeIn ? from : await copyAnew(from, beside);
@@ -61,10 +57,15 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
     await rm(beside, { force: true });
     throw error;
   }
-  const id = idOf(beside);
-  if (id === undefined) throw new Error(`${beside} has vanished`);
-  const { size: bytes } = statSync(beside);
-  return { beside, to, instead: `${dir}/${name}-${terms.mark}${ext}`, replaces, id, bytes };
+  const { dev, ino, size } = statSync(beside, { bigint: true });
+  return {
+    beside,
+    to,
+    instead: `${dir}/${name}-${terms.mark}${ext}`,
+    replaces,
+    id: `${dev}:${ino}`,
+    bytes: Number(size),
+  };
 }
 
 async function copyAnew(from: string, to: string): Promise<string> {
@@ -91,8 +92,9 @@ export async function giveNames(finished: readonly FinishedFile[]): Promise<{ pa
 }
 
 /** Gives the final name. When it was taken meanwhile, the file gets another one. @returns the final path */
-async function giveName({ beside, to, instead, replaces, id }: FinishedFile): Promise<string> {
-  const given = [to, instead].find((path) => idOf(path) === id);
+async function giveName(file: FinishedFile): Promise<string> {
+  const { beside, to, instead, replaces } = file;
+  const given = [to, instead].find((path) => isAt(path, file));
   if (given !== undefined) {
     await rm(beside, { force: true });
     return given;
@@ -121,13 +123,14 @@ async function giveName({ beside, to, instead, replaces, id }: FinishedFile): Pr
 
 /** Whether every file of an earlier run is still there. If not, what it has left is removed. */
 export async function areComplete(files: readonly FinishedFile[]): Promise<boolean> {
-  const places = files.map(({ beside, to, instead, id }) => [to, instead, beside].filter((path) => idOf(path) === id));
+  const places = files.map((file) => [file.to, file.instead, file.beside].filter((path) => isAt(path, file)));
   if (files.length > 0 && places.every((paths) => paths.length > 0)) return true;
   for (const path of places.flat()) await rm(path, { force: true });
   return false;
 }
 
-function idOf(path: string): string | undefined {
+/** The device is not compared: a reboot may give the disk another number. */
+function isAt(path: string, { id, bytes }: FinishedFile): boolean {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
-  return found && `${found.dev}:${found.ino}`;
+  return found !== undefined && id.endsWith(`:${found.ino}`) && Number(found.size) === bytes;
 }

@@ -111,6 +111,20 @@ it('a job whose report was lost after its output was complete does not run ffmpe
   expect(readdirSync(films).filter((name) => name.startsWith('.'))).toEqual([]);
 });
 
+it('a job resumes after a power cut that emptied its note and renumbered the disk', async () => {
+  const [id, argv] = ['d'.repeat(32), ['-f', 'lavfi', '-i', 'testsrc2=size=64x64', '-t', '1', 'cut.mov']];
+  mkdirSync(join(films, `.reelhost-${id}`));
+  writeFileSync(join(films, `.reelhost-${id}`, 'cut.mov'), 'torn');
+  mkdirSync(join(state, 'work'), { recursive: true });
+  writeFileSync(join(state, 'work', id), '', { mode: 0o600 });
+  const { outputs } = await runJob(id, argv);
+  expect(outputs).toMatchObject([{ path: join(films, 'cut.mov') }]);
+  expect(readdirSync(films).filter((name) => name.startsWith('.'))).toEqual([]);
+  const finished = join(state, 'orders', `${id}.finished`);
+  writeFileSync(finished, readFileSync(finished, 'utf8').replace('"id":"', '"id":"9'));
+  expect(await runJob(id, argv)).toMatchObject({ outputs, durationMs: 0 });
+});
+
 it('a watched film is not read when its folder has become a link to one of the same size and time', async () => {
   const [shared, secret] = ['shared', 'private'].map((name) => join(kit.folder, name)) as [string, string];
   for (const folder of [shared, secret]) mkdirSync(folder);

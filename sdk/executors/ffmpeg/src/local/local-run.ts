@@ -15,6 +15,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { flushFileSystems } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
@@ -72,13 +73,16 @@ function runJob(job: LocalJob): Promise<JsonObject> {
 async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   const { job } = coordinator;
   const { order, stateDir, context, services } = job;
-  await sweepWorkFolders(stateDir);
+  // One at a time: a sweep that is still removing this job's old folder would also remove the new one.
+  await turns.run('sweep', () => sweepWorkFolders(stateDir));
   refuseStaleStep(job);
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
     if (order.unchecked && typeof order.chunkSec === 'number')
       coordinator.inOnePiece('--unchecked runs the command as typed');
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
+    // Only the validator knows the outputs of a command.
+    if (!onlyPrintsInformation(order.argv)) await flushFileSystems(order.cwd, order.argv);
     return { ...end, ...coordinator.withNotices(report), outputs: [] };
   }
   const finished = readFinished(stateDir, context.jobId);
@@ -133,6 +137,8 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
   if (order.step === undefined) await sweepChunks(stateDir);
   const forget = noteWorkFolder(stateDir, context.jobId, folder);
   try {
+    // An interrupted run of this job may have left it, and its note may be gone.
+    await removeTree(folder).catch(() => undefined);
     const shown = prepareFolder(folder, verdict, names, services.sandbox);
     // Whoever may write in a watched folder could otherwise put a link to a private film there, or above it.
     const checkInput = (): void => {
@@ -205,7 +211,7 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
     await flushAll(finished);
     const whole = { ...report, notices };
     if (finished.length > 0) {
-      writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole), { flush: true });
+      writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
       noteFinished(stateDir, jobId, finished);
     }
     const outputs = await giveNames(finished);

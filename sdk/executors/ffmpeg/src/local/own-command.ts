@@ -145,6 +145,8 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
     });
     // To ffmpeg, a killed `reelhost run` looks like the end of the input.
     if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
+    // The result points to these files, and a chunked encode judges a finished step by its log.
+    await Promise.all([log.spool.flush(), unread.flush()]);
     const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
     const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';
     const notices = [

@@ -1,9 +1,11 @@
 /** Gives an output the owner, group, mode and ACL that it would have if the user's ffmpeg had written it in place. */
+
 import { execFile } from 'node:child_process';
-import { constants, mkdirSync, type Stats, statSync, writeFileSync } from 'node:fs';
+import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
+import { makeFolder } from '@reelhost/daemon/internal';
 
 /** What decides the permissions of a process's new files. */
 export interface Creator {
@@ -26,7 +28,7 @@ export function withUmask<T>(umask: number, create: () => T): T {
 /** Creates an empty file, and its missing folders, as the user would. @returns the topmost new folder */
 export function createAs(path: string, { umask }: Creator): string | undefined {
   return withUmask(umask, () => {
-    const created = mkdirSync(dirname(path), { recursive: true });
+    const created = makeFolder(dirname(path));
     writeFileSync(path, '', { flag: 'wx' });
     return created;
   });

@@ -63,7 +63,7 @@ export class ProbeMemory {
     if (this.#file === undefined || !isNew) return;
     const current = Object.entries(this.#known).filter(([key]) => key.includes(this.#system));
     try {
-      writeWhole(this.#file, JSON.stringify({ ...Object.fromEntries(current), ...this.#answers }));
+      writeWhole(this.#file, JSON.stringify({ ...Object.fromEntries(current), ...this.#answers }), { flush: false });
     } catch {
       // A full disk: the next start asks again.
     }

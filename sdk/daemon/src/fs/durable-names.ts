@@ -1,0 +1,23 @@
+/** New folders and appended lines that survive a power cut. Whole files are written by whole-file.ts. */
+import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { flushFolderSync } from '../platform/flush.js';
+
+/** Appends to a private file, and flushes it. A power cut before the return may leave a part of the text. */
+export function appendDurably(file: string, text: string): void {
+  const isNew = !existsSync(file);
+  appendFileSync(file, text, { mode: 0o600, flush: true });
+  if (isNew) flushFolderSync(dirname(file));
+}
+
+/** Creates a folder of the user with its missing parents, and flushes their names. @returns the topmost new one */
+export function makeFolder(path: string): string | undefined {
+  const first = mkdirSync(resolve(path), { recursive: true });
+  if (first !== undefined) flushNewFolders(path, dirname(first));
+  return first;
+}
+
+/** Flushes the names of the folders from `path` up to below `existing`. A flushed file is lost with its folder. */
+export function flushNewFolders(path: string, existing: string): void {
+  for (let made = resolve(path); made.length > existing.length; made = dirname(made)) flushFolderSync(dirname(made));
+}

@@ -1,0 +1,5 @@
+/** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+
+export { appendDurably, makeFolder } from './fs/durable-names.js';
+export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
+export { bootId, isEarlierBoot } from './platform/boot.js';
