@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** Compared by its numbers with `requires.fontsetVersion`. */
-export const FONTSET_VERSION = '1.0.0';
+export const FONTSET_VERSION = '1.1.0';
 
 /** The filters that use the fonts. An ffmpeg that lacks one announces no font set. */
 export const TEXT_FILTERS: readonly string[] = ['drawtext', 'subtitles'];
