@@ -91,7 +91,7 @@ export const SESSION_OPTIONS = {
   'op-processes': {
     value: 'N',
     help: 'most processes and threads of one op',
-    initial: '1024',
+    initial: '2048',
     read: wholeNumber(1),
   },
   'state-dir': {

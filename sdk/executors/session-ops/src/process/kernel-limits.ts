@@ -16,6 +16,8 @@ export const PRLIMIT =
     : undefined;
 
 const OPEN_FILES = 1_024;
+/** The address space that glibc reserves for the stack of a thread. */
+const STACK_BYTES = 8 * 1024 * 1024;
 /** How much the programs of ops give way. */
 export type Priority = keyof typeof NICENESS;
 
@@ -25,12 +27,12 @@ export interface Command {
   readonly argv: readonly string[];
 }
 
-/** The same command under the limits; unchanged where there is no `prlimit`. */
-export function limited<C extends Command>(command: C, fileBytes: number): C {
+/** The same command under the limits; unchanged where there is no `prlimit`. `threads`: how many it may start. */
+export function limited<C extends Command>(command: C, fileBytes: number, threads = 0): C {
   if (PRLIMIT === undefined) return command;
   const size = Number.isSafeInteger(fileBytes) ? [`--fsize=${fileBytes}`] : [];
   // `--data` counts reserved memory too, such as thread stacks, so a container's limit would be too tight for it.
-  const limits = [...size, `--nofile=${OPEN_FILES}`, `--data=${totalmem()}`, '--core=0'];
+  const limits = [...size, `--nofile=${OPEN_FILES}`, `--data=${totalmem() + threads * STACK_BYTES}`, '--core=0'];
   return { ...command, program: PRLIMIT, argv: [...limits, '--', command.program, ...command.argv] };
 }
 

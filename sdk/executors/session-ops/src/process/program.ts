@@ -75,7 +75,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
 
   let breach: TaskError | undefined;
   const ends: (() => void)[] = [];
-  const { program, argv } = limited(request, Math.max(0, Math.min(bounds.fileBytes, room + before.largestBytes)));
+  const largestFile = Math.max(0, Math.min(bounds.fileBytes, room + before.largestBytes));
+  const { program, argv } = limited(request, largestFile, services.resources.bounds.tasks);
   const outcome = await runChild(
     {
       program,
@@ -103,6 +104,9 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     services.guardian,
   );
   for (const end of ends) end();
+  // The job's own fault, which must not withdraw the tasks of the host.
+  if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
+    throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code);
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
     breach = new TaskError('memory_limit', `the system ended ${name}, most likely because memory ran out; ${LESS}`);

@@ -24,7 +24,7 @@ export interface ResourceBreach {
 }
 
 /** Half of the memory for one op, three quarters for all together. Another bound of one op may raise that of all. */
-export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), tasks = 1_024): ResourceBounds {
+export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), tasks = 2_048): ResourceBounds {
   return { memoryBytes, tasks, allMemoryBytes: Math.max(memoryBytes, Math.floor(hostMemoryBytes() * 0.75)) };
 }
 
