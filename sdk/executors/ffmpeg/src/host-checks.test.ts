@@ -19,7 +19,7 @@ async function system(files: Record<string, string>) {
 
 it('names the encoders and filters that an ffmpeg lacks', async () => {
   const root = await system({
-    ffmpeg: `#!/bin/sh\n"${process.env['REELHOST_FFMPEG']}" "$@" | grep -Ev ' (libx265|subtitles) '\n`,
+    ffmpeg: `#!/bin/sh\n"${process.env['REELHOST_FFMPEG']}" "$@" | grep -Ev ' (libx265|subtitles|zscale) '\n`,
   });
   const checks = await checkHost({ ...process.env, REELHOST_FFMPEG: join(root, 'ffmpeg') });
   expect(Object.fromEntries(checks.map((check) => [check.code, check]))).toMatchObject({
@@ -29,7 +29,7 @@ it('names the encoders and filters that an ffmpeg lacks', async () => {
       fix: expect.stringContaining(installHint()),
     },
     decoders: { state: 'pass' },
-    filters: { state: 'warn', message: expect.stringContaining('lacks subtitles') },
+    filters: { state: 'warn', message: expect.stringMatching(/lacks subtitles .*, zscale \(for HDR/) },
   });
 });
 

@@ -9,7 +9,7 @@ import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
 import { installHint, sandboxAdvice } from './probe/advice.js';
-import type { Capabilities } from './probe/capabilities.js';
+import { brokenFilterText, type Capabilities } from './probe/capabilities.js';
 import type { Programs } from './probe/programs.js';
 import type { Sandbox, SandboxName } from './sandbox/sandbox.js';
 import { openToolchain, sandboxReasons } from './toolchain.js';
@@ -23,7 +23,7 @@ const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Reco
     aac: 'MP4 audio',
   },
   decoders: { h264: 'most videos', hevc: 'videos from phones' },
-  filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles' },
+  filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles', zscale: 'HDR and log footage' },
 };
 
 /** Checks this computer for the executor, with the variables that it would get. */
@@ -37,7 +37,14 @@ export async function checkHost(variables: Readonly<Record<string, string | unde
     const lists = (['encoders', 'decoders', 'filters'] as const).map((kind) =>
       listCheck(kind, report.capabilities[kind]),
     );
-    return [program, ...lists, sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto')];
+    const broken = report.capabilities.brokenFilters.map((name) =>
+      warn(
+        name,
+        `${brokenFilterText(version, name)}; a gateway's ops with it are refused`,
+        'install ffmpeg 8.1 or newer',
+      ),
+    );
+    return [program, ...lists, ...broken, sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto')];
   } catch (error) {
     if (!(error instanceof ExecutorUnusable)) throw error;
     return [fail('ffmpeg', error.message, null), skip('sandbox', 'cannot be tried without a usable ffmpeg')];

@@ -16,6 +16,7 @@ import { faultError, ffmpeg, ffprobe } from './ops/media-ops.js';
 import type { MediaOwnServices } from './ops/services.js';
 import { OPTIONS } from './options.js';
 import { sandboxAdvice } from './probe/advice.js';
+import { brokenFilterText } from './probe/capabilities.js';
 import { ProbeMemory } from './probe/probe-memory.js';
 import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
 import { programFault, ToolchainWatch } from './toolchain-watch.js';
@@ -96,6 +97,8 @@ async function prepare(services: MediaOwnServices): Promise<void> {
 function logToolchain(toolchain: Toolchain, gpu: GpuSettings, log: Logger): void {
   const { programs, sandbox, capabilities } = toolchain;
   for (const warning of programs.warnings) log.warn({ event: 'ffmpeg.old', reason: warning });
+  for (const name of capabilities.brokenFilters)
+    log.warn({ event: 'ffmpeg.broken_filter', reason: brokenFilterText(programs.version, name) });
   for (const found of toolchain.unusableSandboxes) log.warn({ event: 'sandbox.not_usable', ...found });
   if (sandbox.name === 'none')
     log.warn({ event: 'sandbox.none', reason: 'no sandbox: only the argv validator protects this host' });

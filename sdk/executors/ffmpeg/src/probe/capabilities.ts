@@ -19,12 +19,16 @@ export interface Capabilities {
   /** Decoders and the codecs that they decode. */
   decoders: string[];
   filters: string[];
+  /** Filters that this build has, but that failed their trial. `filters` lacks them. */
+  brokenFilters: string[];
   hardwareEncoders: string[];
 }
 
 const TRIAL_TIMEOUT_MS = 4_000;
 /** All hardware trials together. */
 const TRIALS_BUDGET_MS = 12_000;
+/** Selects the first of four frames. In ffmpeg 8.0, `aselect` passes them all, so a cut keeps its whole audio. */
+const ASELECT_TRIAL = '-v error -f lavfi -i sine=d=4:r=8000:samples_per_frame=8000 -af aselect=not(n) -f framecrc -';
 
 /**
  * What is asked, and how: inside the sandbox the ops will run in, so that nothing is advertised that would not work
@@ -49,26 +53,34 @@ export interface CapabilityQuestion {
 /** Never rejects. */
 export async function probeCapabilities(question: CapabilityQuestion): Promise<Capabilities> {
   const { ffmpeg, sandbox, memory } = question;
-  const ask = async (list: string): Promise<string> => {
+  const ask = async (words: string): Promise<string> => {
     const run = async (): Promise<string | undefined> => {
-      const answer = await askFfmpeg(question, [list], question.timeoutMs);
+      const answer = await askFfmpeg(question, words.split(' '), question.timeoutMs);
       return answer.kind === 'printed' ? answer.output : undefined;
     };
-    return (await (memory?.recall(`${list} in ${sandbox.name}`, [ffmpeg], run) ?? run())) ?? '';
+    return (await (memory?.recall(`${words} in ${sandbox.name}`, [ffmpeg], run) ?? run())) ?? '';
   };
-  const [encoderTable, decoderTable, filterTable] = await Promise.all([
+  const [encoderTable, decoderTable, filterTable, selected] = await Promise.all([
     ask('-encoders'),
     ask('-decoders'),
     ask('-filters'),
+    ask(ASELECT_TRIAL),
   ]);
+  const brokenFilters = selected.split('\n').filter((line) => line.startsWith('0,')).length > 1 ? ['aselect'] : [];
   const encoders = parseEncoders(encoderTable);
   const candidates = hardwareEncoders(encoders).filter((name) => /^(h264|hevc|av1|vp9)_/.test(name));
   return {
     encoders,
     decoders: parseDecoders(decoderTable),
-    filters: parseFilters(filterTable),
+    filters: parseFilters(filterTable).filter((name) => !brokenFilters.includes(name)),
+    brokenFilters,
     hardwareEncoders: question.gpu.for === 'off' ? [] : await tryEncoders(question, candidates),
   };
+}
+
+/** What is wrong with one of `brokenFilters`. */
+export function brokenFilterText(version: string, filter: string): string {
+  return `the filter ${filter} of ffmpeg ${version} passes all audio, so a cut would keep its whole soundtrack`;
 }
 
 async function tryEncoders(question: CapabilityQuestion, names: readonly string[]): Promise<string[]> {
