@@ -9,6 +9,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { builtFile } from '@reelhost/session-ops/built-file';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ArgvAllowance, ArgvVerdict } from './core/argv/check.js';
 import type { LocalMode } from './core/argv/local-policy.js';
@@ -53,7 +54,7 @@ export async function judgeArgv(
     thread.postMessage(order);
     const [answer]: ArgvAnswer[] = await once(thread, 'message', { signal: AbortSignal.any([signal, deadline]) });
     keep(thread);
-    if (answer?.verdict !== 'allow') return answer as Denial;
+    if (answer?.verdict !== 'allow') return forEngine(answer as Denial, order);
     return { ...answer, rebuild: (options) => rebuildArgv(answer.model, options) };
   } catch (error) {
     void thread.terminate();
@@ -63,6 +64,12 @@ export async function judgeArgv(
       return tooMuch('argv.memory', `${MAX_JUDGE_MIB} MiB of memory`);
     throw error;
   }
+}
+
+/** By this phrase an engine tells a bad upload from a fault of the platform. */
+function forEngine(refusal: Denial, { session }: ArgvOrder): Denial {
+  if (typeof session !== 'string' || !/^(?:content|list)\./.test(refusal.rule)) return refusal;
+  return { ...refusal, message: `content ${ENGINE_PHRASES.refusedContent}: ${refusal.message}` };
 }
 
 function tooMuch(rule: string, bound: string): Denial {

@@ -6,6 +6,7 @@
  * the op's error is retryable. It follows no redirect: the URL grants one object at one host.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
+import { ENGINE_PHRASES } from './engine-phrases.js';
 
 /** What to do with a status code. */
 export type AnswerMeaning =
@@ -46,7 +47,8 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
   if (status === 404 || status === 410) {
     return {
       kind: 'refused',
-      reason: `the store has no such object (${status})`,
+      reason:
+        status === 404 ? `${ENGINE_PHRASES.missingObject} (no such object)` : 'the store has no such object (410)',
       retryable: false,
       detail: 'not_found',
     };
