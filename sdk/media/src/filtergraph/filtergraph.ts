@@ -26,9 +26,7 @@ export type Graph =
   | { ok: false; problem: { rule: string; message: string } };
 
 /** Longest filtergraph text in characters. */
-export const MAX_GRAPH_CHARACTERS = 65_536;
-/** Most filters in one graph. */
-export const MAX_GRAPH_FILTERS = 2_000;
+export const MAX_GRAPH_CHARACTERS = 1_048_576;
 
 const syntax = (message: string): Graph => ({ ok: false, problem: { rule: 'graph.syntax', message } });
 
@@ -50,9 +48,7 @@ export function parseGraph(text: string): Graph {
   }
   for (;;) {
     skipBlanks(cursor);
-    const before = readLabels(cursor);
-    if (before === undefined) return syntax('a link label needs a name and a closing "]"');
-    labels.push(...before);
+    if (!readLabels(cursor, labels)) return syntax('a link label needs a name and a closing "]"');
     const name = readToken(cursor, '=,;[');
     if (name.unterminated) return syntax('a quote is not closed');
     if (name.value === '') return syntax('a filter name is missing');
@@ -72,9 +68,7 @@ export function parseGraph(text: string): Graph {
         return syntax('a quote inside the arguments of a filter is not closed');
     }
     const argsEnd = cursor.at;
-    const after = readLabels(cursor);
-    if (after === undefined) return syntax('a link label needs a name and a closing "]"');
-    labels.push(...after);
+    if (!readLabels(cursor, labels)) return syntax('a link label needs a name and a closing "]"');
     const instance = name.value.indexOf('@');
     filters.push({
       name: instance < 0 ? name.value : name.value.slice(0, instance),
@@ -84,8 +78,6 @@ export function parseGraph(text: string): Graph {
       argsStart,
       argsEnd,
     });
-    if (filters.length > MAX_GRAPH_FILTERS)
-      return syntax(`a filtergraph may have ${MAX_GRAPH_FILTERS} filters; split the work`);
     skipBlanks(cursor);
     if (cursor.at >= text.length) return { ok: true, filters, labels };
     const next = text.charAt(cursor.at++);
@@ -96,17 +88,16 @@ export function parseGraph(text: string): Graph {
   }
 }
 
-/** Labels `[a][b]` at the cursor; undefined when one has no name or no end. */
-function readLabels(cursor: Cursor): string[] | undefined {
-  const labels: string[] = [];
+/** Adds the labels `[a][b]` at the cursor to `labels`. False when one has no name or no end. */
+function readLabels(cursor: Cursor, labels: string[]): boolean {
   skipBlanks(cursor);
   while (cursor.text.charAt(cursor.at) === '[') {
     cursor.at++;
     const label = readToken(cursor, ']');
-    if (label.unterminated || label.value === '' || cursor.text.charAt(cursor.at) !== ']') return undefined;
+    if (label.unterminated || label.value === '' || cursor.text.charAt(cursor.at) !== ']') return false;
     cursor.at++;
     labels.push(label.value);
     skipBlanks(cursor);
   }
-  return labels;
+  return true;
 }

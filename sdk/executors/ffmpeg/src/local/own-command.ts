@@ -18,6 +18,7 @@ import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import { devicesFor } from '../ops/gpu-access.js';
+import { withGraphFiles } from '../ops/graph-files.js';
 import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 import type { PresetEnd as CommandEnd } from '../preset/preset-run.js';
@@ -72,21 +73,25 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   // Another program reads a progress file while ffmpeg runs, so it cannot wait for the delivery.
   const progressFile = target === undefined || isStreamed ? undefined : new Spool(realPath(renamed.names, target));
   if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile.path, ''));
-  const argv = verdict.rebuild({ progress: !isStreamed && PROGRESS, vaapiDevice: devices?.vaapiDevice });
+  const additions = { progress: !isStreamed && PROGRESS, vaapiDevice: devices?.vaapiDevice };
   // ffmpeg would ask before it overwrites the device. Nothing else exists in the work folder.
-  if (files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n')) argv.unshift('-y');
+  const isForced = files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n');
   const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
   if (devices === undefined && files.some(({ options }) => options.some(({ name }) => name === 'hwaccel')))
     notices.push({ code: 'no_gpu', message: '-hwaccel gets the GPU only beside a GPU encoder, or with --unchecked' });
   const { ffmpeg } = services.programs;
   const variables = userVariables(order.variables, ffmpeg);
-  const reads = await userReads(order.variables ?? {}, ffmpeg, argv);
+  const reads = await userReads(order.variables ?? {}, ffmpeg, verdict.rebuild());
   return attend(job, {
     meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
     typed: renamed.typed,
     progressFile,
     notices,
-    start: (sinks) => execute('ffmpeg', argv, NO_LIMIT, run, sinks, { files: shown, devices, reads, variables }),
+    start: (sinks) =>
+      withGraphFiles(verdict, additions, services, (argv, scripts) => {
+        const parts = { files: shown, devices, reads: [...reads, ...scripts], variables };
+        return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
+      }),
   });
 }
 

@@ -4,6 +4,7 @@
  */
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { TaskError, Workspace } from '@reelhost/sdk';
+import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
 import {
@@ -18,12 +19,18 @@ import { judgeArgv } from '../argv-judge.js';
 import { isDiskFull } from '../core/disk-full.js';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } from '../core/duration.js';
 import { ProgressMeter, ProgressParser } from '../core/progress.js';
+import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { devicesFor } from './gpu-access.js';
+import { withGraphFiles } from './graph-files.js';
 import type { MediaServices } from './services.js';
 
-/** How much of the log's end an answer carries, bytes. */
+/** How much of the log's end the answer of `ffprobe` or of a local job carries, bytes. */
 export const STDERR_TAIL_BYTES = 64 * 1024;
+/** The same for the op `ffmpeg`. Engines read cuts and pauses from the log, and do not notice a lost beginning. */
+const ANALYSIS_TAIL_BYTES = 1024 * 1024;
+/** That tail as JSON, where a control character takes six bytes. Half a message leaves room for other encoders. */
+const TAIL_JSON_BYTES = MAX_INLINE_BYTES / 2;
 /** At most this many progress messages a second. */
 const REPORT_MS = 250;
 
@@ -43,13 +50,16 @@ const mediaArgs = z.object({
 export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const { argv, timeoutSec } = parseArgs(mediaArgs, args);
   const checked = await validate('ffmpeg', argv, run);
+  refuseBrokenFilters(checked.filters, run.services);
   // ffmpeg makes no folders; frames/%04d.png is meant to work in a fresh session all the same.
   for (const folder of checked.missingFolders) await new Workspace(run.sessionDir).folder(folder);
-  const log = followFfmpeg(argv, checked.expectedDurationUs, run);
+  const log = followFfmpeg(argv, checked.expectedDurationUs, run, ANALYSIS_TAIL_BYTES);
   const devices = devicesFor(checked.model, run.services.gpu, false);
-  const rebuilt = checked.rebuild({ progress: true, vaapiDevice: devices?.vaapiDevice });
-  const outcome = await execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices });
-  const stderrTail = log.end(outcome.exitCode);
+  const additions = { progress: true, vaapiDevice: devices?.vaapiDevice };
+  const outcome = await withGraphFiles(checked, additions, run.services, (rebuilt, reads) =>
+    execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads }),
+  );
+  const stderrTail = fitJson(log.end(outcome.exitCode), TAIL_JSON_BYTES, 'end');
   // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
   const isSuspect = outcome.exitCode !== 0 || isDiskFull(outcome.exitCode, stderrTail);
   if (isSuspect && (await refusesWrites(run.sessionDir))) {
@@ -61,16 +71,25 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   return { exitCode: outcome.exitCode, stderrTail, durationMs: outcome.durationMs };
 };
 
+/** Such a filter would give a wrong result with exit code 0. Another host may run the op. */
+function refuseBrokenFilters(filters: readonly string[], { capabilities, programs }: MediaServices): void {
+  const broken = capabilities.brokenFilters.find((name) => filters.includes(name));
+  if (broken === undefined) return;
+  const message = `${brokenFilterText(programs.version, broken)} (a fault of the host; see "reelhost doctor" there)`;
+  throw new TaskError('ffmpeg_unavailable', message, { retryable: true });
+}
+
 /** Reads what ffmpeg writes while it runs, and reports progress. `end` returns the end of the log. */
 export function followFfmpeg(
   argv: readonly string[],
   durationUs: number | undefined,
   run: Pick<OpRun<MediaServices>, 'progress' | 'services' | 'sessionDir'>,
+  tailBytes = STDERR_TAIL_BYTES,
 ): Required<Pick<ProgramRequest, 'onStdout' | 'onStderr'>> & { end(exitCode: number): string } {
   const meter = new ProgressMeter('ffmpeg', durationUs ?? durationFromArgv(argv), framesFromArgv(argv));
   const parser = new ProgressParser();
   const inputs = new InputDurations();
-  const tail = new TailBuffer(STDERR_TAIL_BYTES);
+  const tail = new TailBuffer(tailBytes);
   let lastReport = Number.NEGATIVE_INFINITY;
   return {
     onStdout(chunk) {
@@ -107,7 +126,7 @@ export const ffprobe: Op<MediaServices> = async (args, run) => {
   });
   const printed = head.truncated ? alignEnd(head.bytes()) : head.bytes();
   const whole = relativePaths(Buffer.from(printed).toString('utf8'), run.services.sandbox.roots(run.sessionDir));
-  const stdout = fitJson(whole, MAX_INLINE_BYTES - ENVELOPE_BYTES - STDERR_TAIL_BYTES * 6);
+  const stdout = fitJson(whole, MAX_INLINE_BYTES - ENVELOPE_BYTES - STDERR_TAIL_BYTES * 6, 'start');
   const truncated = head.truncated || stdout.length < whole.length;
   return {
     exitCode: outcome.exitCode,
@@ -183,16 +202,18 @@ function tailText(tail: TailBuffer, run: Pick<OpRun<MediaServices>, 'services' |
   return relativePaths(text, run.services.sandbox.roots(run.sessionDir));
 }
 
-/** Cuts a text so that it needs at most `limit` bytes as a JSON string; never inside a surrogate pair. */
-function fitJson(text: string, limit: number): string {
-  if (Buffer.byteLength(JSON.stringify(text)) <= limit) return text;
+/** Keeps as much of one side of a text as needs at most `limit` bytes as a JSON string, in whole characters. */
+function fitJson(text: string, limit: number, side: 'start' | 'end'): string {
+  const kept = (length: number): string =>
+    side === 'start' ? text.slice(0, length) : text.slice(text.length - length);
+  const fits = (length: number): boolean => Buffer.byteLength(JSON.stringify(kept(length))) <= limit;
+  if (fits(text.length)) return text;
   let low = 0;
   let high = text.length;
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
-    if (Buffer.byteLength(JSON.stringify(text.slice(0, middle))) <= limit) low = middle;
+    if (fits(middle)) low = middle;
     else high = middle - 1;
   }
-  const cut = text.charCodeAt(low - 1);
-  return text.slice(0, cut >= 0xd800 && cut <= 0xdbff ? low - 1 : low);
+  return kept(isWellFormed(kept(low)) ? low : low - 1);
 }

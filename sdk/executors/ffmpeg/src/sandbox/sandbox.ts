@@ -16,7 +16,7 @@ export interface SandboxCommand {
   environment: Readonly<Record<string, string>>;
   /** Only a local run has some. */
   files?: readonly ShownFile[];
-  /** Files and folders to read at their own path, such as the user's fonts. Missing ones are skipped. Local jobs only. */
+  /** Files and folders to read at their own path, such as a long filtergraph or the user's fonts. Missing ones are skipped. */
   reads?: readonly string[] | undefined;
   /** Only an argv with an encoder that needs them has some. */
   devices?: ShownDevices | undefined;

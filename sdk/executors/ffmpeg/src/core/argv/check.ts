@@ -44,6 +44,8 @@ export type ArgvAllowance = {
   inputs: string[];
   /** Files that are written. Some may be templates (`frames/%04d.png`). */
   outputs: string[];
+  /** Names of the filters in all graphs. */
+  filters: string[];
   /** Folders of outputs that do not exist yet; ffmpeg does not create them. */
   missingFolders: string[];
   /** Length of the longest output in microseconds, from -t or -to. */
@@ -70,6 +72,7 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
     paths,
     demand: new Demand(),
     columns: columnsFor(question.version),
+    filters: new Map(),
     stdout: false,
   };
   const checked = checkLine(question.tool, split.line, context);
@@ -95,6 +98,7 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
     rebuild: (options) => rebuildArgv(model, options),
     inputs: paths.inputs,
     outputs: paths.outputs,
+    filters: [...context.filters.keys()],
     missingFolders: paths.missingFolders,
     expectedDurationUs: durations.length === 0 ? undefined : Math.max(...durations),
     wantsProgress: model.global.some((option) => option.name === 'progress'),

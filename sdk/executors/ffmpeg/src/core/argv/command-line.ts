@@ -6,10 +6,16 @@
  */
 import { checkAvOption, refusedAvOption } from './av-options.js';
 import { LOCAL_OPTIONS } from './local-policy.js';
-import { FFMPEG_OPTIONS, FFPROBE_OPTIONS, type OptionRule, REFUSED_OPTIONS } from './option-policy.js';
+import {
+  FFMPEG_OPTIONS,
+  FFPROBE_OPTIONS,
+  isWhitelist,
+  type OptionRule,
+  REFUSED_OPTIONS,
+  WHITELIST_RULE,
+} from './option-policy.js';
 import { isSpecifier } from './value-types.js';
 import { type Denial, denial } from './verdict.js';
-import { isWhitelist, WHITELIST_RULE } from './whitelists.js';
 
 /** An option in an argv. `name` has no specifier. The option is at `index`, its value at `index + 1`. */
 export type GivenOption = {

@@ -9,7 +9,7 @@ import type { Problem } from './verdict.js';
 
 /** Largest list in bytes. */
 export const MAX_LIST_BYTES = 1_048_576;
-/** Most entries in a list. */
+/** So many entries fit into a list, with lines of up to 100 bytes. */
 export const MAX_LIST_ENTRIES = 10_000;
 
 /** The files of a list, as written there: relative to the list's folder. */
@@ -45,7 +45,6 @@ export function parseConcatList(text: string): ConcatList {
       case 'file':
         if (argument.value === '') return bad(line, 'a file name is missing');
         files.push({ name: argument.value, line });
-        if (files.length > MAX_LIST_ENTRIES) return bad(line, `a list may have ${MAX_LIST_ENTRIES} entries; split it`);
         break;
       case 'duration':
       case 'inpoint':
@@ -82,6 +81,7 @@ export function parseConcatList(text: string): ConcatList {
 
 /** Decodes UTF-8 that comes as one character per byte. Invalid bytes become U+FFFD. */
 export function decodeUtf8(bytes: string): string {
+  if (!/[\u0080-\uffff]/.test(bytes)) return bytes;
   let out = '';
   for (let at = 0; at < bytes.length; ) {
     const first = bytes.charCodeAt(at);

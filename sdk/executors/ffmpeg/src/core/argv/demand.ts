@@ -9,11 +9,16 @@ import type { Problem } from './verdict.js';
 export const MOST = {
   /** Threads that options and encoder parameters name; ffmpeg itself advises against more than 16 for one coder. */
   'demand.threads': 256,
-  /** Inputs, and filters that open media. A concat list may name more files. */
-  'demand.inputs': 128,
+  /**
+   * Inputs, and filters that open media. Each takes a descriptor, and two threads since ffmpeg 7; both must stay below
+   * the limits of an op. A concat list may name more files.
+   */
+  'demand.inputs': 768,
   'demand.outputs': 64,
   /** Inputs and outputs that options of filters ask for. */
-  'demand.pads': 2_000,
+  'demand.pads': 8_192,
+  /** Characters of all filtergraphs, those of scripts included. */
+  'demand.graphs': 2_097_152,
 } as const;
 
 type Rule = keyof typeof MOST;
@@ -23,6 +28,7 @@ const NAMES: Readonly<Record<Rule, string>> = {
   'demand.inputs': 'inputs',
   'demand.outputs': 'outputs',
   'demand.pads': 'inputs and outputs of filters',
+  'demand.graphs': 'characters of filtergraphs',
 };
 
 /**
@@ -50,6 +56,11 @@ export class Demand {
   /** An output; each has filter threads of its own. */
   output(): Problem | undefined {
     return this.#add('demand.outputs', 1) ?? this.#add('demand.threads', this.#filterThreads);
+  }
+
+  /** The text of a filtergraph. */
+  graph(text: string): Problem | undefined {
+    return this.#add('demand.graphs', text.length);
   }
 
   /** An option of the command line. */

@@ -5,7 +5,6 @@
 
 import type { Pair } from '@reelhost/media/filtergraph';
 import { type GraphFilter, parseGraph } from '@reelhost/media/filtergraph';
-import { utf8Bytes } from '@reelhost/sdk/unicode';
 import type { Demand } from './demand.js';
 import {
   DEFAULT_FILES,
@@ -23,14 +22,16 @@ import type { SessionPaths } from './session-paths.js';
 import { typedValueProblem } from './value-types.js';
 import type { Problem } from './verdict.js';
 
-/** What a graph may use. */
-export type GraphContext = { paths: SessionPaths; demand: Demand; columns: readonly number[] };
+/** What a graph may use. `filters` collects those of the argv, so that each table is read once. */
+export type GraphContext = {
+  paths: SessionPaths;
+  demand: Demand;
+  columns: readonly number[];
+  filters: Map<string, FilterTable>;
+};
 
 /** An allowed graph: the text to run, and whether it prints to standard output. */
 export type CheckedGraph = { ok: true; text: string; stdout: boolean } | { ok: false; problem: Problem };
-
-/** Longest graph in bytes, additions included. Linux allows 131,072 for one word of a command line. */
-const MAX_GRAPH_BYTES = 120_000;
 
 /**
  * Demuxers that movie= and amovie= may use. They are set with format_opts, where the running version has that option.
@@ -43,6 +44,8 @@ const WHITELISTED: ReadonlySet<string> = new Set(['movie', 'amovie']);
 
 /** Checks a filtergraph and returns the text to run, in which movie= and amovie= have a format whitelist. */
 export function checkGraph(text: string, context: GraphContext): CheckedGraph {
+  const demanding = context.demand.graph(text);
+  if (demanding !== undefined) return { ok: false, problem: demanding };
   const graph = parseGraph(text);
   if (!graph.ok) return graph;
   let stdout = false;
@@ -57,14 +60,7 @@ export function checkGraph(text: string, context: GraphContext): CheckedGraph {
       copied = filter.argsEnd;
     }
   }
-  const whole = out + text.slice(copied);
-  if (utf8Bytes(whole) > MAX_GRAPH_BYTES) {
-    return {
-      ok: false,
-      problem: { rule: 'graph.syntax', message: `a filtergraph may have ${MAX_GRAPH_BYTES} bytes; shorten it` },
-    };
-  }
-  return { ok: true, text: whole, stdout };
+  return { ok: true, text: out + text.slice(copied), stdout };
 }
 
 function checkFilter(
@@ -79,9 +75,10 @@ function checkFilter(
       : undefined;
   if (reason !== undefined && (context.paths.local === undefined || localFileOptions(name) === undefined))
     return { rule: 'filter.refused', message: `the filter "${name}" is not allowed: ${reason}` };
-  const table = filterTable(name, context.columns);
+  const table = context.filters.get(name) ?? filterTable(name, context.columns);
   if (table === undefined)
     return { rule: 'filter.unknown', message: `the filter "${name}" is not known; leave it out` };
+  context.filters.set(name, table);
   const opened = WHITELISTED.has(name) ? context.demand.input() : undefined;
   if (opened !== undefined) return opened;
   let place = 0;

@@ -1,9 +1,11 @@
 /**
  * Judges what stands behind -i: a file, a picture sequence, a concat list with everything it names, or a filtergraph.
  */
+import { utf8Bytes } from '@reelhost/sdk/unicode';
 import { decodeUtf8, MAX_LIST_BYTES, parseConcatList } from './concat-list.js';
 import { checkGraph } from './filter-check.js';
 import type { InputKind } from './format-policy.js';
+import { MAX_ARGUMENT_BYTES } from './graph-options.js';
 import type { OptionContext } from './option-check.js';
 import { extensionOf, normalPath, parentOf, pathProblem } from './path-rules.js';
 import { playlistProblem, SCRIPT_EXTENSIONS } from './sniff.js';
@@ -22,6 +24,8 @@ export function inputProblem(name: string, use: InputUse, context: OptionContext
   if (use.kind === 'lavfi') {
     const graph = checkGraph(name, context);
     if (!graph.ok) return graph;
+    if (utf8Bytes(graph.text) > MAX_ARGUMENT_BYTES)
+      return no('graph.syntax', 'the graph is too long for an input; give it with -filter_complex');
     context.stdout ||= graph.stdout;
     return { ok: true, name: graph.text };
   }

@@ -1,6 +1,8 @@
 /** The meaning of an accepted argv. The words to run are built from this model alone. */
+import { utf8Bytes } from '@reelhost/sdk/unicode';
 import { withUpload } from '../gpu.js';
 import type { InputKind, OutputKind } from './format-policy.js';
+import { isGraphOption, MAX_ARGUMENT_BYTES } from './graph-options.js';
 import type { Whitelists } from './whitelists.js';
 
 /** An option in the words to run. */
@@ -37,9 +39,14 @@ export type CommandModel = {
 
 /**
  * Additions of the worker. `progress`: where ffmpeg reports progress. `true` is `pipe:1`, unless standard output is in
- * use. `vaapiDevice`: the device node for encoders of that kind.
+ * use. `vaapiDevice`: the device node for encoders of that kind. `inFile` returns the words that replace a graph
+ * option when the command line has no room for the graph.
  */
-export type RebuildOptions = { progress?: boolean | string; vaapiDevice?: string | undefined };
+export type RebuildOptions = {
+  progress?: boolean | string;
+  vaapiDevice?: string | undefined;
+  inFile?(option: string, graph: string): readonly string[];
+};
 
 /** The words to run, without the program. */
 export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): string[] {
@@ -54,15 +61,24 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
   }
   const { vaapiDevice } = options;
   if (vaapiDevice !== undefined) words.push('-vaapi_device', vaapiDevice);
-  for (const option of model.global) if (!skipped.has(option.name)) words.push(...option.words);
+  let graphRoom = MAX_ARGUMENT_BYTES;
+  const add = ({ name, words: own }: ModelOption): void => {
+    if (skipped.has(name)) return;
+    const [option = '', value = ''] = own;
+    const bytes = isGraphOption(option) ? utf8Bytes(value) : 0;
+    const fits = bytes <= graphRoom;
+    if (fits) graphRoom -= bytes;
+    words.push(...(fits ? own : (options.inFile?.(option, value) ?? own)));
+  };
+  for (const option of model.global) add(option);
   for (const file of model.files) {
     const own = file.role === 'output' && vaapiDevice !== undefined ? withUpload(file) : file.options;
-    for (const option of own) if (!skipped.has(option.name)) words.push(...option.words);
+    for (const option of own) add(option);
     if (file.role === 'input') {
       words.push('-protocol_whitelist', file.protocolWhitelist, '-format_whitelist', file.formatWhitelist);
       words.push('-i', file.name);
     } else words.push(file.name);
   }
-  for (const option of model.trailing ?? []) words.push(...option.words);
+  for (const option of model.trailing ?? []) add(option);
   return words;
 }

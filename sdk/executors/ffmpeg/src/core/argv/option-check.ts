@@ -1,6 +1,6 @@
 /**
- * Checks the value of one option and returns the words to run for it. The text of a filter script goes onto the command
- * line: ffmpeg then runs exactly the checked text, also in versions without the script options.
+ * Checks the value of one option and returns the words to run for it. The text of a filter script replaces its name:
+ * ffmpeg then runs exactly the checked text, also in versions without the script options.
  */
 
 import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
@@ -8,27 +8,19 @@ import { checkAvOption } from './av-options.js';
 import { bsfProblem } from './bsf-check.js';
 import type { GivenOption } from './command-line.js';
 import { decodeUtf8 } from './concat-list.js';
-import type { Demand } from './demand.js';
 import { encoderParamsProblem } from './encoder-params.js';
-import { checkGraph } from './filter-check.js';
+import { checkGraph, type GraphContext } from './filter-check.js';
 import { demuxerProblem, outputKind } from './format-policy.js';
 import { STATS_PARAMETER, STREAM_OUTPUTS } from './local-policy.js';
 import type { ModelOption } from './model.js';
 import type { SpecialValue } from './option-policy.js';
 import { passLogProblem } from './output-check.js';
-import type { SessionPaths } from './session-paths.js';
 import { DECODERS, ENCODERS } from './tables/names.js';
 import { VALUE_TYPES, type ValueType, valueProblem } from './value-types.js';
 import { type Denial, denial, type Problem } from './verdict.js';
 
 /** What the parts of one check share. `stdout` becomes true when a filter prints there. */
-export type OptionContext = {
-  tool: 'ffmpeg' | 'ffprobe';
-  paths: SessionPaths;
-  demand: Demand;
-  columns: readonly number[];
-  stdout: boolean;
-};
+export type OptionContext = GraphContext & { tool: 'ffmpeg' | 'ffprobe'; stdout: boolean };
 
 /** Where an option stands. */
 export type OptionPlace = 'global' | 'input' | 'output';

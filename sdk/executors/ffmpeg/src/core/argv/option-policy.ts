@@ -142,6 +142,14 @@ export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   o: 'standard output is the result of ffprobe',
 };
 
+/** Whether an option is one of the two that whitelists.ts narrows. */
+export function isWhitelist(name: string): boolean {
+  return name === 'protocol_whitelist' || name === 'format_whitelist';
+}
+
+/** The rule of both options. They are options of libavformat, so the tables of the command line lack them. */
+export const WHITELIST_RULE: OptionRule = { arity: 1, value: 'whitelist', global: false, specifier: false };
+
 /** Builds a table from lists of names. */
 export function tableFrom(
   groups: readonly { values: Partial<Record<ValueType | SpecialValue, string>>; global: boolean; specifier: boolean }[],

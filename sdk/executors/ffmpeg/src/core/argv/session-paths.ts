@@ -45,6 +45,8 @@ export class SessionPaths {
   readonly #made: NamePattern[] = [];
   #temporaries = false;
   readonly #folders = new Set<string>();
+  /** Folders that filters read, once checked. */
+  readonly #readFolders = new Set<string>();
 
   /** @param local undefined for a gateway's job */
   constructor(
@@ -120,6 +122,7 @@ export class SessionPaths {
     const problem = pathProblem(path);
     if (problem !== undefined) return problem;
     const normal = normalPath(path);
+    if (this.#readFolders.has(normal)) return undefined;
     const facts = this.#files.facts(normal);
     if (facts.kind === 'absent') return missing(path);
     if (facts.kind === 'symlink' || facts.kind === 'other') return SPECIAL[facts.kind];
@@ -128,7 +131,9 @@ export class SessionPaths {
     if (this.local !== undefined)
       for (const name of this.#files.names(normal))
         if (FONT.test(name)) this.#read.set(normalPath(`${normal}/${name}`), undefined);
-    return this.#plainFolder(normal);
+    const wrong = this.#plainFolder(normal);
+    if (wrong === undefined) this.#readFolders.add(normal);
+    return wrong;
   }
 
   /**

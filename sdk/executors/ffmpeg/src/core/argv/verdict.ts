@@ -24,6 +24,8 @@ export type Denial = {
 };
 
 const SHOWN_CHARACTERS = 200;
+/** A message may quote a value, and a value may be as long as a filtergraph. Its end has the fix. */
+const MESSAGE_END_CHARACTERS = 600;
 
 /** Escapes the characters that a terminal obeys instead of showing. */
 export function visible(text: string): string {
@@ -39,6 +41,12 @@ export function shown(word: string): string {
   return text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;
 }
 
+function abridged(message: string): string {
+  if (message.length <= 2 * MESSAGE_END_CHARACTERS) return message;
+  const characters = [...message];
+  return [...characters.slice(0, MESSAGE_END_CHARACTERS), '…', ...characters.slice(-MESSAGE_END_CHARACTERS)].join('');
+}
+
 /** Builds a denial: `<argument>: <message> [rule]`. */
 export function denial(problem: Problem, index: number, argument: string): Denial {
   const word = shown(argument);
@@ -49,6 +57,6 @@ export function denial(problem: Problem, index: number, argument: string): Denia
     rule: problem.rule,
     index,
     argument: word,
-    message: `${where}: ${visible(problem.message)} (rule ${problem.rule})`,
+    message: `${where}: ${visible(abridged(problem.message))} (rule ${problem.rule})`,
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { GivenOption } from './command-line.js';
 import { canonicalDemuxer, type InputKind, isRefusedDemuxer } from './format-policy.js';
-import type { OptionRule } from './option-policy.js';
+import { isWhitelist } from './option-policy.js';
 import { type Denial, denial, type Problem } from './verdict.js';
 
 /** The values of -protocol_whitelist and -format_whitelist for one input. */
@@ -13,19 +13,11 @@ export type Whitelists = { protocolWhitelist: string; formatWhitelist: string };
 /** Protocols an input may use (remote specification, "Media session ops and argv validation"). */
 export const PROTOCOL_WHITELIST = 'file,pipe';
 
-/** The rule of both options. They are options of libavformat, so the tables of the command line lack them. */
-export const WHITELIST_RULE: OptionRule = { arity: 1, value: 'whitelist', global: false, specifier: false };
-
 /** Engines list `concat` for the concat demuxer, which does not use the protocol of that name. It is dropped. */
 const NAMEABLE_PROTOCOLS: ReadonlySet<string> = new Set(['file', 'pipe', 'concat']);
 
 /** Matches no protocol or format. ffmpeg then fails as it would with the argv's own list. */
 const NOTHING = 'none';
-
-/** Whether this is the name of one of the two options. */
-export function isWhitelist(name: string): boolean {
-  return name === 'protocol_whitelist' || name === 'format_whitelist';
-}
 
 /** Refuses a list that asks for the network, or for a format that opens other files. For a gateway's job. */
 export function wideningDenial(options: readonly GivenOption[], kind: InputKind): Denial | undefined {

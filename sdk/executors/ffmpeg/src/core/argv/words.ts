@@ -2,25 +2,33 @@
  * Rules for every word of an argv: number and length of words, no NUL (C strings end there), and no half of a surrogate
  * pair (ffmpeg would get another character).
  */
+import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
 import { isWellFormed, utf8Bytes } from '@reelhost/sdk/unicode';
+import { isGraphOption } from './graph-options.js';
 import { type Denial, denial } from './verdict.js';
 
 /** Most words in an argv. */
 export const MAX_WORDS = 512;
-/** Longest word in UTF-8 bytes (Linux ends at 131,072). */
+/** An argv with many inputs may have this many for each instead. */
+export const WORDS_PER_INPUT = 16;
+/** Longest word in UTF-8 bytes, except for a filtergraph. */
 export const MAX_WORD_BYTES = 65_536;
-/** All words together in UTF-8 bytes. */
-export const MAX_ARGV_BYTES = 131_072;
+/**
+ * These words together in UTF-8 bytes. With the whitelists that are added, they fit into the 2 MiB of a command line
+ * on Linux. demand.ts bounds the filtergraphs.
+ */
+export const MAX_ARGV_BYTES = 524_288;
 
 /** The first word that breaks a rule of words, if one does. */
 export function checkWords(argv: readonly string[]): Denial | undefined {
   if (argv.length === 0)
     return denial({ rule: 'argv.empty', message: 'the argv is empty; add inputs and outputs' }, -1, '');
-  if (argv.length > MAX_WORDS)
+  const maxWords = Math.max(MAX_WORDS, WORDS_PER_INPUT * argv.filter((word) => word === '-i').length);
+  if (argv.length > maxWords)
     return denial(
       {
         rule: 'argv.words',
-        message: `an argv may have ${MAX_WORDS} words, this one has ${argv.length}; split the work`,
+        message: `an argv with these inputs may have ${maxWords} words, this one has ${argv.length}; split the work`,
       },
       -1,
       '',
@@ -36,13 +44,15 @@ export function checkWords(argv: readonly string[]): Denial | undefined {
         word,
       );
     const bytes = utf8Bytes(word);
-    if (bytes > MAX_WORD_BYTES)
+    const isGraph = isGraphOption(argv[index - 1] ?? '');
+    const maxBytes = isGraph ? MAX_GRAPH_CHARACTERS : MAX_WORD_BYTES;
+    if (bytes > maxBytes)
       return denial(
-        { rule: 'argv.bytes', message: `a word may have ${MAX_WORD_BYTES} bytes, this one has ${bytes}; shorten it` },
+        { rule: 'argv.bytes', message: `this word may have ${maxBytes} bytes, and has ${bytes}; shorten it` },
         index,
         word,
       );
-    total += bytes + 1;
+    if (!isGraph) total += bytes + 1;
   }
   if (total > MAX_ARGV_BYTES)
     return denial(

@@ -1,0 +1,32 @@
+/** The options that take a filtergraph, and their counterparts that read it from a file. */
+import { FFMPEG_CLI } from './tables/cli.js';
+import { columnsFor } from './version.js';
+
+/** Longest argument that Linux passes to a program, in bytes. */
+export const MAX_ARGUMENT_BYTES = 131_071;
+
+/** The counterpart of each in releases before 7.0. */
+const SCRIPT_OPTIONS: ReadonlyMap<string, string> = new Map([
+  ['-filter_complex', '-filter_complex_script'],
+  ['-lavfi', '-filter_complex_script'],
+  ['-filter', '-filter_script'],
+  ['-vf', '-filter_script:v'],
+  ['-af', '-filter_script:a'],
+]);
+
+const withoutSpecifier = (word: string): string => word.split(':', 1)[0] ?? '';
+
+/** Whether the value of this option, such as `-filter:v`, is a filtergraph. */
+export function isGraphOption(word: string): boolean {
+  return SCRIPT_OPTIONS.has(withoutSpecifier(word));
+}
+
+/** The option with which this version of ffmpeg reads the graph of `word` from a file. */
+export function scriptOption(word: string, version: string): string {
+  const columns = columnsFor(version);
+  // A snapshot that may be of any age counts as old.
+  const isOld = columns[0] === 0 || columns.every((column) => FFMPEG_CLI['filter_script']?.[column] !== '-');
+  if (!isOld) return `-/${word.slice(1)}`;
+  const name = withoutSpecifier(word);
+  return SCRIPT_OPTIONS.get(name) + (name === '-filter' ? word.slice(name.length) : '');
+}
