@@ -3,11 +3,14 @@
  * it in the session's directory. What an op throws becomes the op error of the remote protocol: TaskError codes are
  * those of its table.
  */
+
 import { basename } from 'node:path';
+import { flushTree, watchChanges } from '@reelhost/daemon/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import type { OpTable, Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
+import { MAX_DEPTH } from './session/disk-usage.js';
 import { folderFiles, takeOverFolder } from './session/folder-files.js';
 import { checkSessionDir } from './session/session-path.js';
 
@@ -15,6 +18,9 @@ import { checkSessionDir } from './session/session-path.js';
 export const SESSION_OPS = { stage, read, publish, stat, close } as const satisfies OpTable;
 /** Those of them that may simply run again after an interruption. */
 export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
+
+/** These confirm no new file, so they need no flush. */
+const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publish', 'ffprobe', 'close']);
 
 /** For these, `output_too_large` is about a file and not about the answer. */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
@@ -55,7 +61,8 @@ export async function runSessionOp<S extends Services>(
   try {
     // `close` removes everything, and must work in a folder that cannot be searched.
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
-    return await op(job.args, {
+    const isChanged = watchChanges();
+    const result = await op(job.args, {
       files:
         (await services.openFiles?.(session, job.op, context.signal)) ??
         folderFiles(dir, { ...services, hostReserveBytes: reserve }),
@@ -67,6 +74,10 @@ export async function runSessionOp<S extends Services>(
       progress: (report) => context.progress(report),
       services,
     });
+    // A session outlives a reboot, and its next op builds on this one's files.
+    if (!READING_OPS.has(job.op))
+      await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
+    return result;
   } catch (error) {
     if (error instanceof TaskError && error.code === 'output_too_large' && OUTPUT_OPS.has(job.op)) {
       const limits = `the job's maxOutputBytes (${job.session.maxOutputBytes ?? 'none'}), the executor's --max-output-bytes (${services.maxOutputBytes}) and --session-quota-bytes (${services.sessionQuotaBytes}), and the gateway's --files-gib`;
