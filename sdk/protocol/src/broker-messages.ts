@@ -181,6 +181,7 @@ export interface Execute extends Base<'execute'> {
   readonly uses?: ResourceCounts;
   readonly exclusive?: boolean;
   readonly cwd?: string;
+  readonly umask?: number;
   readonly session_id?: string;
 }
 

@@ -74,6 +74,7 @@ export function readPush(envelope: Envelope): Push | undefined {
       const attempt = envelope.value('attempt');
       const queue = envelope.value('queue');
       const cwd = envelope.value('cwd');
+      const umask = envelope.value('umask');
       const uses = envelope.value('uses');
       const sessionId = envelope.value('session_id');
       return {
@@ -89,6 +90,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof queue === 'string' ? { queue } : {}),
         ...(typeof sessionId === 'string' ? { session_id: sessionId } : {}),
         ...(typeof cwd === 'string' ? { cwd } : {}),
+        ...(typeof umask === 'number' ? { umask } : {}),
         ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
       };

@@ -136,6 +136,11 @@ const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
     draft.cwd = value;
     return undefined;
   },
+  umask(draft, value) {
+    if (!isWhole(value, 0, 0o777)) return 'umask must be a whole number in 0..511';
+    draft.umask = value;
+    return undefined;
+  },
   exclusive(draft, value) {
     if (typeof value !== 'boolean') return 'exclusive must be a boolean';
     if (value) draft.exclusive = true;

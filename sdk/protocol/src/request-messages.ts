@@ -78,6 +78,8 @@ export interface EnqueueOptions {
   readonly exclusive?: boolean;
   /** Extension: the directory against which the executor resolves relative paths. */
   readonly cwd?: string;
+  /** Extension: the umask for the job's files. */
+  readonly umask?: number;
 }
 
 /** Asks for a job. */

@@ -13,6 +13,8 @@ export interface JobTerms {
   readonly exclusive?: boolean | undefined;
   /** The absolute directory to which relative paths in `args` refer. A command task runs there. */
   readonly cwd?: string | undefined;
+  /** The umask of a command task's program; default: its executor's. Needs a broker from 0.3.0 on. */
+  readonly umask?: number | undefined;
 }
 
 /** A job to enqueue. */
@@ -74,6 +76,7 @@ function termFields({
   uses,
   exclusive,
   cwd,
+  umask,
 }: JobTerms & Pick<EnqueueRequest, 'after'>): MessageFields {
   return {
     priority: priority === 0 ? undefined : priority,
@@ -81,6 +84,7 @@ function termFields({
     uses: Object.keys(uses ?? {}).length === 0 ? undefined : uses,
     exclusive: exclusive === false ? undefined : exclusive,
     cwd,
+    umask,
   };
 }
 

@@ -22,6 +22,8 @@ export interface TaskContext {
   readonly attempt: number;
   /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
   readonly cwd?: string | undefined;
+  /** The submitter's umask, if it sent one. */
+  readonly umask?: number | undefined;
   readonly log: JobLog;
   readonly sessionId?: string;
   /** The directory of the session, absolute. Everything in it is removed when the session closes. */
@@ -67,6 +69,7 @@ export function taskContext({ order, terms, signal, reason, progress, log }: Con
     task: order.task,
     attempt: order.attempt ?? 1,
     cwd: order.cwd,
+    umask: order.umask,
     log: {
       info: (message) => log('info', message),
       warn: (message) => log('warn', message),

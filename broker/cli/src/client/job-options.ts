@@ -20,6 +20,12 @@ export interface JobFlags {
 
 export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
 
+/** What a task's program inherits from this command. Brokers before 0.3.0 refuse the option `umask`. */
+export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask'> {
+  const takesUmask = !/^0\.[0-2]\./.test(client.terms.brokerVersion ?? '0.0.0');
+  return { cwd: process.cwd(), umask: takesUmask ? process.umask() : undefined };
+}
+
 /** @throws CommandError usage for an id of `--after` that names no job, or several */
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
   const { priority, uses, exclusive, retries, queue, timeout = TIMEOUT_MS, delay } = flags;

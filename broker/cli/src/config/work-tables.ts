@@ -77,10 +77,11 @@ export const Task = z
     timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
+    outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
     ...Process.shape,
   })
-  .superRefine(({ name, command }, context) => {
-    const problem = commandTaskProblem(name, command);
+  .superRefine(({ name, command, outputs }, context) => {
+    const problem = commandTaskProblem(name, command, outputs);
     if (problem !== undefined) refuse(context, [problem.key], problem.message);
   });
 

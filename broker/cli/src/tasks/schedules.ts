@@ -2,7 +2,7 @@
 import { nearest } from '@reelhost/daemon/nearest';
 import { withBroker } from '../client/broker-access.js';
 import { shortId } from '../client/job-ids.js';
-import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -75,7 +75,7 @@ export async function addSchedule(
     }
     const { warning, required } = await lookUpTask(client, task);
     requireArguments(task, required, args);
-    const job = { ...(await jobOptions(client, options)), task, args, cwd: process.cwd() };
+    const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
     await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
     if (warning !== undefined) remark(`warning: ${warning}`);
     const added = await find();

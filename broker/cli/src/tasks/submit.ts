@@ -1,7 +1,7 @@
 /** `reelhost submit`: jobs of any task. All input is validated before the first job is submitted. */
 import type { BrokerClient, EnqueueRequest, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
@@ -34,7 +34,7 @@ export async function submitTask(task: string, operand: string | undefined, opti
     return ExitCode.done;
   }
   return withTaskHost(options, async (client) => {
-    const request = { ...(await jobOptions(client, options)), task, cwd: process.cwd() };
+    const request = { ...(await jobOptions(client, options)), ...submitter(client), task };
     const { warning, required } = await lookUpTask(client, task);
     for (const { args, line } of inputs) requireArguments(task, required, args, line ? `line ${line}: ` : '');
     const interrupt = interruptSignal();

@@ -14,6 +14,11 @@ name = "show"
 command = ["cat", "{file}"]
 
 [[task]]
+name = "mask"
+command = ["sh", "-c", "umask"]
+outputs = []
+
+[[task]]
 name = "hold"
 command = ["sh", "-c", 'echo >> "$0.runs"; until test -e "$0"; do sleep 0.1; done', "{file}"]
 uses = ["gpu"]
@@ -49,6 +54,11 @@ describe('job commands', { timeout: 180_000 }, () => {
     expect(JSON.parse(await user.ok('submit', 'show', file('a.txt'), '--wait'))).toMatchObject({ stdout: 'alpha' });
     expect(await user.run('submit', 'show')).toMatchObject(refusal('needs "file"'));
     expect(await user.run('submit', 'show', file('a.txt'), '--uses', 'gpx')).toMatchObject(refusal('gpx'));
+  });
+
+  it("give a task the submitter's umask, not the host's", async () => {
+    const { out } = await user.spawn('sh', '-c', 'umask 013 && reelhost submit mask --wait').ended;
+    expect(JSON.parse(out).stdout).toBe('0013\n');
   });
 
   it('warn when the running host has another configuration than the one named', async () => {

@@ -120,6 +120,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--max-stdout-bytes', block.max_stdout_bytes),
       ...flag('--idempotent', block.idempotent),
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+      ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
       '--',
       ...block.command,
     ],

@@ -3,7 +3,7 @@
 import { dirname, extname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
-import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -85,7 +85,6 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
   const hasOut = args.text.includes('{out}');
   if (!/\{(?:in|name)\}/.test(args.text)) throw usage(`--args must name the file: --args '{"file":"{in}"}'`);
   if (hasOut && flags.out === undefined) throw usage('{out} needs --out FOLDER');
-  const cwd = process.cwd();
   let isFirst = true;
   return {
     title: `task ${task}`,
@@ -113,7 +112,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      return client.enqueue({ ...(await jobOptions(client, flags)), id, task, args: raw(text), cwd: out || cwd });
+      const options = { ...(await jobOptions(client, flags)), ...submitter(client), ...(out && { cwd: out }) };
+      return client.enqueue({ ...options, id, task, args: raw(text) });
     },
   };
 }

@@ -112,7 +112,7 @@ function sortByOp(core: Core, task: string): void {
 }
 
 function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): void {
-  const { task, queue, sessionId, timeoutMs, cwd } = job.definition;
+  const { task, queue, sessionId, timeoutMs, cwd, umask } = job.definition;
   moveJob(job, 'executing');
   job.attempt++;
   job.isClaiming = false;
@@ -143,6 +143,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   if (extension) {
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
+    if (umask !== undefined) tail += `,"umask":${umask}`;
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });

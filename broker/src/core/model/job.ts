@@ -92,6 +92,7 @@ export interface JobDefinition {
   readonly after: readonly string[];
   readonly needs: Needs | null;
   readonly cwd: string | null;
+  readonly umask?: number | undefined;
 }
 
 export const NO_DEPENDENCIES: readonly string[] = [];
@@ -110,6 +111,7 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
     after: options.after ?? NO_DEPENDENCIES,
     needs: needsOf(options),
     cwd: options.cwd ?? null,
+    umask: options.umask,
   };
 }
 

@@ -35,7 +35,8 @@ export function placeholdersOf(command: readonly string[]): string[] {
 export function commandTaskProblem(
   name: string,
   command: readonly string[],
-): { readonly key: 'name' | 'command'; readonly message: string } | undefined {
+  outputs: readonly string[] = [],
+): { readonly key: 'name' | 'command' | 'outputs'; readonly message: string } | undefined {
   if (name === '' || Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Cc}/u.test(name)) {
     return { key: 'name', message: `must have 1 to ${MAX_NAME_BYTES} bytes and no control characters` };
   }
@@ -51,5 +52,8 @@ export function commandTaskProblem(
     return { key: 'command', message: 'must be a fixed program, then one string per argument: ["whisper", "{file}"]' };
   }
   if (command.some((argument) => argument.includes('\0'))) return { key: 'command', message: 'must not contain NUL' };
+  if (outputs.some((path) => path === '' || path.includes('\0'))) return { key: 'outputs', message: 'must be paths' };
+  const stray = placeholdersOf(outputs).find((placeholder) => !placeholdersOf(command).includes(placeholder));
+  if (stray !== undefined) return { key: 'outputs', message: `has {${stray}}, but the command does not` };
   return undefined;
 }

@@ -42,6 +42,16 @@ export function fillArguments(templates: readonly string[], values: Values, dire
   });
 }
 
+/** Fills the placeholders of paths, which start at `cwd`. @throws TaskError `invalid_args` */
+export function fillPaths(templates: readonly string[], values: Values, directory: string, cwd: string): string[] {
+  return templates.map((template) => {
+    const parts = parseArgument(template).map((part) =>
+      typeof part === 'string' ? part : textOf(part, values, directory),
+    );
+    return isAbsolute(parts.join('')) ? parts.join('') : `${cwd}/${parts.join('')}`;
+  });
+}
+
 function textOf(placeholder: Placeholder, values: Values, directory: string): string {
   const { name, isPath } = placeholder;
   if (!Object.hasOwn(values, name)) {

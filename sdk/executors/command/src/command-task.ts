@@ -1,7 +1,9 @@
 /** A program as a task. A job ends only when the program and everything that it started are gone. */
+
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
+import { watchChanges } from '@reelhost/daemon/internal';
 import {
   type JsonObject,
   type ProgressReport,
@@ -15,7 +17,8 @@ import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/sessio
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
-import { fillArguments, parseValues, type Values } from './arguments.js';
+import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { flushRun } from './output-flush.js';
 import { openPipes } from './output-pipes.js';
 import { StderrLog } from './stderr-log.js';
 
@@ -29,6 +32,8 @@ export interface CommandTask {
   readonly maxTimeoutMs: number | undefined;
   readonly maxStdoutBytes: number;
   readonly idempotent: boolean;
+  /** Templates of the files to flush. Undefined: whole file systems. */
+  readonly outputs: readonly string[] | undefined;
 }
 
 /** What all jobs of the executor share. */
@@ -73,7 +78,9 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
 async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): Promise<JsonObject> {
   const name = basename(task.program);
   const cwd = task.workingDir ?? job.cwd ?? process.cwd();
-  const argv = fillArguments(task.templates, { ...task.defaults, ...parseValues(job.rawArgs) }, job.cwd ?? cwd);
+  const values = { ...task.defaults, ...parseValues(job.rawArgs) };
+  const argv = fillArguments(task.templates, values, job.cwd ?? cwd);
+  const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
   if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
     throw new TaskError('command_failed', `${name} cannot start: its working directory ${cwd} is not accessible`);
   }
@@ -86,6 +93,7 @@ async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): P
     isHeld = report.held === true;
     job.progress(report);
   };
+  const isChanged = watchChanges();
   const outcome = await supervise(host, job, progress, {
     program: task.program,
     argv,
@@ -112,6 +120,8 @@ async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): P
   const { exitCode, signal } = outcome;
   const stderr = redactLine(decode(alignStart(stderrTail.bytes())));
   if (exitCode === 0) {
+    const words = [...argv, ...placeholdersOf(task.templates).map((name) => String(values[name]))];
+    await flushRun({ cwd, words, outputs, isChanged }, job);
     if (!stdout.truncated) return { exitCode, stdout: decode(stdout.bytes()), stderr };
     return { exitCode, stdout: decode(alignEnd(stdout.bytes())), stdoutTruncated: true, stderr };
   }
@@ -133,6 +143,7 @@ async function supervise(
   const request: ChildRequest = {
     ...program,
     env: { ...host.env, PWD: program.cwd, REELHOST_JOB_ID: job.jobId },
+    umask: job.umask,
     marker: host.nextMarker(),
     stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
     signal: job.signal,

@@ -69,6 +69,24 @@ test('names a missing program, and the signal that killed one', async () => {
   });
 });
 
+test("a program has the submitter's umask", async () => {
+  const { outcome } = await serve(['sh', '-c', 'umask']);
+  for (const umask of [0, 0o027]) expect(Number.parseInt((await outcome({}, { umask })).result.stdout, 8)).toBe(umask);
+  await expect(outcome({}, { umask: 0o1000 })).rejects.toMatchObject({ code: 'invalid_enqueue' });
+});
+
+test('names a declared output that is missing, and refuses one that the command cannot fill', async () => {
+  const { executor, outcome } = await serve(['touch', './{name}'], '--outputs=["{name}", "{name}.txt"]');
+  expect((await outcome({ name: '-a' })).result.exitCode).toBe(0);
+  const warnings = () => executor.events.filter(({ event }) => event === 'job.log').map(({ msg }) => msg);
+  await expect.poll(warnings, PATIENT).toEqual([expect.stringContaining('/-a.txt cannot be flushed (ENOENT)')]);
+  for (const outputs of ['["{other}"]', '[1]', '[', 'a.txt']) {
+    const refused = (await serve(['touch', '{name}'], `--outputs=${outputs}`)).executor;
+    expect((await refused.exited).code).toBe(2);
+    expect(refused.stderr.all[0]).toContain('outputs');
+  }
+});
+
 test('a program has its priority from the start', async () => {
   const { outcome } = await serve(['nice'], '--priority=low');
   expect(Number((await outcome()).result.stdout)).toBeGreaterThanOrEqual(5);

@@ -37,6 +37,11 @@ const OPTIONS = {
     read: oneOf('true', 'false'),
   },
   defaults: { value: 'JSON', help: 'values for placeholders that a job omits', initial: '{}', read: readDefaults },
+  outputs: {
+    value: 'JSON',
+    help: 'array of the files to flush before a job succeeds (default: their file systems)',
+    read: readOutputs,
+  },
   priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
   socket: SESSION_OPTIONS.socket,
   'state-dir': SESSION_OPTIONS['state-dir'],
@@ -67,7 +72,7 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' {
   );
   if (typeof options === 'string') return 'help';
   const { task: name = '', defaults, 'timeout-sec': timeoutSec, 'working-dir': folder } = options;
-  const problem = commandTaskProblem(name, command);
+  const problem = commandTaskProblem(name, command, options.outputs);
   if (problem !== undefined) throw new UsageError(`the task's ${problem.key} ${problem.message}`);
   const stray = Object.keys(defaults).find((key) => !placeholdersOf(command).includes(key));
   if (stray !== undefined) throw new UsageError(`defaults has "${stray}", but the command has no {${stray}}`);
@@ -81,6 +86,7 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' {
     maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
     maxStdoutBytes: options['max-stdout-bytes'],
     idempotent: options.idempotent === 'true',
+    outputs: options.outputs,
   };
   return { name, task, options, isCheck: flags.includes('--check') };
 }
@@ -89,6 +95,12 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' {
 function locate(program: string, workingDir = '.'): string {
   if (program.startsWith('~/')) return resolve(homedir(), program.slice(2));
   return program.includes('/') ? resolve(workingDir, program) : program;
+}
+
+function readOutputs(json: string): string[] {
+  const paths: unknown = json.trimStart().startsWith('[') ? JSON.parse(json) : undefined;
+  if (Array.isArray(paths) && paths.every((path) => typeof path === 'string')) return paths;
+  throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
 }
 
 function readDefaults(json: string): Values {
