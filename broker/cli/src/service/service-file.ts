@@ -26,13 +26,15 @@ export const WRITTEN_BY = 'Written by "reelhost service install", which replaces
  * A unit for a user or for the system. Another start would not change the exit codes 2, 5, 77 and 78, nor a missing
  * Node (203). `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much memory. systemd before
  * 252 ignores the second `CPUWeight`. A weight counts only among siblings, so the unit sits in the manager's root slice,
- * beside the slices of all other programs.
+ * beside the slices of all other programs. Units stop in reverse order, so `After` keeps the network and the container
+ * engine up during the drain at a reboot.
  */
 export function systemdUnit({ command, reload, env, stopWithinSec }: Service): string {
   return `# ${WRITTEN_BY}
 # Changes of your own: systemctl edit (with --user for a unit of yours).
 [Unit]
 Description=reelhost, a runner for video work
+After=network.target nss-lookup.target docker.service podman.service podman.socket
 
 [Service]
 ExecStart=${systemdCommand(command)}

@@ -41,6 +41,8 @@ describe('reelhost service install --print', () => {
       encoding: 'utf8',
       env,
     });
+    for (const unit of ['network.target', 'docker.service', 'podman.service'])
+      expect(stdout).toContain(`After: ${unit}`);
     expect(stdout).toMatch(/\sSlice: -\.slice\n/);
     expect(stdout).toMatch(/\sCPUWeight: (idle|0|1)\n/);
   });
