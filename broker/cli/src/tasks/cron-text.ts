@@ -1,4 +1,4 @@
-/** The broker's cron has numbers only. This translates the names that crontab also takes. */
+/** Translates what crontab means into the broker's cron, which follows Tay: numbers only, and other rules for steps. */
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 const NICKNAMES = new Map([
@@ -10,7 +10,15 @@ const NICKNAMES = new Map([
   ['@yearly', '0 0 1 1 *'],
   ['@annually', '0 0 1 1 *'],
 ]);
-const FIELDS = [
+
+interface Field {
+  readonly field: string;
+  readonly min: number;
+  readonly max: number;
+  readonly names: readonly string[];
+}
+
+const FIELDS: readonly Field[] = [
   { field: 'minute', min: 0, max: 59, names: [] },
   { field: 'hour', min: 0, max: 23, names: [] },
   { field: 'day', min: 1, max: 31, names: [] },
@@ -23,12 +31,42 @@ export function numericCron(typed: string): string {
   const text = typed.trim().toLowerCase();
   const words = text.split(/\s+/);
   if (words.length !== FIELDS.length) return NICKNAMES.get(text) ?? text;
-  return FIELDS.map(({ field, min, max, names }, at) =>
-    (words[at] ?? '').replace(/([/-]?)(\w+)/g, (whole, before: string, value: string) => {
-      if (before === '/') return whole;
-      const number = names.includes(value) ? min + names.indexOf(value) : Number(value);
-      if (number >= min && number <= max) return whole === '-sun' ? '-7' : `${before}${number}`;
-      throw new CommandError(ExitCode.usage, `--cron: the ${field} must be from ${min} to ${max}, not "${value}"`);
-    }),
-  ).join(' ');
+  const fields = FIELDS.map((field, at) =>
+    (words[at] ?? '')
+      .split(',')
+      .map((part) => withSteps(withNumbers(part, field), field))
+      .join(','),
+  );
+  const [, , day = '', , weekday = ''] = fields;
+  // crontab wants both to match if either begins with a star. The broker takes either, unless one is a bare star.
+  if (day !== '*' && weekday !== '*' && (day.startsWith('*') || weekday.startsWith('*'))) {
+    const advice = 'set one of them to *, or write a range such as 1-31/2 if either may match';
+    throw refusal(
+      `crontab would need both the day ${day} and the weekday ${weekday}, which a schedule cannot; ${advice}`,
+    );
+  }
+  return fields.join(' ');
+}
+
+function withNumbers(part: string, { field, min, max, names }: Field): string {
+  return part.replace(/([/-]?)(\w+)/g, (whole, before: string, value: string) => {
+    if (before === '/') return whole;
+    const number = names.includes(value) ? min + names.indexOf(value) : Number(value);
+    if (number >= min && number <= max) return whole === '-sun' ? '-7' : `${before}${number}`;
+    throw refusal(`the ${field} must be from ${min} to ${max}, not "${value}"`);
+  });
+}
+
+/** `5/15` means from 5 on, where the broker would drop the step. */
+function withSteps(part: string, { field, min, max }: Field): string {
+  if (part === '*/1') return '*';
+  const [, from, to, step = ''] = /^(\d+)(?:-(\d+))?(\/\d+)?$/.exec(part) ?? [];
+  if (Number(to) < Number(from)) {
+    throw refusal(`the ${field} range ${from}-${to} runs backwards; write ${from}-${max},${min}-${to}`);
+  }
+  return from !== undefined && to === undefined && step !== '' ? `${from}-${max}${step}` : part;
+}
+
+function refusal(message: string): CommandError {
+  return new CommandError(ExitCode.usage, `--cron: ${message}`);
 }
