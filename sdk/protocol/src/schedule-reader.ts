@@ -32,8 +32,12 @@ export function timezoneOffsetMinutes(timezone: string): number | undefined {
   return (match[1] === '-' ? -1 : 1) * (hours * 60 + minutes);
 }
 
-function isZoneName(timeZone: string): boolean {
-  if (!/^[A-Za-z][A-Za-z0-9/_+-]{0,63}$/.test(timeZone)) return false;
+/** Not IANA names, and several places use each of them. ICU takes BST for Bangladesh and AST for Alaska. */
+const AMBIGUOUS_ZONE = /^(?:ACT|ART|AST|BET|BST|CNT|CST|ECT|IST|MIT|NET|NST|PLT|PNT|PRT|SST|VST)$/i;
+
+/** Whether a schedule may name this time zone. */
+export function isZoneName(timeZone: string): boolean {
+  if (!/^[A-Za-z][A-Za-z0-9/_+-]{0,63}$/.test(timeZone) || AMBIGUOUS_ZONE.test(timeZone)) return false;
   try {
     new Intl.DateTimeFormat('en-US', { timeZone });
     return true;

@@ -19,6 +19,8 @@ import { version } from '../version.js';
 import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
+import { checkWsl, readWslFacts } from './wsl-checks.js';
+import { checkTimeZones } from './zone-checks.js';
 
 /** Runs all checks and prints them. @param options.strict warnings count as failures */
 export async function doctor(
@@ -31,9 +33,12 @@ export async function doctor(
   const bencher = await checkBencher(config ?? checkConfig('', places), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
   const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'));
+  const wsl = readWslFacts(actual.stateDir);
   const results = [
     checkPlatform(),
+    ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
     checkLimits(),
+    await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
     ...(await checkBroker(actual)),
     ...(bencher.length > 0 && ffmpeg === undefined ? executors.map(withOptionalFfmpeg) : executors),

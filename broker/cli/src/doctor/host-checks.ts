@@ -21,11 +21,11 @@ const NEEDED_FILES = 1_024;
 /** An encoder starts a thread or two for each core. */
 const NEEDED_PROCESSES = 512;
 
-/** Windows is not supported yet. */
+/** Windows is not supported. */
 export function checkPlatform(): CheckResult {
   const found = `${process.platform} ${process.arch}, node ${process.versions.node}`;
   if (process.platform === 'win32')
-    return fail('platform', `${found} is not supported yet`, 'use Linux or macOS; WSL works');
+    return fail('platform', `${found} is not supported`, 'use Linux, or WSL 2, which is untested');
   return pass('platform', found);
 }
 

@@ -2,7 +2,7 @@
  * Applies the `[guest]` rules of `reelhost up`: asks the computer every few seconds, and tells all others in
  * `guest.status.json`. Broker, bridges and executors read it through @reelhost/daemon/work-gate.
  */
-import { readlinkSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
@@ -11,6 +11,7 @@ import { readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
 import { numberOf } from '../client/json-fields.js';
 import type { UpConfig } from '../config/config.js';
+import { hostTimeZone } from '../config/time-zone.js';
 import { keepsAwake, NO_GUEST, whyClosed } from '../core/guest.js';
 import { isOnBattery, WakeHold } from './power.js';
 import { Presence } from './presence.js';
@@ -63,7 +64,9 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
       rules.stay_awake ? hasWork(config) : false,
     ]);
     if (hasEnded) return;
-    const closed = whyClosed(rules, { wallMs: Date.now(), timeZone: timeZone(), idleMs, onBattery });
+    // Without a name, Intl still follows a rule in TZ.
+    const timeZone = hostTimeZone() ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
+    const closed = whyClosed(rules, { wallMs: Date.now(), timeZone, idleMs, onBattery });
     const status: GuestStatusFile = {
       schema: 'reelhost.guest-status/1',
       pid: process.pid,
@@ -98,26 +101,4 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
 async function hasWork({ socket, stateDir }: UpConfig): Promise<boolean> {
   const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
   return (numberOf(stats?.['in_flight']) ?? 0) > 0 || bridges.some(({ jobs }) => jobs.length > 0);
-}
-
-/** The zone of the computer now. A process keeps the one of its start. */
-function timeZone(): string {
-  const own = process.env['TZ'];
-  if (own === undefined || own === '') {
-    try {
-      const zone = readlinkSync('/etc/localtime').split('/zoneinfo/')[1];
-      if (zone !== undefined && isZone(zone)) return zone;
-    } catch {
-      // No link: the zone is a copy, or UTC.
-    }
-  }
-  return Intl.DateTimeFormat().resolvedOptions().timeZone;
-}
-
-function isZone(name: string): boolean {
-  try {
-    return Intl.DateTimeFormat('en', { timeZone: name }) !== undefined;
-  } catch {
-    return false;
-  }
 }

@@ -1,10 +1,13 @@
 /** `reelhost schedules`: list, add and remove. */
 import { nearest } from '@reelhost/daemon/nearest';
+import { isZoneName } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/broker-access.js';
 import { shortId } from '../client/job-ids.js';
 import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
+import { hostTimeZone } from '../config/time-zone.js';
+import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
@@ -64,7 +67,7 @@ export async function addSchedule(
   if (cron === undefined && everyMs === undefined)
     throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
   const args = await readArguments(operand);
-  const timezone = cron && (options.timezone ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
+  const timezone = cron && (options.timezone ?? requireHostZone());
   return withTaskHost(options, async (client) => {
     const find = async (): Promise<ScheduleEntry | undefined> =>
       (await readSchedules(client)).find(({ id }) => id === name);
@@ -78,6 +81,7 @@ export async function addSchedule(
     const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
     await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
     if (warning !== undefined) remark(`warning: ${warning}`);
+    if (timezone && isZoneName(timezone)) remarkOnZone(timezone);
     const added = await find();
     if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
     else {
@@ -86,6 +90,21 @@ export async function addSchedule(
     }
     return ExitCode.done;
   });
+}
+
+function requireHostZone(): string {
+  const zone = hostTimeZone();
+  if (zone !== undefined) return zone;
+  const advice = 'name it, as in --timezone Asia/Tokyo, or give an offset, as in --timezone +09:00';
+  throw new CommandError(ExitCode.usage, `the time zone of this host (TZ, /etc/localtime) has no IANA name; ${advice}`);
+}
+
+/** An abbreviation such as EST or PST stands for one place, whose clocks may not do what the user expects. */
+function remarkOnZone(zone: string): void {
+  const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
+  if (!zone.includes('/') && place.includes('/')) remark(`note: ${zone} means ${place}`);
+  const fault = zoneRulesFault(zone);
+  if (fault !== undefined) remark(`warning: ${fault}; ${ZONE_RULES_FIX}`);
 }
 
 /** An unknown name removes nothing. */

@@ -25,7 +25,8 @@ export function parseCron(expression: string) {
   if (minutes === null || hours === null || days === null || months === null || weekdays === null) return null;
   if (fields.length > 5) return null;
   if (weekdays.has(7)) weekdays.add(0);
-  return { minutes, hours, days, months, weekdays, anyDay: day === '*', anyWeekday: weekday === '*' };
+  const hasFixedTimes = hours.size < 24 && !minute.startsWith('*') && !hour.startsWith('*');
+  return { minutes, hours, days, months, weekdays, hasFixedTimes, anyDay: day === '*', anyWeekday: weekday === '*' };
 }
 
 const PART = /^(?:\*|(\d{1,2})(?:-(\d{1,2}))?)(?:\/(\d{1,4}))?$/;

@@ -10,6 +10,9 @@ it.each([
   ['Europe/Berlin', '0 3 * * *', '10-24T01:00 10-25T02:00 10-26T02:00'],
   ['Europe/Berlin', '30 * * * *', '10-25T00:30 10-25T01:30 10-25T02:30'],
   ['Europe/Berlin', '30 * * * *', '03-29T00:30 03-29T01:30'],
+  ['Europe/Berlin', '*/30 1-3 * * *', '10-24T23:30 10-25T00:00 10-25T00:30 10-25T01:00 10-25T01:30 10-25T02:00'],
+  ['Europe/Berlin', '*/30 2 * * *', '03-28T01:30 03-30T00:00'],
+  ['Europe/Berlin', '0 */2 * * *', '10-24T22:00 10-25T00:00 10-25T01:00 10-25T03:00'],
   ['America/New_York', '0 9 1 1,7,12 *', '01-01T14:00 07-01T13:00 12-01T14:00'],
   ['Australia/Lord_Howe', '15 2 * * *', '10-02T15:45 10-03T15:30 10-04T15:15'],
   ['Asia/Kathmandu', '0 0 * * 1', '01-04T18:15 01-11T18:15'],
@@ -40,4 +43,8 @@ it('a schedule keeps its zone over a restart, and shows its definition', () => {
     next_at: Date.parse('2026-07-02T01:00Z'),
   });
   expect(h.job(shown.last_job_id).priority).toBe(2);
+});
+
+it.each(['BST', 'ist', 'CST', 'AST'])('%s is refused as a zone, because several places use it', (timezone) => {
+  expect(() => new SharedHost().ask('schedule', { task: 't', cron: '0 3 * * *', timezone })).toThrow('an IANA name');
 });

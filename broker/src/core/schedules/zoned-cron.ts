@@ -1,6 +1,7 @@
 /**
- * Cron in an IANA time zone. A schedule with fixed hours fires once on the days when the clocks change: a skipped time
- * at the change, a repeated time at its first occurrence. One that fires in every hour follows the clock.
+ * Cron in an IANA time zone. A schedule with fixed times fires once on the days when the clocks change: a skipped time
+ * at the change, a repeated time at its first occurrence. One that fires in every hour, or whose minute or hour begins
+ * with a star, follows the clock, as in cron(8).
  */
 import { type Cron, cronAtOrAfter } from './cron.js';
 
@@ -50,7 +51,7 @@ function isRepeated(zone: string, offset: number, at: number): boolean {
 export function zonedAtOrAfter(cron: Cron, zone: string, start: number): number | null {
   // Dates end in the year 275760, and the formatter throws beyond that.
   if (start > 8e15) return null;
-  const hasFixedHours = cron.hours.size < 24;
+  const { hasFixedTimes } = cron;
   let offset = offsetAt(zone, start - 1);
   for (let from = start; ; ) {
     const at = cronAtOrAfter(cron, offset, from);
@@ -58,10 +59,10 @@ export function zonedAtOrAfter(cron: Cron, zone: string, start: number): number 
     const change = nextChange(zone, offset, from, at);
     if (change !== null) {
       const skipped = offsetAt(zone, change) - offset;
-      if (hasFixedHours && at < change + skipped * MINUTE_MS) return change;
+      if (hasFixedTimes && at < change + skipped * MINUTE_MS) return change;
       offset += skipped;
       from = change;
-    } else if (hasFixedHours && isRepeated(zone, offset, at)) from = at + 1;
+    } else if (hasFixedTimes && isRepeated(zone, offset, at)) from = at + 1;
     else return at;
   }
 }

@@ -1,0 +1,43 @@
+/** Names the time zone of this host as the C library finds it. `Intl` has no name for it if TZ is a path or a rule. */
+import { readFileSync, readlinkSync } from 'node:fs';
+import { dirname, isAbsolute, resolve } from 'node:path';
+import { isZoneName } from '@reelhost/protocol/internal';
+
+const LOCALTIME = '/etc/localtime';
+const MAX_LINKS = 8;
+
+/** The IANA name, or undefined if there is none, as for `TZ=JST-9`. It follows a change while the process runs. */
+export function hostTimeZone(tz: string | undefined = process.env['TZ']): string | undefined {
+  const given = tz?.replace(/^:/, '') ?? LOCALTIME;
+  if (given === '' || /^(?:UTC|GMT)[+-]?0$/.test(given)) return 'UTC';
+  const name = isAbsolute(given) ? zoneOfFile(given) : given;
+  const plain = name?.replace(/^(?:posix|right)\//, '');
+  return plain !== undefined && isZoneName(plain) ? plain : undefined;
+}
+
+function zoneOfFile(start: string): string | undefined {
+  let file = start;
+  try {
+    for (let links = 0; links < MAX_LINKS; links += 1) {
+      const name = /\/zoneinfo[^/]*\/(.+)$/.exec(file)?.[1];
+      if (name !== undefined) return name;
+      file = resolve(dirname(file), readlinkSync(file));
+    }
+  } catch (error) {
+    if (file === LOCALTIME) return (error as NodeJS.ErrnoException).code === 'ENOENT' ? 'UTC' : zoneOfCopy();
+  }
+  return undefined;
+}
+
+/** /etc/localtime is a copy, as in many containers. A name counts only if its file has the same bytes. */
+function zoneOfCopy(): string | undefined {
+  const read = (file: string): string | undefined => {
+    try {
+      return readFileSync(file, 'latin1');
+    } catch {
+      return undefined;
+    }
+  };
+  const names = [read('/etc/timezone')?.trim(), Intl.DateTimeFormat().resolvedOptions().timeZone, 'UTC'];
+  return names.find((name) => name !== undefined && read(`/usr/share/zoneinfo/${name}`) === read(LOCALTIME));
+}

@@ -1,0 +1,18 @@
+/** Checks that schedules and `[guest]` hours will follow the same clock as the rest of the host. */
+import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
+import { withBroker } from '../client/broker-access.js';
+import { readSchedules } from '../client/schedule-list.js';
+import type { PathOptions } from '../config/paths.js';
+import { hostTimeZone } from '../config/time-zone.js';
+import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
+
+/** @param running the host whose schedules count. Without one they are not read, as that could migrate the journal. */
+export async function checkTimeZones(running: PathOptions | undefined): Promise<CheckResult> {
+  // A broker that does not answer is reported by another check.
+  const schedules = running === undefined ? [] : await withBroker(running, readSchedules).catch(() => []);
+  const own = hostTimeZone();
+  const zones = new Set([own ?? [], schedules.map(({ timezone }) => timezone)].flat());
+  const faults = [...zones].flatMap((zone) => zoneRulesFault(zone) ?? []);
+  if (faults.length > 0) return warn('time_zone', faults.join('; '), ZONE_RULES_FIX);
+  return pass('time_zone', `${own ?? 'unnamed'}, by Node's rules ${process.versions['tz']}`);
+}
