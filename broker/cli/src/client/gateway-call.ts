@@ -1,5 +1,5 @@
 /**
- * One HTTP request to a gateway, for `join` and `doctor`. It takes the same way as the bridge: the same proxy and the
+ * One HTTP request to a gateway, for `join`, `leave` and `doctor`. It takes the same way as the bridge: the same proxy and the
  * same authorities.
  */
 import { X509Certificate } from 'node:crypto';
@@ -25,6 +25,8 @@ export interface Reply {
   /** The address at the other end: that of the gateway, or of the proxy. */
   readonly address: string;
   readonly date: string | undefined;
+  /** Where a redirect points. It is not followed. */
+  readonly location: string | undefined;
   readonly isProxied: boolean;
   readonly certificates: readonly X509Certificate[];
 }
@@ -35,6 +37,15 @@ export interface Trust {
   readonly ca?: string | undefined;
   /** Accepts any certificate. Send nothing then. */
   readonly anybody?: boolean;
+}
+
+/** One request. `body` is sent as JSON. */
+interface Call {
+  readonly method: string;
+  readonly trust: Trust;
+  readonly body?: object | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly withinMs: number;
 }
 
 /** @throws CommandError gatewayUnreachable, with the cure */
@@ -55,10 +66,7 @@ export function routeTo(url: URL): { host: string; proxy: string | undefined } {
 }
 
 /** Rejects with an error for {@link connectionFailure}. */
-export function requestGateway(
-  url: URL,
-  { method, trust, body, withinMs }: { method: string; trust: Trust; body?: object | undefined; withinMs: number },
-): Promise<Reply> {
+export function requestGateway(url: URL, { method, trust, body, headers, withinMs }: Call): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const { host, proxy } = routeTo(url);
     // Also ends an answer that comes in drops, and the wait for a silent proxy.
@@ -67,7 +75,7 @@ export function requestGateway(
     const options: RequestOptions = {
       ...shared,
       method,
-      headers: { 'content-type': 'application/json' },
+      headers: { 'content-type': 'application/json', ...headers },
       ...(proxy === undefined ? { agent: false } : { agent: new HttpsProxyAgent(proxy, shared), ...verifiedAs(host) }),
       ...(trust.anybody === true && { rejectUnauthorized: false }),
     };
@@ -114,7 +122,8 @@ async function receive(response: IncomingMessage, isProxied: boolean): Promise<R
   } catch {
     // Somebody else answers there, such as a proxy.
   }
-  return { status, said, address, date: response.headers.date, isProxied, certificates };
+  const { date, location } = response.headers;
+  return { status, said, address, date, location, isProxied, certificates };
 }
 
 /** The certificates that the other end sent, from its own to that of its authority, which names itself. */

@@ -1,7 +1,8 @@
-/** The commands that bring computers to a gateway: invitations on its side, `join` on theirs. */
+/** The commands that bring computers to a gateway: invitations on its side, `join` and `leave` on theirs. */
 import { Option } from 'commander';
 import type { GatewayJobsOptions } from '../gateway/jobs.js';
 import type { JoinOptions } from '../join/join.js';
+import type { LeaveOptions } from '../join/leave.js';
 import type { CommandMaker } from './command-maker.js';
 import { parseInteger } from './job-flags.js';
 
@@ -15,13 +16,19 @@ export function declareGatewayCommands(maker: CommandMaker): void {
   maker
     .command(
       'join',
-      'Make this host a runner of a gateway that invited it.',
-      '  $ reelhost join https://gateway.example.com K7WM-2QXR\n  $ reelhost join https://gateway.example.com K7WM-2QXR --service',
+      'Make this host a runner of a ReelBolt platform, or of a gateway that invited it.',
+      '  $ reelhost join https://reelbolt.example.com\n  $ reelhost join https://gateway.example.com K7WM-2QXR --service',
     )
-    .argument('<gateway>', 'its https:// address')
-    .argument('<code...>', 'the code that "reelhost gateway invite" printed there')
+    .argument('<url>', 'the https:// address of the platform or gateway')
+    .argument('[code...]', 'the code that "reelhost gateway invite" printed; none for a platform')
     .option('--name <name>', 'its name in the list of the gateway (default: the name of this host)')
     .option('--ca-file <file>', 'root certificate (PEM) of the authority that signed for the gateway')
+    .option(
+      '--allow-store <entry>',
+      'allow a private object store, such as http://minio.lan:9000 (repeatable)',
+      (entry, others: string[] = []) => [...others, entry],
+    )
+    .option('--allow-gateway <host>', "accept this gateway although it is outside the platform's domain")
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--replace', 'write a new file although there is one; the old one is kept beside it')
     .addOption(new Option('--service', 'keep it running as a service').conflicts('start'))
@@ -29,6 +36,16 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--json', 'one JSON document')
     .action(async (gateway: string, code: string[], options: Omit<JoinOptions, 'color'>) => {
       maker.end(await (await import('../join/join.js')).joinGateway(gateway, code, { ...options, color: maker.color }));
+    });
+
+  maker
+    .command('leave', 'Unpair this host from its platform or gateway. Local work goes on.')
+    .option('--force', 'also if the platform cannot be told')
+    .option('--ca-file <file>', 'root certificate (PEM) for the platform, instead of the configured one')
+    .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
+    .option('--json', 'one JSON document')
+    .action(async (options: LeaveOptions) => {
+      maker.end(await (await import('../join/leave.js')).leave(options));
     });
 
   const gateway = maker.command('gateway', 'Queue work for many hosts (no command), and manage its jobs and runners.');

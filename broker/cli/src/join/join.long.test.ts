@@ -1,10 +1,14 @@
 /** Invitations and `join` between real processes on this computer. fixtures/e2e/joining.long.test.ts has the rest, with TLS. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { refusingPort, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { NO_DNS, refusingPort, Scope, spawnReelhost, until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
-import { dir, reelhost } from '../../tests/host.js';
+import { children, dir, REELHOST, reelhost } from '../../tests/host.js';
+import { hasPython, WINDOW } from '../../tests/window.js';
 
 const refusing = await refusingPort();
 const scope = new Scope();
@@ -17,6 +21,8 @@ it('a lost answer costs nothing: the same line works again, and only for this co
   const { code, out, err } = reelhost('gateway', 'invite');
   expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining('--tls-own') });
   const [, typed = ''] = /reelhost join \S+ (\S+)/.exec(out) ?? [];
+
+  expect(reelhost('join', url)).toMatchObject({ code: 2, err: expect.stringContaining('needs a code') });
 
   // The gateway hears the request, and nobody hears the gateway.
   const deaf = createServer(async (request, response) => {
@@ -45,13 +51,47 @@ it('a lost answer costs nothing: the same line works again, and only for this co
   expect(other.stderr.all.join('\n')).toContain('another computer has used this invitation');
   const { devices } = JSON.parse(reelhost('gateway', 'devices', '--json').out) as { devices: object[] };
   expect(devices).toMatchObject([{ name: 'edit-3', deviceId: JSON.parse(second.out).deviceId, connected: false }]);
+
+  const advice = `reelhost gateway revoke ${JSON.parse(second.out).deviceId}`;
+  expect(reelhost('leave')).toMatchObject({ code: 0, out: expect.stringContaining(advice) });
+  expect(reelhost('up', '--check')).toMatchObject({ code: 0, out: expect.not.stringContaining('bridge') });
+});
+
+it.runIf(hasPython)('on a terminal, asks before it uses a gateway outside the domain of a platform', async () => {
+  const { file: keyFile, publicKey } = JSON.parse(reelhost('device', 'init', '--json').out);
+  const platform = `https://127.0.0.1:${refusing}`;
+  const approval = { deviceId: 'd-1', organizationId: 'o-1', gatewayUrl: 'wss://runner.other.test/v1/connect' };
+  const record = { schema: 'reelhost.pairing/1', platform, keyFile, publicKey, approval };
+  writeFileSync(join(dir, `home/config/pairing-127.0.0.1_${refusing}.json`), JSON.stringify(record));
+  const answer = async (keys: string) => {
+    const window = spawn('python3', ['-c', WINDOW, process.execPath, REELHOST, 'join', platform, '--no-start'], {
+      env: { ...process.env, ...NO_DNS, REELHOST_HOME: join(dir, 'home'), ROWS: '24' },
+    });
+    children.push(window);
+    let shown = '';
+    window.stdout.on('data', (text) => {
+      shown += text;
+    });
+    await until(() => shown.includes('[y/N]'), { timeoutMs: 30_000 });
+    expect(shown).toContain('runner.other.test');
+    window.stdin.write(keys);
+    const [code] = await once(window, 'exit');
+    return { code, isWritten: existsSync(join(dir, 'home/config/config.toml')) };
+  };
+  expect(await answer('\r')).toEqual({ code: 77, isWritten: false });
+  expect(await answer('\u0003')).toEqual({ code: 77, isWritten: false });
+  expect(await answer('y\r')).toEqual({ code: 0, isWritten: true });
 });
 
 it.each([
   // A spelling of 127.0.0.1 that the rule takes for another host.
   [['join', `http://[::ffff:7f00:1]:${refusing}`, 'K7WM2QXR'], 2, `use https://[::ffff:7f00:1]:${refusing}`],
   [['join', `ftp://127.0.0.1:${refusing}`, 'K7WM2QXR'], 2, 'write it like https://'],
-  [['join', `https://127.0.0.1:${refusing}`], 2, 'code'],
+  [['join', `http://[::ffff:7f00:1]:${refusing}`], 2, 'not encrypted'],
+  [['join', `https://127.0.0.1:${refusing}`], 69, 'add the code'],
+  [['join', `https://127.0.0.1:${refusing}`, '--allow-store', 'minio.lan/bucket'], 2, '--allow-store is a name'],
+  [['join', `https://127.0.0.1:${refusing}`, '--name', 'é'.repeat(101)], 2, '1 to 200 bytes'],
+  [['leave'], 77, 'not paired'],
   [['gateway', 'invite'], 3, 'reelhost gateway'],
   [['gateway', 'invit'], 2, 'invite'],
 ])('command %# is refused, and says what to do', (words, code, advice) => {

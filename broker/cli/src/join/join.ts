@@ -1,36 +1,34 @@
 /**
- * `reelhost join`: from an invitation to a working host. Every step may be repeated. The key is made once, and the
- * gateway gives the same key and code the same answer.
+ * `reelhost join`: pairs, checks the host, writes the configuration and starts. With a code it pairs with a reelhost
+ * gateway, without one with a ReelBolt platform. Every step may be repeated.
  */
-
-import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { dirname, join } from 'node:path';
-import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { isLoopback } from '@reelhost/daemon/loopback';
-import { readInvitation } from '@reelhost/daemon/pairing';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import { patienceOf } from '../client/patience.js';
 import { askUp } from '../client/requests.js';
-import { readConfig, type UpConfig } from '../config/config.js';
+import { readConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
+import { expandHome, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { defaultKeyFile } from '../host/device-command.js';
 import { runningUp } from '../host/running-up.js';
 import { installService } from '../service/service.js';
-import { refuseUsedConfig, writeConfig } from '../setup/config-file.js';
-import { checkComputer, deviceKey, gatewayEntry, tellComputer } from '../setup/setup.js';
+import { writeConfig } from '../setup/config-file.js';
+import { checkComputer, tellComputer } from '../setup/setup.js';
 import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { up } from '../up/up.js';
-import { findAuthority, type Paired, pair } from './pair.js';
+import { joinByApproval } from './by-approval.js';
+import { joinByInvitation } from './by-invitation.js';
+import type { Joined, JoinRequest } from './joining.js';
+import { removeRecord } from './pairing-record.js';
 
 /** The flags. */
 export interface JoinOptions {
   readonly name?: string;
   readonly caFile?: string;
+  readonly allowStore?: readonly string[];
+  readonly allowGateway?: string;
   readonly config?: string;
   readonly replace?: boolean;
   readonly service?: boolean;
@@ -39,33 +37,37 @@ export interface JoinOptions {
   readonly color: ColorFlag;
 }
 
-/** @param words the code, which people may type with a blank in it */
+/** @param words the code of an invitation; none for a platform */
 export async function joinGateway(address: string, words: readonly string[], options: JoinOptions): Promise<number> {
-  const places = hostPaths(options);
-  const gateway = gatewayAddress(address);
-  const { code, fingerprint } = invitationOf(words);
-  const say = options.json === true ? remark : print;
-  const replace = options.replace === true;
-  const known = replace ? undefined : await knownDevice(places, gateway);
-  if (known === undefined) await refuseUsedConfig(places, true, replace);
-  const key = await deviceKey(known?.device_key ?? expandHome(defaultKeyFile(places.config)));
-  const caFile = await authorityFile(places, gateway, fingerprint, options.caFile ?? known?.ca_file);
-  const ca = caFile === undefined ? undefined : readAuthority(caFile);
-  const paired = await pair(gateway, { code, name: options.name ?? hostname(), key, ca });
-  say(`${gateway.host} has paired this computer, for the work of "${paired.orgId}".`);
-  const results = await checkComputer(places, gateway.protocol === 'https:');
+  const isInvited = words.length > 0;
+  const request: JoinRequest = {
+    places: hostPaths(options),
+    url: readAddress(address, isInvited),
+    name: options.name ?? hostname(),
+    caFile: options.caFile === undefined ? undefined : expandHome(options.caFile),
+    stores: (options.allowStore ?? []).map(readStore),
+    allowGateway: options.allowGateway,
+    replace: options.replace === true,
+    say: options.json === true ? remark : print,
+  };
+  const { places, stores, replace, say } = request;
+  const { config } = places;
+  const joined = isInvited ? await joinByInvitation(request, words) : await joinByApproval(request);
+  const { deviceId, orgId, gateway, platform } = joined;
+  const results = await checkComputer(places, /^(?:https|wss):$/.test(gateway.protocol));
   const faults = results.filter(({ state }) => state === 'fail');
   if (options.json !== true) tellComputer(results, faults, options.color);
-  const config = await configure(places, gateway, paired, { known, key, caFile, replace });
-  say(known === undefined ? `Wrote ${config}.` : `${config} stays as it is.`);
-  tellStore(gateway, paired);
+  const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
+  if (platform !== null) removeRecord(config, platform);
+  say(isChanged ? `Wrote ${config}.` : `${config} stays as it is.`);
+  if (joined.storeAdvice !== undefined) remark(joined.storeAdvice);
 
-  const { deviceId, orgId } = paired;
   const next = faults.length > 0 ? 'reelhost doctor' : 'reelhost up';
   if (options.json === true) {
     printJson({
       schema: 'reelhost.join/1',
-      gateway: gateway.origin,
+      gateway: platform === null ? gateway.origin : gateway.href,
+      platform,
       deviceId,
       orgId,
       config,
@@ -82,111 +84,53 @@ export async function joinGateway(address: string, words: readonly string[], opt
     say(`Start it: ${next}`);
     return ExitCode.done;
   }
-  return await start(places, config, known === undefined, say);
+  return await start(request, joined, isChanged);
 }
 
 /** @throws CommandError for an address that is none, or that would show the work to others */
-function gatewayAddress(text: string): URL {
+function readAddress(text: string, isInvited: boolean): URL {
   const address = /^[a-z]+:\/\//i.test(text) ? text.replace(/^ws/i, 'http') : `https://${text}`;
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '') {
-    throw new CommandError(ExitCode.usage, `${text} is no gateway; write it like https://gateway.example.com`);
+    const what = isInvited ? 'gateway' : 'platform';
+    throw new CommandError(ExitCode.usage, `${text} is no ${what}; write it like https://${what}.example.com`);
   }
   if (url.protocol === 'http:' && !isLoopback(url.hostname)) {
-    const advice = `use https://${url.host}. The gateway needs a certificate for that: reelhost gateway --tls-own`;
+    const certificate = isInvited ? '. The gateway needs a certificate for that: reelhost gateway --tls-own' : '';
     throw new CommandError(
       ExitCode.usage,
-      `${url.origin} is not encrypted, and others could read the videos: ${advice}`,
+      `${url.origin} is not encrypted, and others could read the videos: use https://${url.host}${certificate}`,
     );
   }
   return url;
 }
 
-function invitationOf(words: readonly string[]): NonNullable<ReturnType<typeof readInvitation>> {
-  const invitation = readInvitation(words.join(''));
-  if (invitation !== undefined) return invitation;
-  const form = 'it has 8 letters and digits, or 24 if the gateway has a certificate of its own';
-  throw new CommandError(ExitCode.usage, `"${words.join(' ')}" is no code of an invitation: ${form}`);
-}
-
-/** The certificate of a private authority, as a file beside the configuration, or the file that the person names. */
-async function authorityFile(
-  { config }: HostPaths,
-  gateway: URL,
-  fingerprint: string,
-  named: string | undefined,
-): Promise<string | undefined> {
-  if (fingerprint === '' || gateway.protocol === 'http:') return named;
-  const authority = await findAuthority(gateway, fingerprint);
-  const file = join(dirname(config), `authority-${fingerprint.toLowerCase()}.pem`);
-  makePrivateFolder(dirname(file));
-  writeWhole(file, authority, { flush: true });
-  return file;
-}
-
-function readAuthority(file: string): string {
+/** People paste an endpoint with its final slash. */
+function readStore(text: string): string {
+  const entry = text.replace(/\/$/, '');
   try {
-    return readCaFile(expandHome(file));
+    parseStoreEntry(entry);
   } catch (cause) {
-    throw new CommandError(ExitCode.badConfig, `--ca-file: ${(cause as Error).message}`, { cause });
+    throw new CommandError(ExitCode.usage, `--allow-store ${(cause as Error).message}`, { cause });
   }
+  return entry;
 }
 
-type Bridge = NonNullable<UpConfig['bridge']>;
-
-/** The connection that the configuration has to this gateway. Undefined if there is none. */
-async function knownDevice(places: HostPaths, gateway: URL): Promise<Bridge | undefined> {
-  if (!existsSync(places.config)) return undefined;
-  const { bridge } = await readConfig(places);
-  const isSame = new URL(bridge?.gateway ?? 'ws://none').origin === new URL(connectUrl(gateway)).origin;
-  return isSame && bridge?.device_key !== undefined ? bridge : undefined;
-}
-
-function connectUrl(gateway: URL): string {
-  return gateway.origin.replace(/^http/, 'ws');
-}
-
-async function configure(
-  places: HostPaths,
-  gateway: URL,
-  { deviceId, servesFiles }: Paired,
-  old: {
-    known: Bridge | undefined;
-    key: Parameters<typeof gatewayEntry>[2];
-    caFile: string | undefined;
-    replace: boolean;
-  },
-): Promise<string> {
-  if (old.known === undefined) {
-    const entry = gatewayEntry(connectUrl(gateway), deviceId, old.key, old.caFile);
-    await writeConfig(places, { ...entry, ...(servesFiles && { serves_files: true }) }, old.replace);
-  } else if (old.known.device_id !== deviceId) {
-    const advice = 'type the same line again with --replace, which keeps the old file beside the new one';
-    throw new CommandError(ExitCode.usage, `${places.config} is for another organisation of this gateway: ${advice}`);
-  }
-  return places.config;
-}
-
-/** A gateway could name any address of this network. So its owner decides about other stores. */
-function tellStore({ origin }: URL, { filesAt }: Paired): void {
-  if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return;
-  const { host, protocol } = new URL(filesAt);
-  const entry = protocol === 'http:' ? `http://${host}` : host;
-  remark(`Files come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`);
-}
-
-async function start(places: HostPaths, config: string, isNew: boolean, say: (text: string) => void): Promise<number> {
-  const { stateDir } = await readConfig(places);
+async function start({ places, say }: JoinRequest, { platform }: Joined, isChanged: boolean): Promise<number> {
+  const { stateDir, file } = await readConfig(places);
   const { up: running, troubles } = await readHostStatus({ stateDir });
-  if (running?.alive === true && running.config !== LOCAL_HOST) {
-    // A reload would find no change, and a revoked bridge waits minutes before it dials again.
-    if (!isNew && troubles.some(({ code }) => code === 'bridge_revoked')) {
-      const host = await runningUp({ stateDir });
-      await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
-      say('The host runs already, and reconnects now.');
-    } else say('The host runs already. Apply the change: reelhost reload');
-    return ExitCode.done;
+  if (running?.alive !== true || running.config === LOCAL_HOST) {
+    say('It starts now. Ctrl-C stops it; "reelhost service install" keeps it running.');
+    return await up({ config: file });
   }
-  say('It starts now. Ctrl-C stops it; "reelhost service install" keeps it running.');
-  return await up({ config });
+  const host = await runningUp({ stateDir });
+  if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
+    // A reload would find no change, and a revoked bridge waits minutes before it dials again.
+    await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
+    say('The host runs already, and reconnects now.');
+  } else if (platform !== null && running.config === file) {
+    await askUp(stateDir, host.up, { type: 'reload' });
+    say('The host runs already, and has reloaded its configuration.');
+  } else say('The host runs already. Apply the change: reelhost reload');
+  return ExitCode.done;
 }

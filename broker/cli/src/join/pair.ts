@@ -49,7 +49,8 @@ export async function pair(gateway: URL, { code, name, key, ca }: PairOptions): 
 function refusal({ host }: URL, status: number, said: unknown): CommandError {
   const { error, message } = Refusal.safeParse(said).data ?? {};
   if (message === undefined || error === 'not_found') {
-    const advice = 'compare the address with the line that "reelhost gateway invite" printed';
+    const advice =
+      'compare the address with the line that "reelhost gateway invite" printed; for a ReelBolt platform, leave out the code';
     return new CommandError(ExitCode.notPaired, `${host} takes no invitations (HTTP ${status}): ${advice}`);
   }
   return new CommandError(ExitCode.notPaired, `${host} did not pair this computer: ${message}`);

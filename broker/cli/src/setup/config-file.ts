@@ -1,23 +1,33 @@
 /**
- * Writes the configuration of `up` for a person. A file that is there keeps every word: a gateway is added to it, or
- * the whole file is set aside. Nothing is written that `up` would refuse.
+ * Writes the configuration of `up`. An existing file keeps its other settings and comments, or is set aside as a whole.
+ * Nothing is written that `up` would refuse.
  */
-import { existsSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
-import { stringify } from 'smol-toml';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import type { HostPaths } from '../config/paths.js';
+import { asMeant } from '../config/typed-text.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';
+import { type Values, withKeys, withoutTable, withTopKey } from './toml-edit.js';
 
 const FIRST_LINE = '# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.';
 
 /** The connection to a gateway, with the keys of `[bridge]`. */
-export type GatewayEntry = Readonly<Record<string, string | boolean>>;
+export type GatewayEntry = Values;
+
+/** What a command adds to the configuration. */
+export interface ConfigChange {
+  readonly gateway?: GatewayEntry | undefined;
+  /** Further entries of `allow_stores`. */
+  readonly stores?: readonly string[] | undefined;
+  /** Start from a new file, and keep the old one beside it. */
+  readonly replace: boolean;
+}
 
 /**
  * Refuses to go on when `writeConfig` would have to change what is there.
@@ -29,35 +39,50 @@ export async function refuseUsedConfig(places: HostPaths, wantsGateway: boolean,
   const { bridge } = await readConfig(places);
   if (wantsGateway && bridge === undefined) return;
   const what = bridge?.gateway === undefined ? 'exists' : `exists, for ${bridge.gateway},`;
-  const advice = 'start it with "reelhost up", or write a new one with --replace, which keeps the old one beside it';
+  const first = wantsGateway ? 'run "reelhost leave" first' : 'start it with "reelhost up"';
+  const advice = `${first}, or write a new one with --replace, which keeps the old one beside it`;
   throw new CommandError(ExitCode.usage, `${places.config} ${what} and is left as it is: ${advice}`);
 }
 
 /**
  * Writes the file, readable by its owner only.
- * @param gateway null for a host that works for this computer only
+ * @returns whether it differs from before
  * @throws CommandError badConfig when a part could not start with it
  */
 export async function writeConfig(
   places: HostPaths,
-  gateway: GatewayEntry | null,
-  replace: boolean,
-): Promise<UpConfig> {
-  const file = places.config;
-  const isThere = existsSync(file);
-  const before =
-    isThere && !replace ? readFileSync(file, 'utf8').trimEnd() : `${FIRST_LINE}\n\n${LOCAL_HOST_CONFIG.trimEnd()}`;
-  const text = gateway === null ? `${before}\n` : `${before}\n\n${stringify({ bridge: gateway })}`;
-  const config = checkConfig(text, places);
-  const faults = await checkParts(planParts(config, config.log_level, process.env));
-  if (faults.length > 0) {
-    throw new CommandError(
-      ExitCode.badConfig,
-      `nothing was written, because it would not work:\n  ${faults.join('\n  ')}`,
-    );
+  { gateway, stores = [], replace }: ConfigChange,
+): Promise<boolean> {
+  const old = existsSync(places.config) ? readFileSync(places.config, 'utf8') : undefined;
+  const before = old === undefined || replace ? `${FIRST_LINE}\n\n${LOCAL_HOST_CONFIG}` : asMeant(old);
+  let text = gateway === undefined ? before : withKeys(before, 'bridge', gateway);
+  const allowed = checkConfig(text, places).allow_stores;
+  if (stores.some((store) => !allowed.includes(store))) {
+    text = withTopKey(text, 'allow_stores', [...new Set([...allowed, ...stores])]);
   }
+  if (old !== undefined && !replace && text === before) return false;
+  await refuseUnstartable(checkConfig(text, places));
+  save(places.config, text, replace ? old : undefined);
+  return true;
+}
+
+/** Removes `[bridge]` from a valid file, and keeps the old file beside it. */
+export function removeGateway(places: HostPaths): void {
+  const old = readFileSync(places.config, 'utf8');
+  const text = withoutTable(asMeant(old), 'bridge');
+  checkConfig(text, places);
+  save(places.config, text, old);
+}
+
+async function refuseUnstartable(config: UpConfig): Promise<void> {
+  const faults = await checkParts(planParts(config, config.log_level, process.env));
+  if (faults.length === 0) return;
+  const message = `nothing was written, because it would not work:\n  ${faults.join('\n  ')}`;
+  throw new CommandError(ExitCode.badConfig, message);
+}
+
+function save(file: string, text: string, old: string | undefined): void {
   makePrivateFolder(dirname(file));
-  if (isThere && replace) renameSync(file, `${file}.old`);
+  if (old !== undefined) writeWhole(`${file}.old`, old, { flush: true });
   writeWhole(file, text, { flush: true });
-  return config;
 }

@@ -3,7 +3,6 @@
  * and asks for the id that the gateway gives it. Without a terminal it takes the id as a flag.
  */
 import { existsSync } from 'node:fs';
-import { createInterface } from 'node:readline/promises';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { checkExecutors } from '../config/handover.js';
@@ -15,6 +14,9 @@ import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { type GatewayEntry, refuseUsedConfig, writeConfig } from './config-file.js';
+import { ask, canAsk } from './question.js';
+
+const USE_JOIN = 'A ReelBolt platform or a reelhost gateway pairs a host itself: reelhost join https://…';
 
 /** The flags. */
 export interface SetupOptions {
@@ -34,7 +36,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   if (gateway !== undefined && !/^wss?:/.test(URL.canParse(gateway) ? new URL(gateway).protocol : '')) {
     throw new CommandError(
       ExitCode.usage,
-      `${gateway} is no gateway; write it like wss://runner.example.com/v1/connect`,
+      `${gateway} is no gateway; write it like wss://runner.example.com/v1/connect. ${USE_JOIN}`,
     );
   }
   const say = options.json === true ? remark : print;
@@ -42,7 +44,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   const results = await checkComputer(places, gateway !== undefined);
   const faults = results.filter(({ state }) => state === 'fail');
   if (options.json !== true) tellComputer(results, faults, options.color);
-  let entry: GatewayEntry | null = null;
+  let entry: GatewayEntry | undefined;
   let key: DevicePublicKey | null = null;
   if (gateway !== undefined) {
     key = await deviceKey(expandHome(options.deviceKey ?? defaultKeyFile(places.config)));
@@ -50,7 +52,8 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
     if (deviceId === null) return withoutId(gateway, key, options);
     entry = gatewayEntry(gateway, deviceId, key, options.caFile);
   }
-  const { file } = await writeConfig(places, entry, replace);
+  await writeConfig(places, { gateway: entry, replace });
+  const file = places.config;
   const next = faults.length > 0 ? 'reelhost doctor' : 'reelhost up';
   if (options.json === true) {
     const { publicKey = null } = key ?? {};
@@ -83,7 +86,7 @@ export function gatewayEntry(
     device_id: deviceId,
     device_key: key.file,
     ...(caFile !== undefined && { ca_file: expandHome(caFile) }),
-    ...(protocol === 'ws:' && isLoopback(hostname) && { insecure_dev: true }),
+    insecure_dev: (protocol === 'ws:' && isLoopback(hostname)) || undefined,
   };
 }
 
@@ -108,23 +111,17 @@ export async function deviceKey(file: string): Promise<DevicePublicKey> {
 
 /** Null when nobody can answer, or nobody does. */
 async function askForId(gateway: string, key: DevicePublicKey, say: (text: string) => void): Promise<string | null> {
-  if (!process.stdin.isTTY || !process.stderr.isTTY) return null;
-  say(`Register this device at ${new URL(gateway).host}, then paste the id that it gives you.\n`);
+  if (!canAsk()) return null;
+  say(USE_JOIN);
+  say(`Otherwise register this device at ${new URL(gateway).host}, then paste the id that it gives you.\n`);
   say(`  public key  ${key.publicKey}\n`);
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
-  try {
-    const answer = await Promise.race([terminal.question('device id: '), closed]);
-    return answer.trim() === '' ? null : answer.trim();
-  } finally {
-    terminal.close();
-  }
+  return (await ask('device id: ')) || null;
 }
 
 function withoutId(gateway: string, { publicKey, file }: DevicePublicKey, options: SetupOptions): number {
   const next = `reelhost setup ${gateway} --device-id ID`;
   if (options.json === true) printJson({ schema: 'reelhost.setup/1', config: null, gateway, publicKey, next });
   else print(`public key  ${publicKey}`);
-  remark(`The key is in ${file}. Register its public half at the gateway, then: ${next}`);
+  remark(`${USE_JOIN}\nOtherwise register the public key at the gateway (the private one is ${file}), then: ${next}`);
   return ExitCode.notPaired;
 }

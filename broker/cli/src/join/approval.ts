@@ -1,0 +1,123 @@
+/**
+ * Obtains a platform's approval of this host. It continues from the stored record, so a run that was interrupted at any
+ * point can be repeated. The request is stored before its code is shown, and the approval before anything else happens.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { DevicePublicKey } from '../host/device-key.js';
+import { count } from '../terminal/amounts.js';
+import { remark } from '../terminal/terminal.js';
+import { awaitDecision } from './device-grant.js';
+import { type PairingRecord, removeRecord, writeRecord } from './pairing-record.js';
+import {
+  type Approval,
+  type Grant,
+  type Platform,
+  type Polled,
+  pollPairing,
+  refreshApproval,
+  startPairing,
+} from './platform-api.js';
+
+/** One run of `join` with a platform. */
+export interface Applicant {
+  readonly platform: Platform;
+  readonly key: DevicePublicKey;
+  readonly name: string;
+  /** The configuration file. */
+  readonly config: string;
+  readonly caFile: string | undefined;
+  readonly say: (text: string) => void;
+}
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** @returns `paired` if a device has this key, and the record does not say which @throws CommandError */
+export async function obtainApproval(
+  applicant: Applicant,
+  stored: PairingRecord | undefined,
+): Promise<Approval | 'paired'> {
+  const { platform, key } = applicant;
+  // A record of a key that has been replaced is of no use.
+  const { approval, grant } = stored?.publicKey === key.publicKey ? stored : ({} as Partial<PairingRecord>);
+  const current = approval && (await refreshApproval(platform, key.file, approval));
+  if (current !== undefined) return current;
+  if (grant !== undefined) {
+    const polled = await pollAndStore(applicant, grant);
+    if (polled.kind === 'approved') return polled.approval;
+    const isOpen = polled.kind === 'pending' || polled.kind === 'slowDown';
+    if (isOpen && Date.now() < grant.expiresAt) return await awaitApproval(applicant, grant);
+    if (polled.kind === 'failed') throw undecided(polled.why);
+  }
+  const started = await startPairing(platform, key, applicant.name);
+  if (started === 'paired') return started;
+  store(applicant, { grant: started });
+  return await awaitApproval(applicant, started);
+}
+
+async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approval> {
+  const { platform, say } = applicant;
+  const minutes = Math.ceil((grant.expiresAt - Date.now()) / 60_000);
+  say('To pair this host, open this link and approve it:');
+  say(`  ${grant.link}`);
+  say(`The page must show the code ${grant.userCode}. Waiting up to ${count(minutes, 'minute')}.`);
+  const decision = await awaitDecision(grant, {
+    poll: () => pollAndStore(applicant, grant),
+    now: Date.now,
+    sleep,
+    onFailure: (why) => remark(`! ${why}; still waiting`),
+  });
+  if (decision.kind === 'approved') return decision.approval;
+  if (decision.kind === 'failed') throw undecided(`the code has expired, and ${decision.why}`, ExitCode.notPaired);
+  removeRecord(applicant.config, platform.url.origin);
+  const why =
+    decision.kind === 'refused'
+      ? decision.why
+      : decision.kind === 'denied'
+        ? 'the request was denied in the dashboard'
+        : 'the code has expired';
+  throw new CommandError(
+    ExitCode.notPaired,
+    `${why}, and this host is not paired: run the command again for a new code`,
+  );
+}
+
+function undecided(why: string, code: CommandError['code'] = ExitCode.gatewayUnreachable): CommandError {
+  return new CommandError(code, `${why}: run the command again; an approval is not lost`);
+}
+
+/** Any poll may carry the approval, so a signal waits until its answer is stored. A second signal does not. */
+async function pollAndStore(applicant: Applicant, grant: Grant): Promise<Polled> {
+  let deferred: NodeJS.Signals | undefined;
+  const release = (): void => {
+    for (const signal of SIGNALS) process.off(signal, defer);
+  };
+  const defer = (signal: NodeJS.Signals): void => {
+    deferred = signal;
+    release();
+    remark('Stopping after the platform has answered. Press Ctrl-C again to stop now.');
+  };
+  for (const signal of SIGNALS) process.on(signal, defer);
+  try {
+    const polled = await pollPairing(applicant.platform, grant);
+    if (polled.kind === 'approved') storeApproval(applicant, polled.approval);
+    return polled;
+  } finally {
+    release();
+    if (deferred !== undefined) process.kill(process.pid, deferred);
+  }
+}
+
+function storeApproval(applicant: Applicant, approval: Approval): void {
+  try {
+    store(applicant, { approval });
+  } catch (cause) {
+    const what = `the approval of device ${approval.deviceId} cannot be stored (${(cause as Error).message})`;
+    const advice = 'fix that, remove the device in the dashboard, and run the command again';
+    throw new CommandError(ExitCode.unexpected, `${what}: ${advice}`, { cause });
+  }
+}
+
+function store({ config, platform, key, caFile }: Applicant, state: { grant: Grant } | { approval: Approval }): void {
+  writeRecord(config, { platform: platform.url.origin, keyFile: key.file, publicKey: key.publicKey, caFile, ...state });
+}

@@ -1,0 +1,85 @@
+/**
+ * `reelhost join URL CODE`: pairs with a reelhost gateway. The key is made once, and the gateway gives the same key and
+ * code the same answer.
+ */
+import { dirname, join } from 'node:path';
+import { readInvitation } from '@reelhost/daemon/pairing';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { expandHome, type HostPaths } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { defaultKeyFile } from '../host/device-command.js';
+import { refuseUsedConfig } from '../setup/config-file.js';
+import { deviceKey, gatewayEntry } from '../setup/setup.js';
+import { type Bridge, configuredBridge, type Joined, type JoinRequest, readAuthority } from './joining.js';
+import { findAuthority, type Paired, pair } from './pair.js';
+
+/** @param words the code, which people may type with a blank in it @throws CommandError that says what to do */
+export async function joinByInvitation(request: JoinRequest, words: readonly string[]): Promise<Joined> {
+  const { places, url: gateway, name, replace } = request;
+  const { code, fingerprint } = invitationOf(words);
+  const known = replace ? undefined : await knownDevice(places, gateway);
+  if (known === undefined) await refuseUsedConfig(places, true, replace);
+  const key = await deviceKey(known?.device_key ?? expandHome(defaultKeyFile(places.config)));
+  const caFile = await authorityFile(places, gateway, fingerprint, request.caFile ?? known?.ca_file);
+  const paired = await pair(gateway, { code, name, key, ca: readAuthority(caFile) });
+  const { deviceId, orgId, servesFiles } = paired;
+  request.say(`${gateway.host} has paired this host, for the work of "${orgId}".`);
+  if (known !== undefined && known.device_id !== deviceId) {
+    const advice = 'type the same line again with --replace, which keeps the old file beside the new one';
+    throw new CommandError(ExitCode.usage, `${places.config} is for another organisation of this gateway: ${advice}`);
+  }
+  const entry = {
+    ...gatewayEntry(connectUrl(gateway), deviceId, key, caFile),
+    ...(servesFiles && { serves_files: true }),
+  };
+  return {
+    deviceId,
+    orgId,
+    gateway,
+    platform: null,
+    entry: known === undefined ? entry : undefined,
+    storeAdvice: request.stores.length > 0 ? undefined : storeAdvice(gateway, paired),
+  };
+}
+
+function invitationOf(words: readonly string[]): NonNullable<ReturnType<typeof readInvitation>> {
+  const invitation = readInvitation(words.join(''));
+  if (invitation !== undefined) return invitation;
+  const form = 'it has 8 letters and digits, or 24 if the gateway has a certificate of its own';
+  throw new CommandError(ExitCode.usage, `"${words.join(' ')}" is no code of an invitation: ${form}`);
+}
+
+/** The certificate of a private authority, as a file beside the configuration, or the file that the owner names. */
+async function authorityFile(
+  { config }: HostPaths,
+  gateway: URL,
+  fingerprint: string,
+  named: string | undefined,
+): Promise<string | undefined> {
+  if (fingerprint === '' || gateway.protocol === 'http:') return named;
+  const authority = await findAuthority(gateway, fingerprint);
+  const file = join(dirname(config), `authority-${fingerprint.toLowerCase()}.pem`);
+  makePrivateFolder(dirname(file));
+  writeWhole(file, authority, { flush: true });
+  return file;
+}
+
+/** The connection that the configuration has to this gateway. Undefined if there is none. */
+async function knownDevice(places: HostPaths, gateway: URL): Promise<Bridge | undefined> {
+  const bridge = await configuredBridge(places);
+  const isSame = new URL(bridge?.gateway ?? 'ws://none').origin === new URL(connectUrl(gateway)).origin;
+  return isSame && bridge?.device_key !== undefined ? bridge : undefined;
+}
+
+function connectUrl(gateway: URL): string {
+  return gateway.origin.replace(/^http/, 'ws');
+}
+
+/** A gateway could name any address of this network. So its owner decides about other stores. */
+function storeAdvice({ origin }: URL, { filesAt }: Paired): string | undefined {
+  if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return undefined;
+  const { host, protocol } = new URL(filesAt);
+  const entry = protocol === 'http:' ? `http://${host}` : host;
+  return `Files come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`;
+}

@@ -1,0 +1,48 @@
+/** Polls until the owner has decided about a request to pair (RFC 8628, section 3.5). */
+import type { Grant, Polled } from './platform-api.js';
+
+/** The outside world of the loop. */
+export interface Polling {
+  readonly poll: () => Promise<Polled>;
+  readonly now: () => number;
+  readonly sleep: (ms: number) => Promise<void>;
+  /** Hears of the first in a row of failed polls. */
+  readonly onFailure: (why: string) => void;
+}
+
+/** `failed`: the time is up, and the platform's decision is unknown. */
+export type Decision = Exclude<Polled, { kind: 'pending' | 'slowDown' }>;
+
+const SLOW_DOWN_MS = 5_000;
+
+/** The last poll comes after the expiry, because an approval of the last seconds is still delivered. */
+export async function awaitDecision(
+  grant: Pick<Grant, 'intervalMs' | 'expiresAt'>,
+  polling: Polling,
+): Promise<Decision> {
+  let { intervalMs } = grant;
+  let hasFailed = false;
+  for (;;) {
+    await polling.sleep(intervalMs);
+    const isLast = polling.now() >= grant.expiresAt;
+    const polled = await polling.poll();
+    switch (polled.kind) {
+      case 'approved':
+      case 'refused':
+      case 'denied':
+      case 'expired':
+        return polled;
+      case 'failed':
+        if (isLast) return polled;
+        if (!hasFailed) polling.onFailure(polled.why);
+        break;
+      case 'slowDown':
+        intervalMs += SLOW_DOWN_MS;
+        break;
+      case 'pending':
+        break;
+    }
+    if (isLast) return { kind: 'expired' };
+    hasFailed = polled.kind === 'failed';
+  }
+}

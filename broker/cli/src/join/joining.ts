@@ -1,0 +1,49 @@
+/** What the two ways to join share with each other and with `leave`. */
+import { existsSync } from 'node:fs';
+import { readCaFile } from '@reelhost/daemon/extra-ca';
+import { readConfig, type UpConfig } from '../config/config.js';
+import type { HostPaths } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { GatewayEntry } from '../setup/config-file.js';
+
+/** The checked command line. Paths are absolute. */
+export interface JoinRequest {
+  readonly places: HostPaths;
+  /** The http or https address of the gateway or platform. */
+  readonly url: URL;
+  readonly name: string;
+  readonly caFile: string | undefined;
+  readonly stores: readonly string[];
+  readonly allowGateway: string | undefined;
+  readonly replace: boolean;
+  readonly say: (text: string) => void;
+}
+
+/** A pairing that is yet to be configured. */
+export interface Joined {
+  readonly deviceId: string;
+  /** Null: a platform does not repeat it for a configured host. */
+  readonly orgId: string | null;
+  readonly gateway: URL;
+  /** The origin of the ReelBolt platform; null for a reelhost gateway. */
+  readonly platform: string | null;
+  /** Undefined if the configuration has it already. */
+  readonly entry: GatewayEntry | undefined;
+  readonly storeAdvice: string | undefined;
+}
+
+export type Bridge = NonNullable<UpConfig['bridge']>;
+
+/** `[bridge]` of the configuration, if there is one. @throws CommandError badConfig */
+export async function configuredBridge(places: HostPaths): Promise<Bridge | undefined> {
+  return existsSync(places.config) ? (await readConfig(places)).bridge : undefined;
+}
+
+/** The PEM text of `--ca-file`. @throws CommandError badConfig */
+export function readAuthority(file: string | undefined): string | undefined {
+  try {
+    return file === undefined ? undefined : readCaFile(file);
+  } catch (cause) {
+    throw new CommandError(ExitCode.badConfig, `--ca-file: ${(cause as Error).message}`, { cause });
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Edits the text of a configuration and keeps its comments and order, which the TOML library would drop. The library
+ * still does all parsing. The text must be valid TOML.
+ */
+import { parse, stringify } from 'smol-toml';
+
+/** A header, a key with its whole value, a comment or an empty line. */
+interface Statement {
+  readonly text: string;
+  readonly kind: 'header' | 'value' | 'other';
+  /** The first name of the header that it belongs to. Undefined above the first header. */
+  readonly table: string | undefined;
+  /** The first name of its own key. */
+  readonly key: string | undefined;
+}
+
+/** Undefined removes a key. */
+export type Values = Readonly<Record<string, string | boolean | readonly string[] | undefined>>;
+
+/** Sets a key above the first table. */
+export function withTopKey(text: string, key: string, value: readonly string[]): string {
+  const statements = statementsOf(text);
+  const line = stringify({ [key]: value }).trimEnd();
+  const lines = statements.map((each) => each.text);
+  const old = statements.findIndex((each) => each.table === undefined && each.key === key);
+  if (old >= 0) return lines.with(old, line).join('\n');
+  const first = statements.findIndex(({ kind }) => kind !== 'other');
+  // Comments right above the first statement belong to it.
+  const at = lines.slice(0, Math.max(0, first)).findLastIndex((each) => each.trim() === '') + 1;
+  return lines.toSpliced(at, 0, line, '').join('\n');
+}
+
+/** Sets keys of a table, which is added if it is missing. */
+export function withKeys(text: string, table: string, values: Values): string {
+  const statements = statementsOf(text);
+  const header = statements.find((each) => each.kind === 'header' && each.table === table);
+  if (header === undefined) {
+    // An inline table or dotted keys become a table with a header.
+    const merged = { ...(parse(text)[table] as object | undefined), ...values };
+    return `${withoutTable(text, table).trimEnd()}\n\n${stringify({ [table]: merged })}`;
+  }
+  return statements
+    .filter((each) => !(each.table === table && each.key !== undefined && Object.hasOwn(values, each.key)))
+    .map((each) => (each === header ? `${each.text}\n${stringify(values).trimEnd()}` : each.text))
+    .join('\n');
+}
+
+/** Removes a table. Comments after its last key stay, because they describe what follows. */
+export function withoutTable(text: string, table: string): string {
+  const statements = statementsOf(text);
+  const isPart = (each: Statement): boolean => (each.table ?? each.key) === table;
+  const last = statements.findLastIndex((each) => isPart(each) && each.kind !== 'other');
+  const kept = statements.filter((each, at) => !isPart(each) || at > last);
+  return `${kept
+    .map((each) => each.text)
+    .join('\n')
+    .trimEnd()}\n`;
+}
+
+/** A statement ends with the first line at which it parses. */
+function statementsOf(text: string): Statement[] {
+  const statements: Statement[] = [];
+  let table: string | undefined;
+  let lines: string[] = [];
+  for (const line of text.split('\n')) {
+    lines.push(line);
+    const own = lines.join('\n');
+    const names = namesIn(own);
+    if (names === undefined) continue;
+    lines = [];
+    const [name] = names;
+    const kind = name === undefined ? 'other' : own.trimStart().startsWith('[') ? 'header' : 'value';
+    if (kind === 'header') table = name;
+    statements.push({ text: own, kind, table, key: kind === 'value' ? name : undefined });
+  }
+  if (lines.length > 0) throw new Error('the configuration is not valid TOML');
+  return statements;
+}
+
+function namesIn(text: string): string[] | undefined {
+  try {
+    return Object.keys(parse(text));
+  } catch {
+    return undefined;
+  }
+}
