@@ -32,6 +32,13 @@ export interface ContainerPlan {
   readonly outlivesMemory?: true;
   /** The volume of the workspace. */
   readonly volume?: string;
+  /** Where the volume is mounted. Default: WORKSPACE. */
+  readonly mountAt?: string;
+  /** Size of /dev/shm, which counts as memory. Default: SHM_BYTES. */
+  readonly shmBytes?: number;
+  /** `TMPDIR`, and the size of the largest file. Neither applies to a dedicated container. */
+  readonly temporaryFolder?: string;
+  readonly maxFileBytes?: number;
   /** For the control of the probe, and for a benchmark if the owner allows it. */
   readonly network?: 'bridge';
   readonly dedicated?: DedicatedPlan;
@@ -94,28 +101,37 @@ function hardened(plan: ContainerPlan): ContainerCreateOptions {
       PidsLimit: plan.processes,
       // The owner's own programs lose their memory last.
       OomScoreAdj: plan.outlivesMemory === true ? 0 : 1_000,
-      ShmSize: SHM_BYTES,
+      ShmSize: plan.shmBytes ?? SHM_BYTES,
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }, ...(HostConfig?.Ulimits ?? [])],
       // A log would let hostile output fill the owner's disk.
       LogConfig: { Type: 'none', Config: {} },
       ...(plan.volume !== undefined && {
-        Mounts: [{ Type: 'volume' as const, Source: plan.volume, Target: WORKSPACE, VolumeOptions: VOLUME_OPTIONS }],
+        Mounts: [
+          {
+            Type: 'volume' as const,
+            Source: plan.volume,
+            Target: plan.mountAt ?? WORKSPACE,
+            VolumeOptions: VOLUME_OPTIONS,
+          },
+        ],
       }),
     },
   };
 }
 
 function inBackground(plan: ContainerPlan): ContainerCreateOptions {
+  const { temporaryFolder, maxFileBytes } = plan;
   return {
     User: `${BOX_USER}:${BOX_USER}`,
-    WorkingDir: plan.volume === undefined ? '/' : WORKSPACE,
-    Env: ['HOME=/tmp'],
+    WorkingDir: plan.volume === undefined ? '/' : (plan.mountAt ?? WORKSPACE),
+    Env: ['HOME=/tmp', ...(temporaryFolder === undefined ? [] : [`TMPDIR=${temporaryFolder}`])],
     HostConfig: {
       ReadonlyRootfs: true,
       NanoCpus: Math.round(plan.cores * 1e9),
       // The owner's own programs get the CPU first.
       CpuShares: 256,
       Tmpfs: { '/tmp': `rw,nosuid,nodev,exec,mode=1777,size=${TMP_BYTES}` },
+      Ulimits: maxFileBytes === undefined ? [] : [{ Name: 'fsize', Soft: maxFileBytes, Hard: maxFileBytes }],
     },
   };
 }

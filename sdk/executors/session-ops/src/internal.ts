@@ -1,2 +1,3 @@
 /** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
+export { readWhole, writeWhole } from './session/whole-file.js';

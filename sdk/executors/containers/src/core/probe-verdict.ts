@@ -41,8 +41,9 @@ export interface ProbeExpectation {
   readonly memoryBytes: number;
   readonly processes: number;
   readonly cores: number;
-  readonly workspaceBytes: number;
-  readonly workspaceFiles: number;
+  /** Absent for a volume on disk, which no engine limits. */
+  readonly workspaceBytes?: number;
+  readonly workspaceFiles?: number;
   /**
    * Podman's own filter of system calls lets programs make user namespaces, Docker's does not. In one they have
    * capabilities over nothing but what they make there.
@@ -111,10 +112,11 @@ function mountProblem(box: ProbeFacts): string | undefined {
 function limitProblem(box: ProbeFacts, expected: ProbeExpectation): string | undefined {
   const limits = ['memoryBytes', 'processes', 'cores', 'workspaceBytes', 'workspaceFiles'] as const;
   for (const name of limits) {
-    const found = box[name];
+    const [found, asked] = [box[name], expected[name]];
+    if (asked === undefined) continue;
     // A page or a thousandth of a core may be lost to rounding.
-    if (found === null || found > expected[name] * 1.001 + 4_096 * Number(name.endsWith('Bytes')))
-      return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${expected[name]}); ${DELEGATION_FIX}`;
+    if (found === null || found > asked * 1.001 + 4_096 * Number(name.endsWith('Bytes')))
+      return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${asked}); ${DELEGATION_FIX}`;
   }
   return undefined;
 }

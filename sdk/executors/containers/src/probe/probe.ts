@@ -19,8 +19,11 @@ const MAX_ANSWER_BYTES = 256 * 1024;
 export interface ProbePlan extends Omit<ContainerPlan, 'argv' | 'volume' | 'network'> {
   /** Programs and absolute paths that the image must have. The probe itself needs `node`. */
   readonly needs: readonly string[];
-  readonly workspaceBytes: number;
-  readonly workspaceFiles: number;
+  /** Absolute paths that the image may have. */
+  readonly looksFor?: { readonly paths: readonly string[]; onFound(path: string): void };
+  /** The limits of a volume in memory. Without them it lies on the engine's disk, and the caller bounds it. */
+  readonly workspaceBytes?: number;
+  readonly workspaceFiles?: number;
   readonly allowsUserNamespaces: boolean;
 }
 
@@ -31,9 +34,12 @@ export async function probe(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { engine, removals } = box;
-  const needs = JSON.stringify(plan.needs);
+  const { looksFor, workspaceBytes, workspaceFiles } = plan;
+  const optional = looksFor?.paths ?? [];
+  const needs = JSON.stringify([...plan.needs, ...optional]);
   const Name = `reelhost-${randomUUID()}`;
-  const DriverOpts = volumeOptions(plan.workspaceBytes, plan.workspaceFiles);
+  const isOnDisk = workspaceBytes === undefined || workspaceFiles === undefined;
+  const DriverOpts = isOnDisk ? {} : volumeOptions(workspaceBytes, workspaceFiles);
   const volume = { Name, Driver: 'local', DriverOpts, Labels: { ...plan.labels } };
   try {
     await engine.call((abortSignal) => engine.docker.createVolume({ ...volume, abortSignal }), { signal });
@@ -41,9 +47,11 @@ export async function probe(
       if (control.listener === null)
         return "a container on the engine's default network has no address, so the probe cannot prove isolation";
       const target = [needs, control.listener.host, String(control.listener.port)];
-      return lookAround(box, { ...plan, volume: Name }, target, signal, async (inside) =>
-        probeProblem(control, inside, { ...plan, user: BOX_USER }),
-      );
+      return lookAround(box, { ...plan, volume: Name }, target, signal, async (inside) => {
+        for (const path of optional) if (!inside.missing.includes(path)) looksFor?.onFound(path);
+        const missing = inside.missing.filter((name) => !optional.includes(name));
+        return probeProblem(control, { ...inside, missing }, { ...plan, user: BOX_USER });
+      });
     });
   } catch (error) {
     if (signal.aborted || !(error instanceof TaskError)) throw error;

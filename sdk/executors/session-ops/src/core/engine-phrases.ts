@@ -11,4 +11,6 @@ export const ENGINE_PHRASES = {
   outOfMemory: 'out of memory',
   /** The engine tells its agent to check the layout with stills. */
   commandUnavailable: 'not allowed',
+  /** The engine tells its agent which commands exist. */
+  refusedCommand: 'command not allowed',
 } as const;

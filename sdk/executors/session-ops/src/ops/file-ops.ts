@@ -3,8 +3,8 @@ import { walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { MAX_DEPTH } from '../session/disk-usage.js';
-import type { SourceFile } from '../session/session-files.js';
 import { resolveSessionPath } from '../session/session-path.js';
+import { readWhole } from '../session/whole-file.js';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, parseArgs } from './op.js';
 
 const readArgs = z.object({ path: z.string(), maxBytes: z.number().int().nonnegative().nullish() });
@@ -73,24 +73,6 @@ export const close: Op = async (_args, run) => {
 
 function fits(content: string): boolean {
   return Buffer.byteLength(JSON.stringify(content)) <= MAX_INLINE_BYTES - ENVELOPE_BYTES;
-}
-
-async function readWhole(source: SourceFile, limit: number): Promise<Buffer> {
-  const file = await source.open();
-  try {
-    if (file.bytes > limit)
-      throw new TaskError('file_too_large', `the file has ${file.bytes} bytes, more than the allowed ${limit}`);
-    const content = Buffer.alloc(file.bytes);
-    let have = 0;
-    while (have < content.length) {
-      const { bytesRead } = await file.read(content, have, content.length - have, have);
-      if (bytesRead === 0) break;
-      have += bytesRead;
-    }
-    return content.subarray(0, have);
-  } finally {
-    await file.close();
-  }
 }
 
 function asUtf8(bytes: Buffer): string | undefined {
