@@ -5,10 +5,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { Op, OpTable } from '@reelhost/session-ops/ops/op';
+import { publish, stage } from '@reelhost/session-ops/ops/transfer-ops';
 import type { OptionValues } from '@reelhost/session-ops/options';
 import type { SessionExecutor } from '@reelhost/session-ops/serve';
 import type { BoxOptions, Containment, OpenBoxes, Workspace } from './box/box.js';
 import { specProblem } from './core/workspace-names.js';
+import { inDialect } from './ops/dialects.js';
 import { exec } from './ops/exec.js';
 import { deletePath, listFiles, readFile, status, writeFile } from './ops/file-ops.js';
 import { hydrate } from './ops/hydrate.js';
@@ -19,23 +21,39 @@ import { OPTIONS } from './options.js';
 /** The task of the job type `remotion.workspace-session`. */
 export const TASK = 'reelbolt.remotion.workspace-session.v1';
 
-const OWN_OPS = { writeFile, readFile, listFiles, deletePath, exec, status, render, hydrate };
+const OWN_OPS: Record<string, WorkspaceOp> = {
+  stage,
+  publish,
+  writeFile,
+  readFile,
+  listFiles,
+  deletePath,
+  exec,
+  status,
+  render,
+  hydrate,
+};
 
-/** `stage`, `publish` and `close` are those of every session. `read` and `stat` belong to media sessions only. */
+/** `close` is that of every session. `read` and `stat` belong to media sessions only. */
 export const OPS: OpTable<WorkspaceServices> = {
   // `openFiles` of the services returns a Workspace, so that is what these ops find in `files`.
-  ...(OWN_OPS satisfies Record<string, WorkspaceOp> as unknown as Record<string, Op<WorkspaceServices>>),
+  ...Object.fromEntries(
+    Object.entries(OWN_OPS).map(([name, op]) => [name, inDialect(name, op) as Op<WorkspaceServices>]),
+  ),
   read: undefined,
   stat: undefined,
 };
 
 /** What the options say about the box. */
 export function boxOptions(options: OptionValues<typeof OPTIONS>): Omit<BoxOptions, 'log' | 'onContainment'> {
+  const paired = options['allow-own-image'] === 'yes' ? 'allows_own_image' : 'needs_their_image';
   return {
     engine: options.engine,
     image: options.image,
+    pairing: options['platform-url'] === undefined ? 'no' : paired,
     workspaceBytes: options['session-quota-bytes'],
     workspaceFiles: options['session-max-files'],
+    reserveBytes: options['disk-reserve-bytes'],
     memoryBytes: options['op-memory-bytes'],
     processes: options['op-processes'],
   };
@@ -57,6 +75,7 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
       let containment: Containment = { container: 'none', containerReason: 'the engine is being looked for' };
       const boxes = await openBoxes({
         ...boxOptions(options),
+        guardsCommands: true,
         log,
         onContainment(found) {
           containment = found;

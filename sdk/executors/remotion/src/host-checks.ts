@@ -3,11 +3,12 @@
  * executor. A computer without one is fine, because the other executors need none.
  */
 import { createLog } from '@reelhost/daemon';
-import { type CheckResult, pass, skip } from '@reelhost/daemon/host-check';
+import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import type { Containment } from './box/box.js';
 import { Proof } from './box/proof.js';
 import { boxOptions } from './compose.js';
+import { USE_THEIR_IMAGE } from './core/image-layout.js';
 import { OPTIONS } from './options.js';
 
 /** Checks this computer for the executor, with the variables and arguments that it would get. */
@@ -32,6 +33,8 @@ export async function checkHost(
   await proof.close();
   if (found === undefined || found.container === 'none')
     return [skip('containers', `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`)];
-  const { container, containerMode, runtimeImageDigest } = found;
-  return [pass('containers', `${container} (${containerMode}) holds, image ${runtimeImageDigest.slice(0, 19)}`)];
+  const { container, containerMode, runtimeImageDigest, containerCaveat } = found;
+  const holds = `${container} (${containerMode}) holds, image ${runtimeImageDigest.slice(0, 19)}`;
+  if (containerCaveat === undefined) return [pass('containers', holds)];
+  return [warn('containers', `${holds}; ${containerCaveat}`, USE_THEIR_IMAGE)];
 }

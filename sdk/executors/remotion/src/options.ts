@@ -1,5 +1,5 @@
 /** The options of this executor besides those of every session executor. */
-import { anyText, type OptionTable, wholeNumber } from '@reelhost/session-ops/options';
+import { anyText, type OptionTable, oneOf, wholeNumber } from '@reelhost/session-ops/options';
 
 /** The name that `reelhost runtime build` gives the image. */
 export const IMAGE = 'reelhost-remotion';
@@ -12,10 +12,21 @@ export const OPTIONS = {
     read: anyText,
   },
   image: { value: 'NAME', help: 'the runtime image', initial: IMAGE, variable: 'REELHOST_IMAGE', read: anyText },
+  'platform-url': {
+    value: 'URL',
+    help: "the ReelBolt platform that the host is paired with (reelhost up sets it):\nRemotion is then offered only with ReelBolt's image",
+    read: anyText,
+  },
+  'allow-own-image': {
+    value: 'yes|no',
+    help: "on a paired host, also use the image of reelhost runtime build, which\nlacks ReelBolt's packages and fonts",
+    initial: 'no',
+    read: oneOf('yes', 'no'),
+  },
   'session-quota-bytes': {
     value: 'N',
-    help: 'size of a workspace; it is held in memory',
-    initial: String(1024 ** 3),
+    help: "size of a workspace on the engine's disk, temporary files included",
+    initial: String(8 * 1024 ** 3),
     read: wholeNumber(16 * 1024 ** 2),
   },
   'session-max-files': {
@@ -23,6 +34,12 @@ export const OPTIONS = {
     help: 'maximum number of files and folders of a workspace',
     initial: '50000',
     read: wholeNumber(1_000),
+  },
+  'disk-reserve-bytes': {
+    value: 'N',
+    help: "free space on the engine's disk that no session may use",
+    initial: String(1024 ** 3),
+    read: wholeNumber(0),
   },
   'op-memory-bytes': {
     value: 'N',

@@ -47,7 +47,7 @@ describe('files', () => {
       ((await kit.op('listFiles', args))['entries'] as { path: string }[]).sort((a, b) => (a.path < b.path ? -1 : 1));
     expect(await entries({ path: 'src', depth: 1 })).toEqual([
       { path: 'src/b.ts', kind: 'file', bytes: 2 },
-      { path: 'src/scenes', kind: 'directory', bytes: 0 },
+      { path: 'src/scenes', kind: 'dir', bytes: 0 },
     ]);
     expect((await entries()).map(({ path }) => path)).toEqual(['src', 'src/b.ts', 'src/scenes', 'src/scenes/a.tsx']);
     expect(await kit.op('deletePath', { path: 'src/scenes' })).toEqual({ deleted: true });

@@ -99,9 +99,17 @@ export async function openKit(stallSec = 60, given?: Workspace): Promise<Kit> {
 function folderWorkspace(dir: string, commands: (readonly string[])[]): Workspace {
   const bounds = { sessionQuotaBytes: 1 << 30, sessionMaxFiles: 10_000, hostReserveBytes: 0 };
   const folder = new Folder(dir);
+  const files = folderFiles(dir, bounds);
+  const mustExist = async (path: unknown): Promise<void> => {
+    if (!(await files.look(path)).exists) throw new TaskError('not_found', 'it does not exist');
+  };
   return {
-    ...folderFiles(dir, bounds),
+    ...files,
+    dialect: 'plain',
+    imageHas: async () => false,
+    source: (path) => mustExist(path).then(() => files.source(path)),
     async list(path, depth) {
+      await mustExist(path);
       const { absolute, relative, kind } = await folder.resolve(path);
       if (kind !== 'folder') throw new TaskError('invalid_path', 'it is no folder');
       const entries: Entry[] = [];

@@ -137,6 +137,8 @@ export async function openBoxKit(changes: Partial<BoxOptions> = {}): Promise<Box
     image: changes.image ?? (await testImage()),
     workspaceBytes: 32 * MIB,
     workspaceFiles: 2_000,
+    reserveBytes: 256 * MIB,
+    pairing: 'no',
     memoryBytes: 128 * MIB,
     processes: 64,
     log: createLog('test', 'warn'),

@@ -2,14 +2,17 @@
  * The box in which hostile projects run. The ops know only this interface. What stands behind it is a container engine.
  */
 import type { Command } from '@reelhost/containers/container-run';
-import type { BoxSession } from '@reelhost/containers/labels';
+import type { BoxSession as LabelledSession } from '@reelhost/containers/labels';
 import type { Logger } from '@reelhost/daemon';
 import type { SessionFiles } from '@reelhost/session-ops/session/session-files';
+import type { Dialect } from '../core/dialect.js';
+import type { Pairing } from '../core/image-layout.js';
+import type { Quota } from './agent/protocol.js';
 
-export type { BoxSession, Command };
+export type { Command };
 
-/** The folder of the runtime image that every new workspace begins as a copy of. Links in it are copied as links. */
-export const TEMPLATE_FOLDER = '/opt/reelhost/workspace';
+/** A session of the broker. `spec` is that of its job, and names the template. */
+export type BoxSession = LabelledSession & { readonly spec?: unknown };
 
 /** What was proven of this computer, in the words of the task's attributes. */
 export type Containment =
@@ -17,22 +20,24 @@ export type Containment =
       readonly container: 'docker' | 'podman';
       readonly containerMode: 'rootful' | 'rootless' | 'vm';
       readonly runtimeImageDigest: string;
+      /** A drawback of the image that the owner has accepted. */
+      readonly containerCaveat?: string;
     }
   /** Nothing is offered. The sentence says why, and what to do. */
   | { readonly container: 'none'; readonly containerReason: string };
 
 /** What the executor's options say about containers. */
-export interface BoxOptions {
+export interface BoxOptions extends Quota {
   /** Socket of the engine. Undefined: the usual places. */
   readonly engine: string | undefined;
   /** Name or digest of the runtime image. */
   readonly image: string;
-  /** Size and files of each workspace. */
-  readonly workspaceBytes: number;
-  readonly workspaceFiles: number;
-  /** Memory and processes of one command. The workspace lies in memory and comes on top. */
+  readonly pairing: Pairing;
+  /** Memory and processes of one command. */
   readonly memoryBytes: number;
   readonly processes: number;
+  /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
+  readonly guardsCommands?: true;
   readonly log: Logger;
   /** Called with the first result and after each change, e.g. when the engine ended or came back. */
   onContainment(containment: Containment): void;
@@ -55,8 +60,11 @@ export interface Boxes {
   close(): Promise<void>;
 }
 
-/** The files of one session and the commands that run on them. All paths come from outside. */
+/** The files of one session and the commands that run on them. All paths come from outside; an absent one is `not_found`. */
 export interface Workspace extends SessionFiles {
+  readonly dialect: Dialect;
+  /** Whether the image has one of the landmarks of core/image-layout.ts. */
+  imageHas(landmark: string): Promise<boolean>;
   /** Files and folders below `path`, at most `depth` levels deep. */
   list(path: unknown, depth: number): Promise<readonly Entry[]>;
   /** Removes a file or a folder with everything in it. False: nothing was there. */

@@ -1,12 +1,15 @@
 /** The workspaces of this computer's sessions, in the container engine that was proven (see proof.ts). */
 
-import { runContainer } from '@reelhost/containers/container-run';
-import { exists, isOurs, isUseless, LABEL, sessionLabels } from '@reelhost/containers/labels';
-import { TaskError } from '@reelhost/sdk';
-import { commandProblem, SpaceHints } from '../core/command-verdict.js';
+import { exists, generation, isOurs, isUseless, LABEL } from '@reelhost/containers/labels';
+import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
+import { builtFile } from '@reelhost/session-ops/built-file';
+import { dialectOf } from '../core/dialect.js';
+import { layoutFor, OWN_LAYOUT } from '../core/image-layout.js';
 import type { Boxes, BoxOptions, BoxSession, Command, CommandEnd, OpenBoxes, Workspace } from './box.js';
-import { type Keeper, openKeeper, removeAll } from './keeper.js';
+import { commandsOf, runCommand } from './command.js';
+import { type Keeper, type KeeperPlan, openKeeper, removeAll } from './keeper.js';
 import { Proof, type Proven } from './proof.js';
+import { imitateReelBolt } from './reelbolt-project.js';
 import { type WorkspaceBox, workspace } from './workspace.js';
 
 /** How often the folders of the sessions are looked at. */
@@ -15,8 +18,7 @@ const FOLDERS_MS = 1_000;
 const DESTROY_MS = 8_000;
 /** The same when the executor stops. */
 const LAST_DESTROY_MS = 4_000;
-/** A command's container is of no use to anybody so long after its time limit. */
-const SPARE_SEC = 60;
+const GUARD = builtFile('./guard-main.js', import.meta.url).href;
 
 /** Finds an engine and proves it. See OpenBoxes. */
 export const openBoxes: OpenBoxes = async (options) => {
@@ -31,6 +33,8 @@ class EngineBoxes implements Boxes {
   readonly #folders = new Set<string>();
   /** Those whose workspace is being removed. */
   readonly #ending = new Set<string>();
+  /** By the engine's socket. */
+  readonly #guards = new Map<string, ProgramGuard>();
   readonly #proof: Proof;
   #timer: NodeJS.Timeout | undefined;
 
@@ -46,10 +50,12 @@ class EngineBoxes implements Boxes {
   async open(session: BoxSession, signal: AbortSignal): Promise<Workspace> {
     let keeper: Promise<Keeper> | undefined;
     const open = (): Promise<Keeper> => {
-      keeper ??= this.#keeper(session, signal);
+      keeper ??= this.#keeper(session, box, signal);
       return keeper;
     };
     const box: WorkspaceBox = {
+      dialect: dialectOf(session.spec),
+      imageHas: async (landmark) => (await this.#proof.when(signal)).landmarks.has(landmark),
       ask: async (op, args, body) => (await open()).link.ask(op, args, signal, body),
       run: async (command) => this.#run(session, await open(), command),
       processes: () => this.#processes(session, signal),
@@ -59,11 +65,16 @@ class EngineBoxes implements Boxes {
   }
 
   /** The keeper of a session. It is opened by the first op that needs it, so `close` never waits for one. */
-  async #keeper(session: BoxSession, signal: AbortSignal): Promise<Keeper> {
+  async #keeper(session: BoxSession, box: WorkspaceBox, signal: AbortSignal): Promise<Keeper> {
     const proven = await this.#proof.when(signal);
     this.#folders.add(session.dir);
     const known = this.#keepers.get(session.dir);
-    const keeper = known ?? (await openKeeper(proven, session, { ...this.options, image: proven.image }, signal));
+    const layout = layoutFor(proven.landmarks, box.dialect);
+    const adapt: KeeperPlan['adapt'] = async (link) => {
+      if (box.dialect !== 'reelbolt' || layout !== OWN_LAYOUT) return;
+      await imitateReelBolt(workspace({ ...box, ask: (op, args, body) => link.ask(op, args, signal, body) }));
+    };
+    const keeper = known ?? (await openKeeper(proven, session, { ...proven, layout, adapt }, signal));
     this.#keepers.set(session.dir, keeper);
     return keeper;
   }
@@ -75,46 +86,32 @@ class EngineBoxes implements Boxes {
     const ended = [...this.#folders].filter((folder) => !exists(folder));
     await Promise.all(ended.map((folder) => this.#destroy(folder, LAST_DESTROY_MS)));
     await this.#proof.close();
+    await Promise.all([...this.#guards.values()].map((guard) => guard.stop()));
   }
 
   async #run(session: BoxSession, keeper: Keeper, command: Command): Promise<CommandEnd> {
     const proven = await this.#proof.when(command.signal);
-    // Without its keeper the volume would be a new and empty one.
-    await keeper.link.ask('room', {}, command.signal);
-    const hints = new SpaceHints();
-    const labels = sessionLabels('command', session, command.timeoutSec + SPARE_SEC);
-    const plan = { ...proven, labels, volume: keeper.volume };
+    await this.#guard(proven.engine.socketPath);
     const place = { ...proven, whenProven: (signal: AbortSignal) => this.#proof.when(signal) };
-    const { exitCode, ranOutOfMemory, durationMs, isOutputComplete } = await runContainer(place, plan, {
-      ...command,
-      onStdout(chunk) {
-        hints.add(chunk.toString('latin1'));
-        command.onStdout(chunk);
-      },
-      onStderr(chunk) {
-        hints.add(chunk.toString('latin1'));
-        command.onStderr(chunk);
-      },
-    });
-    const { freeBytes, freeFiles } = await keeper.link.ask('room', {}, command.signal);
-    const { saysNoSpace, saysNoSharedMemory } = hints;
-    const facts = { exitCode, ranOutOfMemory, saysNoSpace, saysNoSharedMemory, freeBytes, freeFiles };
-    const problem = commandProblem(facts);
-    if (problem !== undefined)
-      throw new TaskError(problem.code, problem.message, { details: { reason: problem.reason, exitCode } });
-    return { exitCode, durationMs, isOutputComplete };
+    return runCommand(place, session, keeper, command);
+  }
+
+  /** Only this process watches what a command writes, so no command may outlive it. */
+  async #guard(socketPath: string): Promise<void> {
+    if (this.options.guardsCommands !== true) return;
+    const guard =
+      this.#guards.get(socketPath) ??
+      createProgramGuard(GUARD, socketPath, `${LABEL.kind}=command`, `${LABEL.generation}=${generation()}`);
+    this.#guards.set(socketPath, guard);
+    await guard.start();
   }
 
   /** Counts the processes of the commands that run now. */
   async #processes(session: BoxSession, signal: AbortSignal): Promise<number> {
     const { engine } = await this.#proof.when(signal);
-    const filters = { label: [`${LABEL.folder}=${session.dir}`, `${LABEL.kind}=command`] };
-    const running = await engine.call((abortSignal) => engine.docker.listContainers({ filters, abortSignal }), {
-      signal,
-    });
     let count = 0;
-    for (const { Id } of running) {
-      const container = engine.docker.getContainer(Id);
+    for (const id of await commandsOf(engine, session, signal)) {
+      const container = engine.docker.getContainer(id);
       // It may have ended in the meantime.
       const top = await engine.call((abortSignal) => container.top({ abortSignal }), { signal }).catch(() => undefined);
       count += top?.Processes.length ?? 0;
@@ -158,7 +155,7 @@ class EngineBoxes implements Boxes {
   }
 
   /** Removes what ended sessions and dead executors have left, and nothing of others. */
-  async #sweep({ engine, removals }: Proven, signal: AbortSignal): Promise<void> {
+  async #sweep({ engine, removals }: Pick<Proven, 'engine' | 'removals'>, signal: AbortSignal): Promise<void> {
     const { docker } = engine;
     const filters = { label: [LABEL.kind] };
     const containers = await engine.call((abortSignal) => docker.listContainers({ all: true, filters, abortSignal }), {
@@ -171,8 +168,10 @@ class EngineBoxes implements Boxes {
       if (isUseless(Labels, now)) gone.push(removals.container(Id));
       else if (isOurs(Labels)) this.#folders.add(Labels[LABEL.folder] as string);
     }
-    for (const { Name, Labels } of volumes.Volumes ?? [])
+    for (const { Name, Labels } of volumes.Volumes ?? []) {
       if (isUseless(Labels ?? {}, now)) gone.push(removals.volume(Name));
+      else if (isOurs(Labels ?? {})) this.#folders.add(Labels[LABEL.folder] as string);
+    }
     await Promise.all(gone);
     if (gone.length > 0)
       this.options.log.warn(

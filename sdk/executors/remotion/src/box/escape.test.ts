@@ -141,7 +141,7 @@ describeWithEngine('a hostile project [RB-REM-05]', () => {
         await made.finish();
       } catch (error) {
         // Refused, or gone in the middle.
-        if (error instanceof TaskError && error.code !== 'invalid_path') throw error;
+        if (error instanceof TaskError && error.code !== 'invalid_path' && error.code !== 'not_found') throw error;
       }
     }
     expect(await ran).toMatchObject({ exitCode: 0 });

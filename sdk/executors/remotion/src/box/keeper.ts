@@ -1,5 +1,5 @@
 /**
- * The workspace of one session in the engine: a volume, and a keeper container that holds it. A file in the session's
+ * The workspace of one session in the engine: a volume on its disk, and a keeper container that holds it. A file in the session's
  * folder names the keeper. It says to each later executor that there was a workspace, so a lost one is never replaced by
  * an empty one.
  */
@@ -7,25 +7,35 @@ import { randomUUID } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Engine, refused, statusOf } from '@reelhost/containers/engine';
-import { type ContainerPlan, makeContainer, volumeOptions } from '@reelhost/containers/hardening';
+import { type ContainerPlan, makeContainer, WORKSPACE } from '@reelhost/containers/hardening';
 import { LABEL, sessionLabels } from '@reelhost/containers/labels';
 import type { Removals } from '@reelhost/containers/removals';
 import { TaskError } from '@reelhost/sdk';
+import type { ImageLayout } from '../core/image-layout.js';
 import { AgentLink, AgentRefusal } from './agent/link.js';
-import { type BoxSession, TEMPLATE_FOLDER } from './box.js';
+import type { Quota } from './agent/protocol.js';
+import type { BoxSession } from './box.js';
+import { runInside } from './run-inside.js';
 
 const MARK = 'workspace';
-/** The longest life of a session. A keeper that nobody removes ends by itself. */
-const KEEPER_SEC = 5 * 3_600;
-/** The agent needs little. What it writes to the volume counts as memory of its container. */
-const AGENT_BYTES = 256 * 1024 ** 2;
+/** The longest life of a session; one render may take six hours. A keeper that nobody removes ends by itself. */
+const KEEPER_SEC = 24 * 3_600;
+/** The agent needs little. The rest is page cache for what it writes. */
+const AGENT_BYTES = 512 * 1024 ** 2;
 const AGENT_PROCESSES = 64;
+/**
+ * Docker gives a new volume to root, whose owner needs no capability to open it to our user. Users of the host cannot
+ * reach it, because the engine's folders above it are closed. Podman gives it to our user at once.
+ */
+const OPEN_VOLUME = `if (fs.statSync('${WORKSPACE}').uid === 0) fs.chmodSync('${WORKSPACE}', 0o1777)`;
 
 /** What a new workspace gets. */
 export interface KeeperPlan {
   readonly image: string;
-  readonly workspaceBytes: number;
-  readonly workspaceFiles: number;
+  readonly quota: Quota;
+  readonly layout: ImageLayout;
+  /** Changes the copy of the template, before any op sees it. */
+  adapt(link: AgentLink): Promise<void>;
 }
 
 /** A workspace that exists. */
@@ -47,10 +57,10 @@ export async function openKeeper(
   // what it had begun.
   await removeAll(box, session.dir, known === undefined ? undefined : 'command', signal);
   const name = known ?? `reelhost-${randomUUID()}`;
-  const keeper = { volume: name, link: new AgentLink(box.engine, name) };
+  const keeper = { volume: name, link: new AgentLink(box.engine, name, plan.quota) };
   if (known === undefined) {
     await create(box.engine, name, session, plan, signal);
-    await fill(keeper.link, signal);
+    await fill(keeper.link, plan, signal);
     await writeFile(`${mark}.new`, name, { mode: 0o600 });
     await rename(`${mark}.new`, mark);
   }
@@ -80,19 +90,18 @@ async function create(
   engine: Engine,
   name: string,
   session: BoxSession,
-  { image, workspaceBytes, workspaceFiles }: KeeperPlan,
+  { image }: KeeperPlan,
   signal: AbortSignal,
 ): Promise<void> {
   const { docker } = engine;
   const labels = sessionLabels('workspace', session, KEEPER_SEC);
-  const DriverOpts = volumeOptions(workspaceBytes, workspaceFiles);
-  const volume = { Name: name, Driver: 'local', DriverOpts, Labels: { ...labels } };
+  const volume = { Name: name, Driver: 'local', Labels: { ...labels } };
   await engine.call((abortSignal) => docker.createVolume({ ...volume, abortSignal }), { signal });
   const plan: ContainerPlan = {
     image,
     argv: ['sleep', String(KEEPER_SEC)],
     labels,
-    memoryBytes: workspaceBytes + AGENT_BYTES,
+    memoryBytes: AGENT_BYTES,
     processes: AGENT_PROCESSES,
     cores: 1,
     outlivesMemory: true,
@@ -105,12 +114,15 @@ async function create(
     // The answer to an earlier try was lost.
     if (statusOf(error) !== 304) throw refused(error);
   }
+  await runInside(engine, name, { Cmd: ['node', '-e', OPEN_VOLUME], User: '0:0' }, signal);
 }
 
-async function fill(link: AgentLink, signal: AbortSignal): Promise<void> {
+async function fill(link: AgentLink, plan: KeeperPlan, signal: AbortSignal): Promise<void> {
   try {
-    await link.ask('fill', { from: TEMPLATE_FOLDER }, signal);
+    await link.ask('fill', plan.layout, signal);
+    await plan.adapt(link);
   } catch (error) {
+    link.close();
     if (!(error instanceof AgentRefusal)) throw error;
     const code = error.code === 'ENOSPC' ? 'disk_full' : 'container_unavailable';
     throw new TaskError(code, `the template could not be copied into the workspace: ${error.message}`);

@@ -1,8 +1,8 @@
 /**
  * Keeps an engine that has passed the probe.
  *
- * Order of events: an engine is found → the runtime image is there → the probe proves the engine → what dead executors
- * left is removed → the box is offered. Then the engine's stream of events is read. When it ends, the engine has ended or
+ * Order of events: an engine is found → what dead executors left is removed → the runtime image is there → the probe
+ * proves the engine and tells the image's layout → the box is offered. Then the engine's stream of events is read. When it ends, the engine has ended or
  * starts again, so everything is proven anew. Ops wait for that. An engine that stays away loses the offer.
  */
 import type { Readable } from 'node:stream';
@@ -17,7 +17,9 @@ import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ImageInspectInfo } from 'dockerode';
 import { announcedDigest } from '../core/image-digest.js';
-import { type BoxOptions, type Containment, TEMPLATE_FOLDER } from './box.js';
+import { judgeImage, LANDMARKS, type Landmarks, missingImage } from '../core/image-layout.js';
+import type { Quota } from './agent/protocol.js';
+import type { BoxOptions, Containment } from './box.js';
 
 /** An engine may be away this long before the offer is withdrawn. An op waits somewhat longer. */
 const AWAY_MS = 30_000;
@@ -34,6 +36,8 @@ export interface Proven {
   readonly removals: Removals;
   /** Id of the runtime image. */
   readonly image: string;
+  readonly landmarks: Landmarks;
+  readonly quota: Quota;
   readonly memoryBytes: number;
   readonly processes: number;
   readonly cores: number;
@@ -50,10 +54,10 @@ export class Proof {
   #looking: Promise<void> = Promise.resolve();
   #pauseMs = LOOK_MS;
 
-  /** `onProven` runs before anything is offered. */
+  /** `onFound` runs before anything is offered, and also if nothing will be: volumes take space on the disk. */
   constructor(
     private readonly options: BoxOptions,
-    private readonly onProven: (proven: Proven, signal: AbortSignal) => Promise<void>,
+    private readonly onFound: (found: Pick<Proven, 'engine' | 'removals'>, signal: AbortSignal) => Promise<void>,
   ) {}
 
   /** Resolves with the first result. */
@@ -129,16 +133,20 @@ export class Proof {
     const found = await findEngine(engineSockets(this.options.engine), signal);
     if (typeof found === 'string') return found;
     const { engine } = found;
-    const known = await this.#image(engine);
-    if (known === undefined)
-      return `the runtime image ${this.options.image} is missing; make it with "reelhost runtime build"`;
     const removals = this.#removals.get(engine.socketPath) ?? new Removals(engine, this.options.log);
     this.#removals.set(engine.socketPath, removals);
+    await this.onFound({ engine, removals }, signal);
+    const { image, pairing, workspaceBytes, workspaceFiles, reserveBytes } = this.options;
+    const known = await this.#image(engine);
+    if (known === undefined) return missingImage(image, pairing);
+    const landmarks = new Set<string>();
     const proven: Proven = {
       engine,
       removals,
       image: known.Id,
-      memoryBytes: this.options.memoryBytes + this.options.workspaceBytes,
+      landmarks,
+      quota: { workspaceBytes, workspaceFiles, reserveBytes },
+      memoryBytes: this.options.memoryBytes,
       processes: this.options.processes,
       cores: found.cores,
     };
@@ -148,26 +156,25 @@ export class Proof {
     const events = await this.#events(engine);
     try {
       this.#pauseMs = PROBE_AGAIN_MS;
-      const problem = await this.#probe(proven, found.container);
+      const problem =
+        (await this.#probe(proven, found.container, landmarks)) ?? judgeImage(image, landmarks, pairing).problem;
       if (problem !== undefined) throw new Error(problem);
-      await this.onProven(proven, signal);
     } catch (error) {
       events.destroy();
       return (error as Error).message;
     }
     const { container, containerMode } = found;
-    return {
-      proven,
-      containment: { container, containerMode, runtimeImageDigest: announcedDigest(this.options.image, known) },
-      events,
-    };
+    const { caveat } = judgeImage(image, landmarks, pairing);
+    const offer = { container, containerMode, runtimeImageDigest: announcedDigest(image, known) };
+    return { proven, containment: { ...offer, ...(caveat !== undefined && { containerCaveat: caveat }) }, events };
   }
 
-  #probe(proven: Proven, container: FoundEngine['container']): Promise<string | undefined> {
-    const { workspaceBytes, workspaceFiles } = this.options;
+  /** Adds the landmarks of the image to `landmarks`. */
+  #probe(proven: Proven, container: FoundEngine['container'], landmarks: Set<string>): Promise<string | undefined> {
     const allowsUserNamespaces = container === 'podman';
-    const plan = { ...proven, workspaceBytes, workspaceFiles, allowsUserNamespaces, labels: labels('probe', 60) };
-    return probe(proven, { ...plan, needs: ['sleep', 'cp', TEMPLATE_FOLDER] }, this.#closed.signal);
+    const plan = { ...proven, allowsUserNamespaces, labels: labels('probe', 60) };
+    const looksFor = { paths: LANDMARKS, onFound: (path: string) => void landmarks.add(path) };
+    return probe(proven, { ...plan, needs: ['sleep', 'cp'], looksFor }, this.#closed.signal);
   }
 
   async #image(engine: Engine): Promise<ImageInspectInfo | undefined> {
@@ -207,5 +214,5 @@ export class Proof {
 function memoryProblem({ memoryBytes }: FoundEngine, plan: Proven): string | undefined {
   if (memoryBytes === 0 || memoryBytes >= plan.memoryBytes) return undefined;
   const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
-  return `the container engine has ${gib(memoryBytes)} of memory, and a command may need ${gib(plan.memoryBytes)}`;
+  return `the container engine has ${gib(memoryBytes)} of memory, and a command may need ${gib(plan.memoryBytes)}; lower --op-memory-bytes`;
 }

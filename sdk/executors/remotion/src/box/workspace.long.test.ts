@@ -96,7 +96,7 @@ describeWithEngine('the files of a workspace', () => {
 
   it('are refused by name when something else is there', async () => {
     await write(workspace, 'file', 'x');
-    expect(await refusalOf(workspace.source('missing'))).toBe('invalid_path');
+    expect(await refusalOf(workspace.source('missing'))).toBe('not_found');
     expect(await refusalOf(workspace.source('node_modules'))).toBe('invalid_path');
     expect(await refusalOf(workspace.target('node_modules'))).toBe('invalid_path');
     expect(await refusalOf(workspace.target('file/inner'))).toBe('invalid_path');

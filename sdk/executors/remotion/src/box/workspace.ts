@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { TaskError } from '@reelhost/sdk';
 import type { IncomingFile, OutgoingFile, TargetFile } from '@reelhost/session-ops/session/session-files';
 import { RESERVED_PREFIX, sessionNames } from '@reelhost/session-ops/session/session-path';
+import type { Dialect } from '../core/dialect.js';
 import { allowingDash } from '../core/workspace-names.js';
 import { AgentRefusal, type Answered } from './agent/link.js';
 import { type AgentOps, MAX_BODY_BYTES } from './agent/protocol.js';
@@ -13,6 +14,8 @@ const OP_CODES: ReadonlySet<string> = new Set(['invalid_path', 'output_too_large
 
 /** What a workspace needs. */
 export interface WorkspaceBox {
+  readonly dialect: Dialect;
+  imageHas(landmark: string): Promise<boolean>;
   /** Asks the agent. */
   ask<K extends keyof AgentOps>(op: K, args: AgentOps[K]['ask'], body?: Buffer): Promise<Answered<K>>;
   run(command: Command): Promise<CommandEnd>;
@@ -31,7 +34,8 @@ export function workspace(box: WorkspaceBox): Workspace {
     } catch (error) {
       if (!(error instanceof AgentRefusal)) throw error;
       if (OP_CODES.has(error.code)) throw new TaskError(error.code, `${JSON.stringify(path)}: ${error.message}`);
-      if (error.code === 'ENOENT') throw invalid(path, 'it does not exist');
+      if (error.code === 'ENOENT') throw notFound(path);
+      if (error.code === 'ENOTDIR') throw invalid(path, 'it is not a folder');
       if (error.code === 'EACCES') throw invalid(path, 'its mode, or that of its folder, forbids this');
       throw error;
     }
@@ -39,7 +43,7 @@ export function workspace(box: WorkspaceBox): Workspace {
 
   const openSource = async (names: string[], path: unknown): Promise<OutgoingFile> => {
     const { kind, bytes, state } = await at(path, () => ask('look', { names }));
-    if (kind !== 'file') throw invalid(path, kind === 'missing' ? 'it does not exist' : 'it is a folder');
+    if (kind !== 'file') throw kind === 'missing' ? notFound(path) : invalid(path, 'it is a folder');
     return {
       bytes,
       async read(memory, offset, length, position) {
@@ -77,6 +81,8 @@ export function workspace(box: WorkspaceBox): Workspace {
   };
 
   return {
+    dialect: box.dialect,
+    imageHas: box.imageHas,
     look: (path) =>
       at(path, async (names) => {
         const { kind, bytes } = await ask('look', { names });
@@ -102,8 +108,8 @@ export function workspace(box: WorkspaceBox): Workspace {
       }),
     async room() {
       const { freeBytes, freeFiles } = await ask('room', {});
-      if (freeFiles === 0) throw new TaskError('disk_full', 'the workspace has too many files and folders');
-      return { quotaBytes: freeBytes, diskBytes: async () => Number.POSITIVE_INFINITY };
+      if (freeFiles <= 0) throw new TaskError('disk_full', 'the workspace has too many files and folders');
+      return { quotaBytes: Math.max(0, freeBytes), diskBytes: async () => Number.POSITIVE_INFINITY };
     },
     clear: () => box.destroy(),
     list: (path, depth) =>
@@ -114,11 +120,15 @@ export function workspace(box: WorkspaceBox): Workspace {
         return (await ask('remove', { names })).removed;
       }),
     async usage() {
-      const { totalBytes, freeBytes } = await ask('room', {});
-      return { diskUsedBytes: totalBytes - freeBytes, openProcesses: await box.processes() };
+      const { usedBytes } = await ask('measure', {});
+      return { diskUsedBytes: usedBytes, openProcesses: await box.processes() };
     },
     run: (command) => box.run(command),
   };
+}
+
+function notFound(path: unknown): TaskError {
+  return new TaskError('not_found', `${JSON.stringify(path)}: it does not exist`);
 }
 
 function invalid(path: unknown, problem: string): TaskError {

@@ -16,7 +16,7 @@ export interface CommandFacts {
   readonly freeFiles: number;
 }
 
-/** An error of the op. `reason` goes into its details. */
+/** An error of the op. `reason` goes into its details. The message of a `memory_limit` follows the words that say so. */
 export interface CommandProblem {
   readonly code: 'memory_limit' | 'disk_full';
   readonly reason: 'memory' | 'shared_memory' | 'workspace' | 'workspace_or_tmp';
@@ -29,22 +29,25 @@ const FILE_TOO_LARGE = 153;
 /** Less than this is no room. */
 const PAGE_BYTES = 4_096;
 
+export const WORKSPACE_FULL: CommandProblem = {
+  code: 'disk_full',
+  reason: 'workspace',
+  message: 'the workspace is full; remove files that are no longer needed',
+};
+
 /** @returns undefined when the exit code says enough */
 export function commandProblem(facts: CommandFacts): CommandProblem | undefined {
   const { exitCode, freeBytes, freeFiles } = facts;
   if (exitCode === 0) return undefined;
   if (facts.ranOutOfMemory) {
-    const message = 'the command needed more memory than its container may have; render fewer frames at a time';
+    const message = 'its container may have no more; render fewer frames at a time';
     return { code: 'memory_limit', reason: 'memory', message };
   }
   if (facts.saysNoSharedMemory || exitCode === BUS_ERROR) {
-    const message = 'the command needed more shared memory than /dev/shm has; tell the browser not to use it';
+    const message = 'the shared memory in /dev/shm is used up; render fewer frames at a time';
     return { code: 'memory_limit', reason: 'shared_memory', message };
   }
-  if (freeBytes < PAGE_BYTES || freeFiles === 0) {
-    const message = 'the workspace is full; remove files that are no longer needed';
-    return { code: 'disk_full', reason: 'workspace', message };
-  }
+  if (freeBytes < PAGE_BYTES || freeFiles <= 0) return WORKSPACE_FULL;
   if (facts.saysNoSpace || exitCode === FILE_TOO_LARGE) {
     const message = 'the command met a full disk: the workspace or /tmp has too little room for what it writes';
     return { code: 'disk_full', reason: 'workspace_or_tmp', message };

@@ -4,75 +4,99 @@
  * This refuses mistakes and tricks early. It isolates nothing, because `npm run build` runs a script that the project
  * wrote. The container is the wall.
  */
-import {
-  fileProblem,
-  type Refusal,
-  readRemotionArguments,
-  refuse,
-  writeRemotionArguments,
-} from './remotion-arguments.js';
+import { LAYOUT_CHECK } from './image-layout.js';
+import { type Argument, fileProblem, type Refusal, readArguments, refuse } from './remotion-arguments.js';
 import { allowingDash } from './workspace-names.js';
 
 /** Scripts of `npm run`. */
 const NPM_SCRIPTS: readonly string[] = ['build', 'render', 'typecheck', 'compositions', 'lint'];
 /** Subcommands of `npx remotion`. */
 const REMOTION_COMMANDS: readonly string[] = ['render', 'still', 'compositions'];
-/** The scripts that hand their arguments to Remotion. The others take none. */
-const REMOTION_SCRIPTS: readonly string[] = ['render', 'compositions'];
+const LAYOUT_CHECK_ARGUMENT = /^--[a-z][a-z-]{0,30}=[\w.,-]{1,200}$/;
+const MAX_LAYOUT_CHECK_ARGUMENTS = 8;
 
 /** The program that `npx remotion` finds. Where it is missing, npx would ask a registry and wait for a minute. */
 const REMOTION = 'node_modules/.bin/remotion';
 
-/** What may run, or why not. */
-export type ExecVerdict = { readonly argv: readonly string[] } | Refusal;
+/** A command that may run. */
+export interface Allowed {
+  readonly argv: readonly string[];
+  /**
+   * How a render shows its progress. `printed`: always. `unwanted`: always, though the caller asked for silence.
+   * `possible`: the project's script decides.
+   */
+  readonly progress?: 'printed' | 'unwanted' | 'possible';
+  /** A file that the image must have. */
+  readonly needs?: string;
+}
 
 /** Judges a command of the op `exec`. */
-export function checkExec(command: string, args: readonly string[]): ExecVerdict {
+export function checkExec(command: string, args: readonly string[]): Allowed | Refusal {
   const [first, name = '', ...rest] = args;
   if (command === 'npm' && first === 'run' && NPM_SCRIPTS.includes(name)) return checkScript(name, rest);
-  if (command === 'npx' && first === 'remotion' && REMOTION_COMMANDS.includes(name))
-    return withArguments([REMOTION, name], rest);
+  if (command === 'npx' && first === 'remotion' && REMOTION_COMMANDS.includes(name)) {
+    const read = readArguments(rest);
+    if ('code' in read) return read;
+    return name === 'render' ? renderWithProgress(read) : { argv: [REMOTION, name, ...textsOf(read)] };
+  }
+  if (command === 'node' && first === LAYOUT_CHECK) return checkLayoutCheck(args.slice(1));
   return refuse(
     `allowed are "npm run" with ${NPM_SCRIPTS.join(', ')}, and "npx remotion" with ${REMOTION_COMMANDS.join(', ')}`,
   );
 }
 
 /** npm reads options anywhere before `--`, for example another shell or folder. So only a `--` may follow the name. */
-function checkScript(name: string, [separator, ...rest]: readonly string[]): ExecVerdict {
-  if (separator === undefined) return { argv: ['npm', 'run', name] };
-  if (separator !== '--') return refuse(`write "--" before the arguments of the script ${name}`);
-  if (!REMOTION_SCRIPTS.includes(name)) return refuse(`the script ${name} takes no arguments`);
-  return withArguments(['npm', 'run', name, '--'], rest);
+function checkScript(name: string, [separator, ...rest]: readonly string[]): Allowed | Refusal {
+  if (separator !== undefined && separator !== '--')
+    return refuse(`write "--" before the arguments of the script ${name}`);
+  const read = readArguments(rest);
+  if ('code' in read) return read;
+  const argv = ['npm', 'run', name, ...(read.length > 0 ? ['--', ...textsOf(read)] : [])];
+  return name === 'render' ? { argv, progress: 'possible' } : { argv };
 }
 
-function withArguments(command: readonly string[], args: readonly string[]): ExecVerdict {
-  const read = readRemotionArguments(args);
-  return 'code' in read ? read : { argv: [...command, ...writeRemotionArguments(read)] };
+function checkLayoutCheck(args: readonly string[]): Allowed | Refusal {
+  if (args.length > MAX_LAYOUT_CHECK_ARGUMENTS || !args.every((text) => LAYOUT_CHECK_ARGUMENT.test(text)))
+    return refuse(`the layout check takes at most ${MAX_LAYOUT_CHECK_ARGUMENTS} arguments of the form --name=value`);
+  return { argv: ['node', LAYOUT_CHECK, ...args], needs: LAYOUT_CHECK };
+}
+
+/** A silent render would look stalled. The flag for the log also overrides the project's configuration. */
+function renderWithProgress(read: readonly Argument[]): Allowed {
+  const isQuiet = ({ flag, value }: Argument): boolean =>
+    flag === 'quiet' || flag === 'q' || (flag === 'log' && value === 'error');
+  const kept = read.filter((each) => !isQuiet(each));
+  const log = kept.some(({ flag }) => flag === 'log') ? [] : ['--log=info'];
+  const progress = kept.length < read.length ? 'unwanted' : 'printed';
+  return { argv: [REMOTION, 'render', ...textsOf(kept), ...log], progress };
+}
+
+function textsOf(read: readonly Argument[]): string[] {
+  return read.flatMap(({ texts }) => texts);
 }
 
 /** Where renders go. It is Remotion's own choice. */
 const OUTPUT_FOLDER = 'out';
-/** Flags that would hide the progress, or say where the result goes. */
-const OWN_FLAGS: readonly string[] = ['log', 'quiet'];
+/** Flags that say where the result goes. */
 const OUTPUT_FLAGS: readonly string[] = ['output', 'sequence', 'separate-audio-to'];
 
-/** The command of the op `render` and the file that it makes. */
-export type RenderVerdict = { readonly argv: readonly string[]; readonly output: string } | Refusal;
-
-/** Judges the arguments of the op `render`. Flags for the log have no effect, because progress comes from there. */
-export function checkRender(composition: string, outputName: string, args: readonly string[]): RenderVerdict {
+/** Judges the arguments of the op `render`. `output` is the file that it makes. */
+export function checkRender(
+  composition: string,
+  outputName: string,
+  args: readonly string[],
+): (Allowed & { readonly output: string }) | Refusal {
   const wrongName = outputName === '' ? undefined : fileProblem(String(allowingDash(outputName)));
   if (wrongName !== undefined) return wrongName;
-  const target = readRemotionArguments([composition, outputName]);
-  if ('code' in target) return target;
+  if ([composition, outputName].some((name) => name === '' || name.startsWith('-')))
+    return refuse('compositionId and outputName are names, not flags');
   if (/(?:^|\/)\.?$/.test(outputName)) return { code: 'invalid_path', message: 'outputName names a folder' };
-  const read = readRemotionArguments(args);
-  if ('code' in read) return read;
-  if (target.words.length !== 2) return refuse('compositionId and outputName are names, not flags');
-  if (read.words.length > 0) return refuse(`${JSON.stringify(read.words[0])} is not a flag`);
-  const unwanted = OUTPUT_FLAGS.find((name) => read.flags.has(name));
-  if (unwanted !== undefined) return refuse(`a render makes one file, so --${unwanted} is not allowed`);
   const output = `${OUTPUT_FOLDER}/${outputName}`;
-  const flags = new Map([...read.flags].filter(([name]) => !OWN_FLAGS.includes(name)));
-  return { argv: [REMOTION, 'render', ...writeRemotionArguments({ words: [composition, output], flags })], output };
+  const read = fileProblem(composition) ?? readArguments([composition, output, ...args]);
+  if ('code' in read) return read;
+  const word = read.slice(2).find(({ flag }) => flag === undefined);
+  if (word !== undefined) return refuse(`${JSON.stringify(word.value)} is not a flag`);
+  const unwanted = read.find(({ flag = '' }) => OUTPUT_FLAGS.includes(flag));
+  if (unwanted !== undefined) return refuse(`a render makes one file, so --${unwanted.flag} is not allowed`);
+  return { ...renderWithProgress(read), output };
 }

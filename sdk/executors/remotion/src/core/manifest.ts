@@ -1,27 +1,23 @@
-/** Decides whether the files of a `hydrate` can lie beside each other. */
+/** Decides which files of a `hydrate` are brought, and whether they can lie beside each other. */
 import { readWorkspacePath } from '@reelhost/sdk/workspace-path';
 import { allowingDash } from './workspace-names.js';
 
 /** Lower than any character of a path, so that a folder's files come right after its own name in order. */
 const SEPARATOR = '\0';
 
-/** Why the paths do not fit together, or undefined. `a/b` and `a//b` are the same. */
-export function manifestProblem(paths: readonly string[]): string | undefined {
-  const files: string[] = [];
-  for (const path of paths) {
-    const read = readWorkspacePath(allowingDash(path));
-    if (!read.ok) return `${shown(path)}: ${read.problem}`;
-    if (read.parts.length === 0) return `${shown(path)}: it is the workspace itself`;
-    files.push(read.parts.join(SEPARATOR));
+/** One entry for each file, or why the paths do not fit together. Of `a/b` and `./a//b` the last one counts. */
+export function readManifest<File extends { readonly path: string }>(manifest: readonly File[]): File[] | string {
+  const byName = new Map<string, File>();
+  for (const file of manifest) {
+    const read = readWorkspacePath(allowingDash(file.path));
+    if (!read.ok) return `${shown(file.path)}: ${read.problem}`;
+    if (read.parts.length === 0) return `${shown(file.path)}: it is the workspace itself`;
+    byName.set(read.parts.join(SEPARATOR), file);
   }
-  files.sort();
-  for (const [at, file] of files.entries()) {
-    const next = files[at + 1];
-    const name = shown(file.replaceAll(SEPARATOR, '/'));
-    if (next === file) return `${name} is there twice`;
-    if (next?.startsWith(file + SEPARATOR)) return `${name} is a file and a folder`;
-  }
-  return undefined;
+  const names = [...byName.keys()].sort();
+  const both = names.find((name, at) => names[at + 1]?.startsWith(name + SEPARATOR));
+  if (both !== undefined) return `${shown(both.replaceAll(SEPARATOR, '/'))} is a file and a folder`;
+  return [...byName.values()];
 }
 
 function shown(path: string): string {

@@ -2,10 +2,13 @@
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
 import { TaskError } from '@reelhost/sdk';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { MAX_TIMEOUT_SEC } from '@reelhost/session-ops/process/program';
 import { z } from 'zod';
 import { checkExec } from '../core/exec-allow-list.js';
+import { withoutProgress } from '../core/render-progress.js';
+import { runWatched } from './render-watch.js';
 import type { WorkspaceOp } from './services.js';
 
 /**
@@ -21,17 +24,25 @@ const ANSWER_MS = 2_000;
 const execArgs = z.object({
   command: z.string(),
   args: z.array(z.string()).nullish(),
-  timeoutSec: z.number().positive().max(MAX_TIMEOUT_SEC).nullish(),
+  timeoutSec: z.number().nonnegative().max(MAX_TIMEOUT_SEC).nullish(),
 });
 
 /**
  * {command, args, timeoutSec} → {exitCode, stdout, stderr, durationMs}, and `truncated: true` when a stream was cut.
- * @throws TaskError exec_not_allowed, invalid_path, timeout, cancelled, disk_full, container_unavailable
+ * A `timeoutSec` of 0 is the same as none. A render reports its progress and has the stall limit.
+ * @throws TaskError exec_not_allowed, invalid_path, timeout, memory_limit, cancelled, disk_full, container_unavailable
  */
 export const exec: WorkspaceOp = async (args, run) => {
   const { command, args: rest, timeoutSec } = readExec(args);
   const verdict = checkExec(command, rest ?? []);
-  if ('code' in verdict) throw new TaskError(verdict.code, verdict.message);
+  if ('code' in verdict)
+    throw verdict.code === 'exec_not_allowed'
+      ? notAllowed(verdict.message)
+      : new TaskError(verdict.code, verdict.message);
+  if (verdict.needs !== undefined && !(await run.files.imageHas(verdict.needs))) {
+    const message = `${verdict.needs} is ${ENGINE_PHRASES.commandUnavailable} here: the runtime image lacks it`;
+    throw new TaskError('exec_not_allowed', message);
+  }
   const stdout = new OutputEnds(OUTPUT_BYTES);
   const stderr = new OutputEnds(OUTPUT_BYTES);
   const late = new AbortController();
@@ -41,20 +52,20 @@ export const exec: WorkspaceOp = async (args, run) => {
     () => late.abort(new TaskError('timeout', reason)),
     limitMs - Math.min(ANSWER_MS, limitMs / 4),
   );
-  const { exitCode, durationMs, isOutputComplete } = await run.files
-    .run({
-      argv: verdict.argv,
-      timeoutSec: timeoutSec ?? MAX_TIMEOUT_SEC,
-      signal: AbortSignal.any([run.signal, late.signal]),
-      onStdout: (chunk) => stdout.feed(chunk),
-      onStderr: (chunk) => stderr.feed(chunk),
-    })
+  const bounded = {
+    timeoutSec: timeoutSec || MAX_TIMEOUT_SEC,
+    signal: AbortSignal.any([run.signal, late.signal]),
+    onStdout: (chunk: Buffer) => stdout.feed(chunk),
+    onStderr: (chunk: Buffer) => stderr.feed(chunk),
+  };
+  const { exitCode, durationMs, isOutputComplete } = await runWatched(verdict, bounded, run)
     .finally(() => clearTimeout(timer))
     .catch((error: unknown) => {
       throw withOutput(error, { stdout, stderr });
     });
   const truncated = stdout.truncated || stderr.truncated || !isOutputComplete;
-  return { exitCode, stdout: stdout.text(), stderr: stderr.text(), durationMs, ...(truncated ? { truncated } : {}) };
+  const printed = verdict.progress === 'unwanted' ? withoutProgress(stdout.text()) : stdout.text();
+  return { exitCode, stdout: printed, stderr: stderr.text(), durationMs, ...(truncated ? { truncated } : {}) };
 };
 
 /** The protocol has one code for whatever is not on the allow-list. */
@@ -62,8 +73,12 @@ function readExec(args: unknown): z.infer<typeof execArgs> {
   try {
     return parseArgs(execArgs, args);
   } catch (error) {
-    throw new TaskError('exec_not_allowed', (error as TaskError).message);
+    throw notAllowed((error as TaskError).message);
   }
+}
+
+function notAllowed(why: string): TaskError {
+  return new TaskError('exec_not_allowed', `${ENGINE_PHRASES.refusedCommand}: ${why}`);
 }
 
 /** Adds what a stopped command wrote to its error. Only the message reaches a gateway. */

@@ -5,7 +5,7 @@ import { TaskError } from '@reelhost/sdk';
 import { abortReason, parseArgs } from '@reelhost/session-ops/ops/op';
 import { stage } from '@reelhost/session-ops/ops/transfer-ops';
 import { z } from 'zod';
-import { manifestProblem } from '../core/manifest.js';
+import { readManifest } from '../core/manifest.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
 /** Files that are brought at the same time. */
@@ -29,9 +29,8 @@ const hydrateArgs = z.object({
  * @throws TaskError invalid_path, stage_failed, file_too_large, disk_full
  */
 export const hydrate: WorkspaceOp = async (args, run) => {
-  const { manifest } = parseArgs(hydrateArgs, args);
-  const problem = manifestProblem(manifest.map(({ path }) => path));
-  if (problem !== undefined) throw new TaskError('invalid_path', problem);
+  const manifest = readManifest(parseArgs(hydrateArgs, args).manifest);
+  if (typeof manifest === 'string') throw new TaskError('invalid_path', manifest);
   const failure = new AbortController();
   const signal = AbortSignal.any([run.signal, failure.signal]);
   // Each transfer listens several times. Node would warn of a leak.

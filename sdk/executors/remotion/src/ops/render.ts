@@ -7,20 +7,19 @@
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
 import { TaskError } from '@reelhost/sdk';
-import { abortReason, parseArgs } from '@reelhost/session-ops/ops/op';
+import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { publish } from '@reelhost/session-ops/ops/transfer-ops';
 import { MAX_TIMEOUT_SEC } from '@reelhost/session-ops/process/program';
 import { z } from 'zod';
 import type { CommandEnd } from '../box/box.js';
-import { checkRender } from '../core/exec-allow-list.js';
-import { RenderProgress, withoutProgress } from '../core/render-progress.js';
+import { type Allowed, checkRender } from '../core/exec-allow-list.js';
+import { withoutProgress } from '../core/render-progress.js';
 import { OUTPUT_BYTES, withOutput } from './exec.js';
+import { runWatched } from './render-watch.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
 /** Largest render (Presigned URLs, default size caps). */
 const MAX_RENDER_BYTES = 2 * 1024 ** 3;
-/** Progress is reported this often at most. */
-const REPORT_MS = 250;
 /** What an error message carries of the output, in characters. */
 const MESSAGE_LENGTH = 3_000;
 /** The share of the whole that rendering takes; the rest is for publishing. */
@@ -50,8 +49,8 @@ export const render: WorkspaceOp = async (args, run) => {
   await run.files.target(verdict.output);
   // An old result must not pass for the new one.
   await run.files.remove(verdict.output);
-  let tried = await attempt(verdict.argv, run);
-  if (tried.lacksBrowser) tried = await attempt(verdict.argv, run);
+  let tried = await attempt(verdict, run);
+  if (tried.lacksBrowser) tried = await attempt(verdict, run);
   if (tried.end.exitCode !== 0) {
     const message = `the render ended with exit code ${tried.end.exitCode}: ${tried.output.slice(-MESSAGE_LENGTH)}`;
     throw new TaskError('render_failed', message, { retryable: tried.lacksBrowser });
@@ -70,43 +69,16 @@ interface Attempt {
   readonly lacksBrowser: boolean;
 }
 
-async function attempt(argv: readonly string[], run: WorkspaceRun): Promise<Attempt> {
-  const { stallSec } = run.services;
-  const progress = new RenderProgress();
+async function attempt(command: Allowed, run: WorkspaceRun): Promise<Attempt> {
   const output = new OutputEnds(OUTPUT_BYTES);
-  const stall = new AbortController();
-  const onStall = (): void => {
-    const last = progress.latest;
-    const where = last === undefined ? 'it had not begun' : `the last was ${last.stage}, ${last.detail}`;
-    stall.abort(
-      new TaskError('timeout', `the render made no progress for ${stallSec} s; ${where}`, { retryable: true }),
-    );
-  };
-  let timer = setTimeout(onStall, stallSec * 1_000);
-  let reportedAt = Number.NEGATIVE_INFINITY;
+  const onOutput = (chunk: Buffer): void => output.feed(chunk);
+  const limits = { timeoutSec: MAX_TIMEOUT_SEC, signal: run.signal };
   try {
-    const end = await run.files.run({
-      argv,
-      timeoutSec: MAX_TIMEOUT_SEC,
-      signal: AbortSignal.any([run.signal, stall.signal]),
-      onStdout(chunk) {
-        output.feed(chunk);
-        const report = progress.feed(chunk.toString('latin1'));
-        if (report === undefined) return;
-        clearTimeout(timer);
-        timer = setTimeout(onStall, stallSec * 1_000);
-        const now = performance.now();
-        if (now - reportedAt < REPORT_MS) return;
-        reportedAt = now;
-        run.progress(report);
-      },
-      onStderr: (chunk) => output.feed(chunk),
-    });
+    const end = await runWatched(command, { ...limits, onStdout: onOutput, onStderr: onOutput }, run);
     const text = withoutProgress(output.text()).trim();
     return { end, output: text, lacksBrowser: end.exitCode !== 0 && NO_BROWSER.test(text) };
   } catch (error) {
-    throw run.signal.aborted || !stall.signal.aborted ? withOutput(error, { output }) : abortReason(stall.signal);
-  } finally {
-    clearTimeout(timer);
+    // The output of a stalled render is only its progress.
+    throw error instanceof TaskError && error.code === 'timeout' ? error : withOutput(error, { output });
   }
 }

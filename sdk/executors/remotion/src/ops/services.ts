@@ -5,7 +5,7 @@ import type { BoxSession, Workspace } from '../box/box.js';
 /** Shared by all ops of one executor. */
 export interface WorkspaceOwnServices {
   /** Opens the workspace of a session. */
-  openFiles(session: BoxSession & { readonly spec?: unknown }, op: string, signal: AbortSignal): Promise<Workspace>;
+  openFiles(session: BoxSession, op: string, signal: AbortSignal): Promise<Workspace>;
   /** How long a render may go on without a new frame. */
   readonly stallSec: number;
 }

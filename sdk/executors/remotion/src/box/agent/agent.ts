@@ -1,11 +1,10 @@
 /**
  * The agent that reads and writes the files of one workspace. It is the only program of its container, and the project
- * cannot reach it. The host sends its source at the start, so it always has the version of the host.
+ * cannot reach it. The host sends its source at the start, so it always has the version of the host. Its argument is the
+ * quota.
  *
- * The project may have left anything in the workspace, and one of its processes may still run. So the agent opens each
- * folder through the one before and never follows a link. It takes regular files only and never waits for one.
+ * It follows no link of the project (folders.ts), takes regular files only and never waits for one.
  */
-import { spawn } from 'node:child_process';
 import {
   type BigIntStats,
   closeSync,
@@ -17,14 +16,28 @@ import {
   readdirSync,
   readSync,
   renameSync,
-  statfsSync,
   unlinkSync,
   writeSync,
 } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { type AgentOps, frame, type Look, type Names } from './protocol.js';
+import {
+  above,
+  codeOf,
+  FOLDER,
+  inFolder,
+  inside,
+  invalid,
+  isName,
+  opened,
+  Refusal,
+  ROOT,
+  unlessMissing,
+} from './folders.js';
+import { type AgentOps, frame, type Look, type Names, type Quota, TEMPORARY_FOLDER } from './protocol.js';
+import { Ledger } from './quota.js';
+import { copyTemplate, packagePath } from './template.js';
 
-const ROOT = '/ws';
 /** A file that is written begins with this name in the root. An op may not name it. */
 const PART = /^\.part-[0-9a-f]{18}$/;
 const MAX_ENTRIES = 20_000;
@@ -32,80 +45,15 @@ const MAX_LIST_BYTES = 3 * 1024 ** 2;
 /** Deeper than any path that an op can name. */
 const MAX_DEPTH = 512;
 
-const FOLDER = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 const SAFELY = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
-class Refusal extends Error {
-  constructor(
-    readonly code: string,
-    message: string,
-  ) {
-    super(message);
-  }
-}
+const ledger = new Ledger(JSON.parse(process.argv[1] as string) as Quota);
 
-const invalid = (message: string): Refusal => new Refusal('invalid_path', message);
-const codeOf = (error: unknown): string => String((error as NodeJS.ErrnoException).code ?? '');
-const isName = (name: string | undefined): name is string =>
-  name !== undefined && name !== '' && name !== '.' && name !== '..' && !name.includes('/');
-
-/** The path of an entry of an open folder. It leads there whatever happens to the folder's name. */
-function inside(folder: number, name: string): string {
-  return `/proc/self/fd/${folder}/${name}`;
-}
-
-/** Calls `work` with a file or folder that is open meanwhile. */
-function opened<T>(path: string | Buffer, flags: number, work: (descriptor: number) => T): T {
-  const descriptor = openSync(path, flags, 0o644);
-  try {
-    return work(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-/** Calls `work` with the open folder `names`. With `make`, missing folders are made. */
-function inFolder<T>(names: Names, make: boolean, work: (folder: number) => T): T {
-  let folder = openSync(ROOT, FOLDER);
-  try {
-    for (const [index, name] of names.entries()) {
-      const next = openNext(folder, name, make, names.slice(0, index + 1).join('/'));
-      closeSync(folder);
-      folder = next;
-    }
-    return work(folder);
-  } finally {
-    closeSync(folder);
-  }
-}
-
-function openNext(folder: number, name: string, make: boolean, shown: string): number {
-  if (!isName(name)) throw invalid('a name is not allowed');
-  const path = inside(folder, name);
-  for (let isMade = false; ; isMade = true) {
-    try {
-      return openSync(path, FOLDER);
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT' && make && !isMade) makeFolder(path);
-      else if (codeOf(error) !== 'ENOTDIR' && codeOf(error) !== 'ELOOP') throw error;
-      else throw invalid(`${shown} is ${lstatSync(path).isSymbolicLink() ? 'a symbolic link' : 'not a folder'}`);
-    }
-  }
-}
-
-function makeFolder(path: string): void {
-  try {
-    mkdirSync(path, { mode: 0o755 });
-  } catch (error) {
-    if (codeOf(error) !== 'EEXIST') throw error;
-  }
-}
-
-/** Calls `work` with the open folder above an entry, and the name of the entry. */
-function above<T>(names: Names, make: boolean, work: (folder: number, name: string) => T): T {
-  const name = names.at(-1);
-  if (!isName(name)) throw invalid('it is the workspace itself');
-  return inFolder(names.slice(0, -1), make, (folder) => work(folder, name));
+/** Like `above`, for an entry that is only read. It may belong to a package of the image. */
+function aboveReadable<T>(names: Names, work: (folder: number, name: string) => T): T {
+  const real = packagePath(names);
+  if (real === undefined) return above(names, false, work);
+  return opened(dirname(real), FOLDER, (folder) => work(folder, basename(real)));
 }
 
 function stateOf(stats: BigIntStats): string {
@@ -123,13 +71,12 @@ function lookIn(folder: number, name: string): Look {
   return { kind: 'file', bytes: Number(stats.size), state: stateOf(stats) };
 }
 
-/** What `work` gives, or `otherwise` where something on the way is missing. */
-function unlessMissing<T>(otherwise: T, work: () => T): T {
+/** A link to a package is listed as what it leads to, but not entered: packages have more entries than a listing. */
+function lookThrough(path: string): Pick<Look, 'bytes'> & { readonly kind: string } {
   try {
-    return work();
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return otherwise;
-    throw error;
+    return aboveReadable(path.split('/'), lookIn);
+  } catch {
+    return { kind: 'link', bytes: 0 };
   }
 }
 
@@ -151,9 +98,12 @@ function list(names: Names, depth: number): Buffer {
       if (stats === undefined) continue;
       const path = prefix + name.toString();
       // An op that was stopped may have left it. A later op removes it.
-      if (PART.test(path)) continue;
+      if (PART.test(path) || path === TEMPORARY_FOLDER) continue;
       if (stats.isFile()) add(path, 'file', stats.size);
-      else if (!stats.isDirectory()) add(path, stats.isSymbolicLink() ? 'link' : 'other', 0);
+      else if (stats.isSymbolicLink()) {
+        const target = lookThrough(path);
+        add(path, target.kind, target.bytes);
+      } else if (!stats.isDirectory()) add(path, 'other', 0);
       else {
         add(path, 'folder', 0);
         if (left <= 1) continue;
@@ -167,23 +117,16 @@ function list(names: Names, depth: number): Buffer {
     }
   };
   const prefix = names.map((name) => `${name}/`).join('');
-  inFolder(names, false, (folder) => visit(folder, prefix, Math.min(depth, MAX_DEPTH)));
+  const begin = (folder: number): void => visit(folder, prefix, Math.min(depth, MAX_DEPTH));
+  const real = packagePath(names);
+  if (real === undefined) inFolder(names, false, begin);
+  else opened(real, FOLDER, begin);
   return Buffer.from(`[${entries.join(',')}]`);
 }
 
 function partPath(part: string): string {
   if (!PART.test(part)) throw invalid('a name is not allowed');
   return `${ROOT}/${part}`;
-}
-
-async function copyTree(from: string): Promise<void> {
-  const copy = spawn('cp', ['-a', `${from}/.`, ROOT], { stdio: ['ignore', 'ignore', 'pipe'] });
-  let said = '';
-  copy.stderr.on('data', (chunk: Buffer) => {
-    said = (said + chunk.toString()).slice(0, 1_000);
-  });
-  const code = await new Promise((resolve, reject) => copy.on('error', reject).on('close', resolve));
-  if (code !== 0) throw new Refusal(/No space left/.test(said) ? 'ENOSPC' : 'fill_failed', said.trim());
 }
 
 type Answer<K extends keyof AgentOps> = AgentOps[K]['answer'] | Buffer;
@@ -195,18 +138,28 @@ const OPS: Ops = {
   look: ({ names }) =>
     names.length === 0
       ? { kind: 'folder', bytes: 0, state: '' }
-      : unlessMissing(MISSING, () => above(names, false, lookIn)),
+      : unlessMissing(MISSING, () => aboveReadable(names, lookIn)),
   read: ({ names, state, position, length }) =>
-    above(names, false, (folder, name) =>
+    aboveReadable(names, (folder, name) =>
       opened(inside(folder, name), constants.O_RDONLY | SAFELY, (file) => {
         if (stateOf(fstatSync(file, { bigint: true })) !== state) throw new Refusal('changed', 'the file was changed');
         const body = Buffer.allocUnsafe(length);
         return body.subarray(0, readSync(file, body, 0, length, position));
       }),
     ),
-  prepare: ({ names }) => above(names, true, lookIn),
+  prepare: ({ names }) => {
+    if (packagePath(names.slice(0, -1).slice(0, 2)) !== undefined)
+      throw invalid('the packages of the image are read-only');
+    const isThere = (count: number): boolean =>
+      unlessMissing(false, () => inFolder(names.slice(0, count), false, () => true));
+    let present = names.length - 1;
+    while (!isThere(present)) present -= 1;
+    ledger.charge(0, names.length - 1 - present);
+    return above(names, true, lookIn);
+  },
   write: ({ part, position }, body) => {
     const begin = position === 0 ? constants.O_CREAT : 0;
+    ledger.charge(body.length, position === 0 ? 1 : 0);
     return opened(partPath(part), constants.O_WRONLY | begin | SAFELY, (file) => {
       for (let done = 0; done < body.length; ) done += writeSync(file, body, done, body.length - done, position + done);
       return { file: String(fstatSync(file, { bigint: true }).ino) };
@@ -246,13 +199,14 @@ const OPS: Ops = {
   },
   room: async () => {
     for (const name of readdirSync(ROOT)) if (PART.test(name)) await removeTree(`${ROOT}/${name}`);
-    const { blocks, bfree, bsize, ffree } = statfsSync(ROOT);
-    return { totalBytes: blocks * bsize, freeBytes: bfree * bsize, freeFiles: ffree };
+    await removeTree(`${ROOT}/${TEMPORARY_FOLDER}`);
+    mkdirSync(`${ROOT}/${TEMPORARY_FOLDER}`, { mode: 0o700 });
+    return ledger.measure();
   },
-  fill: async ({ from }) => {
-    await copyTree(from);
-    return {};
-  },
+  measure: () => ledger.measure(),
+  disk: () => ledger.disk(),
+  trim: ({ sinceMs }) => ledger.trim(sinceMs) ?? {},
+  fill: async (layout) => (await copyTemplate(layout)) ?? {},
 };
 
 async function answer(head: Buffer, body: Buffer): Promise<void> {

@@ -6,8 +6,8 @@ import type { Duplex } from 'node:stream';
 import { type Engine, EngineAway, statusOf } from '@reelhost/containers/engine';
 import { outputs } from '@reelhost/containers/output';
 import { TaskError } from '@reelhost/sdk';
-import { type AgentAnswer, type AgentOps, frame, MAX_BODY_BYTES, MAX_HEAD_BYTES } from './protocol.js';
-import { agentSource } from './source.js';
+import { type AgentAnswer, type AgentOps, frame, MAX_BODY_BYTES, MAX_HEAD_BYTES, type Quota } from './protocol.js';
+import { agentCommand } from './source.js';
 
 /** Removing a large tree takes longest. */
 const ANSWER_MS = 60_000;
@@ -45,6 +45,7 @@ export class AgentLink {
   constructor(
     private readonly engine: Engine,
     private readonly keeper: string,
+    private readonly quota: Quota,
   ) {}
 
   /** @throws AgentRefusal, or TaskError `container_unavailable` when the keeper has ended or the engine stays away */
@@ -116,7 +117,7 @@ export class AgentLink {
 
   async #start(): Promise<Duplex> {
     const exec = await this.engine.docker.getContainer(this.keeper).exec({
-      Cmd: ['node', '--max-old-space-size=64', '--input-type=module', '-e', agentSource()],
+      Cmd: [...agentCommand('agent'), JSON.stringify(this.quota)],
       AttachStdin: true,
       AttachStdout: true,
       AttachStderr: true,

@@ -4,6 +4,7 @@
  * A frame is two lengths (big endian, 32 bits), a JSON head and a body. No request depends on an earlier one, so each
  * may be sent again when the connection or the agent was lost.
  */
+import type { ImageLayout } from '../../core/image-layout.js';
 
 /** Names from the root of the workspace to an entry. Never empty, `.` or `..`, and without a slash. */
 export type Names = readonly string[];
@@ -15,6 +16,34 @@ export interface Look {
   readonly bytes: number;
   /** Changes with each write to the file. */
   readonly state: string;
+}
+
+/** `TMPDIR` of commands, in the root of the workspace so that it counts towards the quota. It is never listed. */
+export const TEMPORARY_FOLDER = '.reelhost-tmp';
+
+/** The limits of one workspace. */
+export interface Quota {
+  readonly workspaceBytes: number;
+  readonly workspaceFiles: number;
+  /** Free space on the engine's disk that no session may use. */
+  readonly reserveBytes: number;
+}
+
+/** What is free on the disk of the workspace. Others use it too. */
+export interface Disk {
+  /** Without the reserve, so it may be negative. */
+  readonly diskBytes: number;
+  readonly diskFiles: number;
+}
+
+/** What a workspace holds. */
+export interface Usage extends Disk {
+  readonly usedBytes: number;
+  /** What is left of the quota. Negative when it is exceeded. */
+  readonly freeBytes: number;
+  readonly freeFiles: number;
+  /** The clock of the file system, UTC milliseconds. The engine may run in a virtual machine. */
+  readonly atMs: number;
 }
 
 /** All requests with their answers. Bodies are in brackets. */
@@ -33,10 +62,16 @@ export interface AgentOps {
   /** [JSON: Entry[]] */
   list: { ask: { names: Names; depth: number }; answer: object };
   remove: { ask: { names: Names }; answer: { removed: boolean } };
-  /** Also removes written files that got no name. */
-  room: { ask: object; answer: { totalBytes: number; freeBytes: number; freeFiles: number } };
-  /** Copies a folder of the image into the workspace. */
-  fill: { ask: { from: string }; answer: object };
+  /** Removes temporary files and written files that got no name, then measures. */
+  room: { ask: object; answer: Usage };
+  /** Walks the workspace. */
+  measure: { ask: object; answer: Usage };
+  /** One system call. */
+  disk: { ask: object; answer: Disk };
+  /** Cuts the largest files that were changed since then, until the quota and the reserve hold again. */
+  trim: { ask: { sinceMs: number }; answer: object };
+  /** Copies the template of the image into the workspace. */
+  fill: { ask: ImageLayout; answer: object };
 }
 
 /** The head of an answer: its fields, or an error of the file system or of the agent. */

@@ -7,9 +7,10 @@ import { builtFile } from '@reelhost/session-ops/built-file';
 
 const { resolve } = createRequire(import.meta.url);
 
-/** An ES module that needs only Node. */
-export function agentSource(): string {
-  return inlined(fileURLToPath(builtFile('./agent.js', import.meta.url)));
+/** The command that runs a module of this folder in a container. It needs only Node. */
+export function agentCommand(module: 'agent' | 'deleted-files'): string[] {
+  const source = inlined(fileURLToPath(builtFile(`./${module}.js`, import.meta.url)));
+  return ['node', '--max-old-space-size=64', '--input-type=module', '-e', source];
 }
 
 /** The text of a module. What it imports of ours becomes part of it. */

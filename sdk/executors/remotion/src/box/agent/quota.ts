@@ -1,0 +1,153 @@
+/**
+ * Counts what a workspace holds, and keeps the agent's own writes within the quota. No engine limits a volume on disk
+ * without root, so this is the only count. A file counts with its blocks, once for all its names.
+ */
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  opendirSync,
+  openSync,
+  type Stats,
+  statfsSync,
+  truncateSync,
+} from 'node:fs';
+import { codeOf, inside, Refusal, ROOT } from './folders.js';
+import type { Disk, Quota, Usage } from './protocol.js';
+
+/** Opens an entry without the right to read it. Node has no name for it. */
+const O_PATH = 0o10000000;
+/** Each level keeps a descriptor open. A deeper tree counts as having too many entries. */
+const MAX_DEPTH = 2_000;
+/** The most that an entry or a write takes besides its bytes. */
+const BLOCK_BYTES = 4_096;
+/** `trim` leaves this much too much, so that the workspace is still full for whoever asks why a command was stopped. */
+const TRIM_SLACK_BYTES = 64 * 1024;
+/** The kernel's clock for files is coarse. */
+const TICK_MS = 10;
+
+/** The account of one workspace. */
+export class Ledger {
+  /** The last measurement less the writes since. The host measures after each command, so it is never too high. */
+  #free: { bytes: number; files: number } | undefined;
+
+  constructor(private readonly quota: Quota) {}
+
+  disk(): Disk {
+    const { bavail, bsize, ffree } = statfsSync(ROOT);
+    return { diskBytes: bavail * bsize - this.quota.reserveBytes, diskFiles: ffree };
+  }
+
+  measure(): Usage {
+    const { workspaceBytes, workspaceFiles } = this.quota;
+    const linked = new Set<number>();
+    let usedBytes = 0;
+    let files = 0;
+    const isComplete = walk(({ ino, nlink, blocks }) => {
+      if (!linked.has(ino)) usedBytes += blocks * 512;
+      if (nlink > 1) linked.add(ino);
+      files += 1;
+      return files <= workspaceFiles;
+    });
+    this.#free = { bytes: workspaceBytes - usedBytes, files: isComplete ? workspaceFiles - files : -1 };
+    return { ...this.disk(), usedBytes, freeBytes: this.#free.bytes, freeFiles: this.#free.files, atMs: Date.now() };
+  }
+
+  /** Books a write before it is made. @throws ENOSPC */
+  charge(writtenBytes: number, files: number): void {
+    const bytes = writtenBytes + files * BLOCK_BYTES;
+    if (bytes === 0) return;
+    const fits = (): boolean => this.#free !== undefined && bytes <= this.#free.bytes && files <= this.#free.files;
+    if (!fits()) this.measure();
+    if (this.#free === undefined || !fits()) throw new Refusal('ENOSPC', 'the workspace is full');
+    if (bytes > this.disk().diskBytes) throw new Refusal('ENOSPC', "the container engine's disk is full");
+    this.#free = { bytes: this.#free.bytes - bytes, files: this.#free.files - files };
+  }
+
+  /** Gives back what a stopped command wrote beyond the quota or into the reserve. Older files stay whole. */
+  trim(sinceMs: number): void {
+    const seen = new Set<number>();
+    const changed: { ino: number; bytes: number }[] = [];
+    let usedBytes = 0;
+    walk((stats) => {
+      if (seen.has(stats.ino)) return true;
+      if (stats.nlink > 1) seen.add(stats.ino);
+      const bytes = stats.blocks * 512;
+      usedBytes += bytes;
+      if (stats.isFile() && bytes > 0 && stats.ctimeMs >= sinceMs - TICK_MS) changed.push({ ino: stats.ino, bytes });
+      return true;
+    });
+    let excess = Math.max(usedBytes - this.quota.workspaceBytes - TRIM_SLACK_BYTES, -this.disk().diskBytes);
+    const keptBytes = new Map<number, number>();
+    for (const { ino, bytes } of changed.sort((a, b) => b.bytes - a.bytes)) {
+      if (excess <= 0) break;
+      keptBytes.set(ino, Math.max(0, bytes - excess));
+      excess -= bytes;
+    }
+    this.#free = undefined;
+    if (keptBytes.size === 0) return;
+    walk(({ ino, size }, path) => {
+      const kept = keptBytes.get(ino);
+      if (kept !== undefined)
+        withRights(path, 0o200, (file) => truncateSync(`/proc/self/fd/${file}`, Math.min(size, kept)));
+      return true;
+    });
+  }
+}
+
+/**
+ * Visits every entry while `visit` returns true. `walkTree` of the daemon would not do: it leaves closed folders open,
+ * and the modes belong to the project.
+ * @returns whether all were visited
+ */
+function walk(visit: (stats: Stats, path: Buffer) => boolean, from: Buffer = Buffer.from(ROOT), depth = 0): boolean {
+  if (depth > MAX_DEPTH) return false;
+  const walkFolder = (folder: number): boolean => {
+    const prefix = Buffer.from(inside(folder, ''));
+    const folders: Buffer[] = [];
+    // The type of `opendirSync` does not know that names can be buffers.
+    const entries = opendirSync(prefix, { encoding: 'buffer' as BufferEncoding });
+    try {
+      for (let entry = entries.readSync(); entry !== null; entry = entries.readSync()) {
+        const path = Buffer.concat([prefix, entry.name as unknown as Buffer]);
+        const stats = lstatSync(path, { throwIfNoEntry: false });
+        if (stats === undefined) continue;
+        if (!visit(stats, path)) return false;
+        if (stats.isDirectory()) folders.push(path);
+      }
+    } finally {
+      entries.closeSync();
+    }
+    return folders.every((path) => walk(visit, path, depth + 1));
+  };
+  try {
+    return withRights(from, 0o500, walkFolder);
+  } catch (error) {
+    // A running command has removed, replaced or closed it meanwhile.
+    if (['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'].includes(codeOf(error))) return true;
+    // Out of descriptors: too deep.
+    if (codeOf(error) === 'EMFILE') return false;
+    throw error;
+  }
+}
+
+/** Calls `work` with an open entry. If its owner lacks `rights`, it has them meanwhile. @throws ELOOP for a link */
+function withRights<T>(path: Buffer, rights: number, work: (descriptor: number) => T): T {
+  const descriptor = openSync(path, O_PATH | constants.O_NOFOLLOW);
+  const own = `/proc/self/fd/${descriptor}`;
+  try {
+    const stats = fstatSync(descriptor);
+    if (stats.isSymbolicLink()) throw new Refusal('ELOOP', 'it is a symbolic link');
+    if ((stats.mode & rights) === rights) return work(descriptor);
+    chmodSync(own, stats.mode | rights);
+    try {
+      return work(descriptor);
+    } finally {
+      chmodSync(own, stats.mode);
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+}

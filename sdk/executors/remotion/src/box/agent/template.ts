@@ -1,0 +1,68 @@
+/**
+ * The template and the packages of the image, as the agent sees them. The packages are never copied: `node_modules` of a
+ * workspace is a real folder with one link for each. So Remotion's caches have a place there, and last for one session.
+ */
+import { spawn } from 'node:child_process';
+import { mkdirSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { type ImageLayout, OWN_LAYOUT, REELBOLT_LAYOUT } from '../../core/image-layout.js';
+import { above, inside, invalid, Refusal, ROOT } from './folders.js';
+import type { Names } from './protocol.js';
+
+const PACKAGES = 'node_modules';
+/** Remotion may write there. The entries of the second are linked one by one, because it holds the browser. */
+const CACHE = '.cache';
+const DOWNLOADS = '.remotion';
+
+/** Fills a new workspace. Our own template has its links already. */
+export async function copyTemplate({ template, packages }: ImageLayout): Promise<void> {
+  const entries = readdirSync(template).map((name) => `${template}/${name}`);
+  await copy(entries.filter((path) => path !== packages));
+  if (!entries.includes(packages)) return;
+  // An earlier try may have begun.
+  rmSync(`${ROOT}/${PACKAGES}`, { recursive: true, force: true });
+  linkEach(packages, `${ROOT}/${PACKAGES}`);
+}
+
+async function copy(paths: readonly string[]): Promise<void> {
+  const cp = spawn('cp', ['-a', ...paths, ROOT], { stdio: ['ignore', 'ignore', 'pipe'] });
+  let said = '';
+  cp.stderr.on('data', (chunk: Buffer) => {
+    said = (said + chunk.toString()).slice(0, 1_000);
+  });
+  const code = await new Promise((resolve, reject) => cp.on('error', reject).on('close', resolve));
+  if (code !== 0) throw new Refusal(/No space left/.test(said) ? 'ENOSPC' : 'fill_failed', said.trim());
+}
+
+function linkEach(from: string, to: string): void {
+  mkdirSync(to);
+  for (const name of readdirSync(from)) {
+    if (name === DOWNLOADS) linkEach(`${from}/${name}`, `${to}/${name}`);
+    else if (name !== CACHE) symlinkSync(`${from}/${name}`, `${to}/${name}`);
+  }
+}
+
+/**
+ * The real path in the image, if `names` leads through a link to the package of the same name. Any other link is the
+ * project's. The image is read-only, so the path stays what it is.
+ * @throws ENOENT when the package has no such entry
+ */
+export function packagePath(names: Names): string | undefined {
+  if (names[0] !== PACKAGES) return undefined;
+  const link = names.slice(0, names[1] === DOWNLOADS ? 3 : 2);
+  const target = targetOf(link);
+  const layout = [OWN_LAYOUT, REELBOLT_LAYOUT].find(
+    ({ packages }) => target === [packages, ...link.slice(1)].join('/'),
+  );
+  if (layout === undefined) return undefined;
+  const real = realpathSync([layout.packages, ...names.slice(1)].join('/'));
+  if (!real.startsWith(`${layout.packages}/`)) throw invalid('it is a symbolic link');
+  return real;
+}
+
+function targetOf(names: Names): string | undefined {
+  try {
+    return above(names, false, (folder, name) => readlinkSync(inside(folder, name)));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Runs one command on a workspace, within its quota.
+ *
+ * Order of events: a workspace that is over its limits runs nothing → the command runs while the disk is watched →
+ * its temporary files are removed → what it wrote beyond a limit is cut off → its end is judged.
+ */
+import { type RunPlace, runContainer } from '@reelhost/containers/container-run';
+import type { Engine } from '@reelhost/containers/engine';
+import { type ContainerPlan, TMP_BYTES, WORKSPACE } from '@reelhost/containers/hardening';
+import { LABEL, sessionLabels } from '@reelhost/containers/labels';
+import { TaskError } from '@reelhost/sdk';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
+import { type CommandProblem, commandProblem, SpaceHints, WORKSPACE_FULL } from '../core/command-verdict.js';
+import { dialectOf } from '../core/dialect.js';
+import { layoutFor, REELBOLT_LAYOUT, REELBOLT_WORKSPACE } from '../core/image-layout.js';
+import { TEMPORARY_FOLDER } from './agent/protocol.js';
+import { agentCommand } from './agent/source.js';
+import type { BoxSession, Command, CommandEnd } from './box.js';
+import { type Breach, breachOf, type Gauges, watchDisk } from './disk-watch.js';
+import type { Keeper } from './keeper.js';
+import type { Proven } from './proof.js';
+import { runInside } from './run-inside.js';
+
+/** A command's container is of no use to anybody so long after its time limit. */
+const SPARE_SEC = 60;
+/** Tidying up may delay the error of a stopped command by this time. The next command does the rest. */
+const TIDY_MS = 1_000;
+/** The disk is not watched while deleted files are counted, so that may take no longer than this. */
+const DELETED_FILES_MS = 3_000;
+/** Remotion's own browser, which ReelBolt's image has, passes frames through shared memory. */
+const REELBOLT_SHM_BYTES = 1024 ** 3;
+
+/** @throws TaskError, see CommandEnd */
+export async function runCommand(
+  place: Proven & RunPlace,
+  session: BoxSession,
+  { link, volume }: Keeper,
+  command: Command,
+): Promise<CommandEnd> {
+  // Without its keeper the volume would be a new and empty one, so this fails then.
+  const before = await link.ask('room', {}, command.signal);
+  const early = breachOf(before);
+  if (early !== undefined) throw breachError(early, place);
+
+  const stop = new AbortController();
+  const over = new AbortController();
+  const giveUp = new AbortController();
+  const gauges: Gauges = {
+    disk: () => link.ask('disk', {}, giveUp.signal),
+    measure: () => link.ask('measure', {}, giveUp.signal),
+    deletedBytes: () => deletedBytes(place.engine, session, giveUp.signal),
+  };
+  let breach: Breach | undefined;
+  // A command that cannot be watched may not go on either.
+  const watched = watchDisk(gauges, before, over.signal).then(
+    (found) => {
+      breach = found;
+      if (found !== undefined) stop.abort(breachError(found, place));
+    },
+    (error: unknown) => stop.abort(error),
+  );
+  const hints = new SpaceHints();
+  const reading = (pass: (chunk: Buffer) => void) => (chunk: Buffer) => {
+    hints.add(chunk.toString('latin1'));
+    pass(chunk);
+  };
+  const labels = sessionLabels('command', session, command.timeoutSec + SPARE_SEC);
+  const [ran] = await Promise.allSettled([
+    runContainer(
+      place,
+      { ...place, ...surroundings(place, session), labels, volume },
+      {
+        ...command,
+        signal: AbortSignal.any([command.signal, stop.signal]),
+        onStdout: reading(command.onStdout),
+        onStderr: reading(command.onStderr),
+      },
+    ),
+  ]);
+  over.abort();
+
+  const isStopped = ran.status === 'rejected' && breach === undefined;
+  const tidying = isStopped ? AbortSignal.timeout(TIDY_MS) : command.signal;
+  const onLate = (): void => giveUp.abort();
+  if (tidying.aborted) onLate();
+  tidying.addEventListener('abort', onLate);
+  try {
+    await watched;
+    const after = await link.ask('room', {}, tidying);
+    const late = breachOf(after);
+    if (late !== undefined) await link.ask('trim', { sinceMs: before.atMs }, tidying);
+    // What others do to the disk takes nothing from a command that has done its work.
+    const exceeded = ran.status === 'rejected' ? breach : late === 'quota' ? late : undefined;
+    if (exceeded !== undefined) throw breachError(exceeded, place);
+    if (ran.status === 'rejected') throw ran.reason;
+    const { exitCode, durationMs, isOutputComplete } = ran.value;
+    const { saysNoSpace, saysNoSharedMemory } = hints;
+    const problem = commandProblem({ ...ran.value, ...after, saysNoSpace, saysNoSharedMemory });
+    if (problem !== undefined) throw problemError(problem, { exitCode });
+    return { exitCode, durationMs, isOutputComplete };
+  } catch (error) {
+    throw isStopped ? ran.reason : error;
+  } finally {
+    tidying.removeEventListener('abort', onLate);
+  }
+}
+
+/** Ids of the containers in which commands of a session run now. */
+export async function commandsOf(engine: Engine, session: BoxSession, signal: AbortSignal): Promise<string[]> {
+  const filters = { label: [`${LABEL.folder}=${session.dir}`, `${LABEL.kind}=command`] };
+  const running = await engine.call((abortSignal) => engine.docker.listContainers({ filters, abortSignal }), {
+    signal,
+  });
+  return running.map(({ Id }) => Id);
+}
+
+function surroundings({ landmarks, quota }: Proven, session: BoxSession): Partial<ContainerPlan> {
+  const dialect = dialectOf(session.spec);
+  const isTheirImage = layoutFor(landmarks, dialect) === REELBOLT_LAYOUT;
+  const mountAt = isTheirImage || dialect === 'reelbolt' ? REELBOLT_WORKSPACE : WORKSPACE;
+  return {
+    mountAt,
+    temporaryFolder: `${mountAt}/${TEMPORARY_FOLDER}`,
+    // The kernel keeps this limit, also for /tmp, even while nobody can stop the command.
+    maxFileBytes: Math.max(quota.workspaceBytes, TMP_BYTES),
+    ...(isTheirImage && { shmBytes: REELBOLT_SHM_BYTES }),
+  };
+}
+
+/** 0 if it cannot be told. The reserve still holds then. */
+async function deletedBytes(engine: Engine, session: BoxSession, giveUp: AbortSignal): Promise<number> {
+  const signal = AbortSignal.any([giveUp, AbortSignal.timeout(DELETED_FILES_MS)]);
+  try {
+    const [id] = await commandsOf(engine, session, signal);
+    return id === undefined
+      ? 0
+      : Number(await runInside(engine, id, { Cmd: agentCommand('deleted-files') }, signal)) || 0;
+  } catch {
+    return 0;
+  }
+}
+
+function breachError(breach: Breach, { quota }: Proven): TaskError {
+  if (breach === 'quota') return problemError(WORKSPACE_FULL, {});
+  const message = `less than ${quota.reserveBytes} bytes are free on the container engine's disk; free some space there`;
+  return new TaskError('disk_full', message, { retryable: true, details: { reason: 'host_reserve' } });
+}
+
+function problemError({ code, reason, message }: CommandProblem, details: { exitCode?: number }): TaskError {
+  const text = code === 'memory_limit' ? `the command ran ${ENGINE_PHRASES.outOfMemory}: ${message}` : message;
+  return new TaskError(code, text, { details: { reason, ...details } });
+}

@@ -1,0 +1,17 @@
+/** Lets each engine client use its own words in the ops; see core/dialect.ts. */
+import { TaskError } from '@reelhost/sdk';
+import { respelled } from '../core/dialect.js';
+import type { WorkspaceOp } from './services.js';
+
+/** The op `name` as the client of a session expects it. */
+export function inDialect(name: string, op: WorkspaceOp): WorkspaceOp {
+  return async (args, run) => {
+    const { dialect } = run.files;
+    try {
+      return await op(dialect === 'reelbolt' ? respelled(name, args) : args, run);
+    } catch (error) {
+      if (dialect !== 'released' || !(error instanceof TaskError) || error.code !== 'not_found') throw error;
+      throw new TaskError('invalid_path', error.message, { cause: error });
+    }
+  };
+}

@@ -1,0 +1,51 @@
+/** Reports the progress of a render, and stops one that makes none. The ops `exec` and `render` share it. */
+import { TaskError } from '@reelhost/sdk';
+import type { Command, CommandEnd } from '../box/box.js';
+import type { Allowed } from '../core/exec-allow-list.js';
+import { RenderProgress } from '../core/render-progress.js';
+import type { WorkspaceRun } from './services.js';
+
+/** Progress is reported this often at most. */
+const REPORT_MS = 250;
+
+/** Runs a command, and watches it if it is a render. @throws TaskError `timeout` without progress, and what `run` throws */
+export async function runWatched(
+  { argv, progress: shown }: Allowed,
+  command: Omit<Command, 'argv'>,
+  run: WorkspaceRun,
+): Promise<CommandEnd> {
+  if (shown === undefined) return run.files.run({ ...command, argv });
+  const { stallSec } = run.services;
+  const progress = new RenderProgress();
+  const stall = new AbortController();
+  const onStall = (): void => {
+    const last = progress.latest;
+    const where = last === undefined ? 'it had not begun' : `the last was ${last.stage}, ${last.detail}`;
+    stall.abort(
+      new TaskError('timeout', `the render made no progress for ${stallSec} s; ${where}`, { retryable: true }),
+    );
+  };
+  // A script that has printed no progress may never do so, and still work.
+  let timer = shown === 'possible' ? undefined : setTimeout(onStall, stallSec * 1_000);
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  try {
+    return await run.files.run({
+      ...command,
+      argv,
+      signal: AbortSignal.any([command.signal, stall.signal]),
+      onStdout(chunk) {
+        command.onStdout(chunk);
+        const report = progress.feed(chunk.toString('latin1'));
+        if (report === undefined) return;
+        clearTimeout(timer);
+        timer = setTimeout(onStall, stallSec * 1_000);
+        const now = performance.now();
+        if (now - reportedAt < REPORT_MS) return;
+        reportedAt = now;
+        run.progress(report);
+      },
+    });
+  } finally {
+    clearTimeout(timer);
+  }
+}
