@@ -36,6 +36,8 @@ export type WorkOrder =
   /** `id` is the job's id at the broker. Without a request nothing starts, and an unknown job fails as `not_found`. */
   | { readonly kind: 'followTask'; readonly id: string; readonly request: TaskRequest | null }
   | { readonly kind: 'cancelTask'; readonly id: string }
+  /** Asks whether the whole host is free. */
+  | { readonly kind: 'probeHost' }
   /** Asks for a sign of life on behalf of an assignment. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
   | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string }
@@ -64,6 +66,8 @@ export type WorkEvent =
   | { readonly kind: 'spaceChanged'; readonly lowSpace: number | null }
   /** A job holds the whole host or waits for it, or none does any more. */
   | { readonly kind: 'hostChanged'; readonly isHostTaken: boolean }
+  /** `isBusy`: other work runs, a session is open, or the broker cannot tell. */
+  | { readonly kind: 'hostProbed'; readonly isBusy: boolean }
   | { readonly kind: 'runtimesChanged'; readonly runtimes: readonly RegisteredRuntime[] }
   | { readonly kind: 'brokerProbed'; readonly jobId: string; readonly epoch: number; readonly alive: boolean }
   | { readonly kind: 'sessionOpened'; readonly ref: SessionRef; readonly dir: string }

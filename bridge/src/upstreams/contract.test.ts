@@ -62,8 +62,10 @@ describe.each(UPSTREAMS)('$protocol', ({ protocol, files }) => {
       const step = upstream.step(input, now, 0.5);
       for (const { id, text } of step.rows) rows.set(id, text);
       orders.push(...step.orders);
-      for (const order of step.orders)
+      for (const order of step.orders) {
         if (order.kind === 'probeBroker') feed({ ...order, kind: 'brokerProbed', alive: true });
+        if (order.kind === 'probeHost') feed({ kind: 'hostProbed', isBusy: false });
+      }
     };
     const link = (event) => feed({ ...event, generation: all('dial').at(-1).generation });
     const pass = (sec, each = () => undefined) => {

@@ -11,11 +11,13 @@ export type BrokerHealth = {
   readonly state: 'alive' | 'full' | 'silent';
   readonly lowSpace: number | null;
   readonly isHostTaken?: boolean;
+  readonly isHostBusy?: boolean;
 };
 
 /** An older broker may lack each of them. */
 type Stats = {
   readonly host_taken?: boolean;
+  readonly host_busy?: boolean;
   readonly journal?: { readonly degraded?: unknown } | null;
   readonly space?: { readonly low?: boolean; readonly free_bytes?: number } | null;
 };
@@ -26,10 +28,15 @@ export type Inspected = { readonly session_id: string; readonly labels?: { reado
 export async function probeBroker(client: BrokerClient | null): Promise<BrokerHealth> {
   if (client === null || !client.isConnected) return { state: 'silent', lowSpace: null };
   try {
-    const { journal, space, host_taken } = ((await within(client.inspect('stats'), PROBE_TIMEOUT_MS)).data ??
+    const { journal, space, host_taken, host_busy } = ((await within(client.inspect('stats'), PROBE_TIMEOUT_MS)).data ??
       {}) as Stats;
     const lowSpace = space?.low === true ? (space.free_bytes ?? 0) : null;
-    return { state: journal?.degraded == null ? 'alive' : 'full', lowSpace, isHostTaken: host_taken === true };
+    return {
+      state: journal?.degraded == null ? 'alive' : 'full',
+      lowSpace,
+      isHostTaken: host_taken === true,
+      isHostBusy: host_busy === true,
+    };
   } catch (error) {
     const isAlive = error instanceof BrokerError && !PASSING.has(error.code);
     return { state: isAlive ? 'alive' : 'silent', lowSpace: null };

@@ -100,6 +100,10 @@ export class BrokerLink {
       case 'cancelTask':
         if (this.#client !== null) this.#tasks.cancel(this.#client, order.id);
         return;
+      case 'probeHost':
+        return void probeBroker(this.#client).then(({ isHostBusy = true }) =>
+          this.options.emit({ kind: 'hostProbed', isBusy: isHostBusy }),
+        );
       case 'probeBroker':
         return void this.#probe().then((alive) => {
           const { jobId, epoch } = order;

@@ -20,6 +20,7 @@ import { spaceView } from './new-work.js';
 import { runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
+import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
 import { resourcesView, waitingView } from './sharing/waiting.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
@@ -174,6 +175,7 @@ function statsText(core: Core): string {
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),
+    host_busy: hasRunningWork(core) || core.sessions.size > 0,
     awaited_tasks: [...awaited],
     sessions_open: core.sessions.size,
     counters: core.counters,

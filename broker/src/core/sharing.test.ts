@@ -65,7 +65,8 @@ describe('resources', () => {
     expect(h.job(later).waiting).toMatchObject({ reason: 'host', jobs: [whole] });
     expect([h.started(), h.stats.host_taken]).toEqual([[first], true]);
     expect([h.finish(first), h.stats.host_taken]).toEqual([[whole], true]);
-    expect([h.finish(whole), h.stats.host_taken]).toEqual([[later], false]);
+    expect([h.finish(whole), h.stats.host_taken, h.stats.host_busy]).toEqual([[later], false, true]);
+    expect([h.finish(later), h.stats.host_busy]).toEqual([[], false]);
   });
 
   it('are not kept from a job by prefetched ones that fill its slot', () => {

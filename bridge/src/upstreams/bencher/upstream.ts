@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { ConfiguredUpstream, UpstreamDefinition } from '../../definition.js';
 import { wholeNumber } from '../../whole-number.js';
-import { MIN_MESSAGE_BYTES, restore, type Settings, statusOf, step } from './core/index.js';
+import { MIN_MESSAGE_BYTES, restore, type Settings, SHORT_POLL_SEC, statusOf, step } from './core/index.js';
 import { channelUrl, readKey } from './endpoint.js';
 import { checkKey } from './key-check.js';
 
@@ -11,12 +11,15 @@ type Flags = {
   runner?: string;
   keyFile?: string;
   insecureHttp: boolean;
-  pollTimeout: number;
+  pollTimeout?: number;
+  claimWhileBusy: boolean;
   maxMessageBytes: number;
   maxWaitSec: number;
   drainLimitSec: number;
 };
 
+/** As in Bencher's own runner. */
+const LONG_POLL_SEC = 55;
 const MIB = 1_048_576;
 const MAX_INBOUND_BYTES = 8 * MIB;
 
@@ -34,7 +37,12 @@ function declare(command: Command): void {
     .addOption(new Option('--runner <name>', "the runner's slug or UUID").env('BENCHER_RUNNER'))
     .option('--key-file <file>', 'file with the runner key, mode 0600 (default: BENCHER_RUNNER_KEY)')
     .option('--insecure-http', 'allow http:// beyond loopback', false)
-    .option('--poll-timeout <sec>', 'length of one long poll', wholeNumber(1, 900), 55)
+    .option('--claim-while-busy', 'ask for a job also while other work runs on the host', false)
+    .option(
+      '--poll-timeout <sec>',
+      `length of one poll (default: ${SHORT_POLL_SEC}, or ${LONG_POLL_SEC} with --claim-while-busy)`,
+      wholeNumber(1, 900),
+    )
     .option(
       '--max-message-bytes <n>',
       "the server's request_body_max_bytes",
@@ -52,7 +60,8 @@ function configure(command: Command): ConfiguredUpstream {
   headers();
   const settings: Settings = {
     runner,
-    pollTimeoutSec: flags.pollTimeout,
+    pollTimeoutSec: flags.pollTimeout ?? (flags.claimWhileBusy ? LONG_POLL_SEC : SHORT_POLL_SEC),
+    claimsWhileBusy: flags.claimWhileBusy,
     maxMessageBytes: flags.maxMessageBytes,
     maxWaitMs: flags.maxWaitSec * 1_000,
     drainLimitMs: flags.drainLimitSec * 1_000,

@@ -26,6 +26,7 @@ export const BencherTable = z.strictObject({
   key_file: NoKey.optional(),
   ca_file: NoKey.optional(),
   insecure_http: z.boolean().default(false),
+  claim_while_busy: z.boolean().optional(),
   poll_timeout: z.int().optional(),
   max_message_bytes: z.int().optional(),
   max_wait_sec: z.int().optional(),
@@ -53,7 +54,7 @@ export function bencherBridgeFlags(table: BencherConfig): string[] {
   return [
     ...['--protocol', 'bencher'],
     ...flagsOf(table, ['host', 'runner', 'key_file', 'ca_file', 'insecure_http']),
-    ...flagsOf(table, ['poll_timeout', 'max_message_bytes', 'max_wait_sec', 'drain_limit_sec']),
+    ...flagsOf(table, ['claim_while_busy', 'poll_timeout', 'max_message_bytes', 'max_wait_sec', 'drain_limit_sec']),
   ];
 }
 

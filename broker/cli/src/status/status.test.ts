@@ -109,9 +109,9 @@ describe('a socket that does not lead to a broker of ours', () => {
 });
 
 describe('what the bridge has written', () => {
-  const bridge = (fields: object): void =>
+  const bridge = (fields: object, name = 'bridge'): void =>
     writeFileSync(
-      join(dir, 'bridge.status.json'),
+      join(dir, `${name}.status.json`),
       JSON.stringify({ pid: process.pid, updatedAt: new Date(), state: 'connected', healthy: true, ...fields }),
     );
 
@@ -126,6 +126,11 @@ describe('what the bridge has written', () => {
     const { out } = reelhost('status', '--state-dir', dir);
     expect(out).not.toMatch(/\bj1\b/);
     expect(out).toContain('1 finished job to be confirmed');
+  });
+
+  it('says delivering while Bencher has not acknowledged a result', () => {
+    bridge({ jobs: [{ jobId: 'j1', jobType: 'benchmark', op: 'delivering', ending: true }] }, 'bencher');
+    expect(reelhost('status', '--state-dir', dir).out).toContain('delivering 1 result to the server');
   });
 
   it('tells when the gateway is tried next', () => {

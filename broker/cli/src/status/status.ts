@@ -123,8 +123,11 @@ function bridgeLines(name: BridgeName, bridge: BridgeStatus, colors: Colors): st
   if (name === 'bridge') lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
   for (const { task, reason } of bridge.notOffered) lines.push(`          does not offer ${task}: ${reason}`);
   const ended = bridge.jobs.filter(({ ending }) => ending).length;
-  const peer = name === 'bridge' ? 'gateway' : 'server';
-  if (ended > 0) lines.push(`          ${count(ended, 'finished job')} to be confirmed by the ${peer}`);
+  if (ended > 0 && name === 'bridge')
+    lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);
+  if (ended > 0 && name === 'bencher') lines.push(`          delivering ${count(ended, 'result')} to the server`);
+  if (name === 'bencher' && bridge.state === 'connected' && bridge.reason !== null)
+    lines.push(`          ${bridge.reason}`);
   if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
   return lines;
 }

@@ -7,6 +7,11 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
 
+/** Whether a whole-host job would have to wait. */
+export function hasRunningWork(core: Core): boolean {
+  return core.executions.size + core.holds.size > idleCoordinators(core);
+}
+
 export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
   readonly awaited = new Set<Peer>();
@@ -26,8 +31,7 @@ export class Budget {
   lack(needs: Needs | null): 'host' | 'resource' | null {
     if (this.#isHostTaken) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && this.core.executions.size + this.core.holds.size > idleCoordinators(this.core))
-      return 'host';
+    if (needs.exclusive && hasRunningWork(this.core)) return 'host';
     return this.scarce(needs).length > 0 ? 'resource' : null;
   }
 

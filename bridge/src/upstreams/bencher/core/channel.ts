@@ -2,15 +2,14 @@
 import type { ServerMessage } from '@reelhost/bencher-protocol';
 import { leave, send, updateOffered } from './connection.js';
 import { claimed, signal, stop } from './job.js';
-import { acknowledged, explained, isDelivering, nextMessage, post } from './outbox.js';
+import { acknowledged, explained, nextMessage, post } from './outbox.js';
+import { pollEnded, pollWhenDue, withdrawal } from './polling.js';
 import { failed } from './results.js';
-import { log, type OpenLink, type Turn, wantsJob } from './state.js';
+import { log, type OpenLink, type Turn } from './state.js';
 
 const HEARTBEAT_MS = 1_000;
 /** Pings reveal a half-open connection, and keep the server from dropping an idle one. */
 const PING_MS = 4_000;
-/** The shortest poll timeout. A server that answers `no_job` sooner must not cause a busy loop. */
-const MIN_POLL_MS = 1_000;
 
 export function received(turn: Turn, link: OpenLink, message: ServerMessage): void {
   if (message.event === 'ack') return acked(turn, link, message.job);
@@ -20,6 +19,7 @@ export function received(turn: Turn, link: OpenLink, message: ServerMessage): vo
   }
   if (message.event === 'update') return updateOffered(turn, message.version);
   turn.state.failures = 0;
+  pollEnded(turn);
   if (message.event === 'no_job') {
     link.phase = 'idle';
     return;
@@ -54,14 +54,10 @@ function canceled(turn: Turn, link: OpenLink): void {
 export function speak(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (link.pending.some(({ kind }) => kind !== 'liveness')) return;
-  // Only a close withdraws a poll.
-  if (link.phase === 'polling' && (state.paused || state.lowSpace !== null)) return leave(turn, 'paused');
+  const reason = withdrawal(turn, link);
+  if (reason !== null) return leave(turn, reason);
   if (deliver(turn, link)) return;
-  if (link.phase === 'idle' && wantsJob(state) && !isDelivering(state) && now >= link.polledAt + MIN_POLL_MS) {
-    send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
-    link.phase = 'polling';
-    link.polledAt = now;
-  }
+  pollWhenDue(turn, link);
   if (now < link.beatAt) return;
   link.beatAt = now + (link.phase === 'executing' ? HEARTBEAT_MS : PING_MS);
   if (link.phase === 'executing') signal(turn, link.claimedJob, 'heartbeat');

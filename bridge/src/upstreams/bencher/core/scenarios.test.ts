@@ -75,6 +75,7 @@ describe('a result arrives once', () => {
     world.tasks.clear();
     world.restart();
     expectDelivered(job, ['running']);
+    world.until(() => world.server.polling === 1);
     expect(world.server.received.slice(-3)).toEqual(['completed', 'completed', 'ready']);
   });
 
@@ -116,8 +117,67 @@ describe('a result arrives once', () => {
   });
 });
 
+describe('a busy host', () => {
+  test('leaves a job to other runners, says so, and takes it when it is free', () => {
+    world.isHostBusy = true;
+    const job = world.submit();
+    world.pass(600);
+    expect([job.status, world.count('ready'), connections()]).toEqual(['pending', 0, 1]);
+    expect(world.status).toMatchObject({
+      healthy: true,
+      freeSlots: 0,
+      reason: expect.stringContaining('host is free'),
+    });
+    world.isHostBusy = false;
+    reach(job, 'claimed', 2);
+    expectDelivered(job, ['running']);
+  });
+
+  test('claims no second job when other work follows a benchmark', () => {
+    const [job, next] = [running(), world.submit()];
+    world.isHostBusy = true;
+    world.pass(60);
+    expect([job.status, next.status]).toEqual(['processed', 'pending']);
+  });
+
+  test.each([
+    [{}, 1],
+    [{ pollTimeoutSec: 55 }, 2],
+  ])('has no open poll 3 s after other work arrives, with %j', (settings, dials) => {
+    for (let ticks = 8; ticks < 24; ticks += 1) {
+      world = new World(settings);
+      world.pass(ticks / 4);
+      world.isHostBusy = true;
+      world.pass(3);
+      const job = world.submit();
+      world.pass(60);
+      expect([job.status, connections()]).toEqual(['pending', dials]);
+    }
+  });
+
+  test('loses no job and stays connected, however its other work comes and goes', () => {
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.nat(16), fc.boolean()), { maxLength: 30 }), fc.nat(600), (changes, delayMs) => {
+        world = new World();
+        world.replyDelayMs = delayMs;
+        for (const [ticks, submits] of changes) {
+          world.pass(ticks / 4);
+          world.isHostBusy = !world.isHostBusy;
+          if (submits) world.submit();
+        }
+        world.isHostBusy = false;
+        world.submit();
+        world.until(() => world.server.jobs.every(({ status }) => status === 'processed'), 400);
+        expect([connections(), world.server.misuse]).toEqual([1, []]);
+      }),
+      { seed: 1, numRuns: 30 },
+    );
+  });
+});
+
 describe('a job', () => {
   test('keeps its claim while it waits for the host, and is running only from its real start', () => {
+    world = new World({ claimsWhileBusy: true });
     world.isHostBusy = true;
     const job = world.submit();
     world.pass(1_000);
@@ -127,8 +187,9 @@ describe('a job', () => {
   });
 
   test('fails when the host stays busy, and does not run later', () => {
+    const job = reach(world.submit(), 'claimed');
     world.isHostBusy = true;
-    expect(reach(world.submit(), 'failed', 3_610).error).toContain('--max-wait-sec');
+    expect(reach(job, 'failed', 3_610).error).toContain('--max-wait-sec');
     world.isHostBusy = false;
     world.pass(5);
     expect(world.runs).toBe(0);
@@ -218,6 +279,7 @@ describe('the connection', () => {
   });
 
   test('is renewed 30 s after the poll timeout, even if pongs arrive', () => {
+    world = new World({ pollTimeoutSec: 55 });
     world.server.tick = () => undefined;
     world.pass(85);
     expect(connections()).toBe(1);

@@ -8,6 +8,7 @@ export { log } from '../../../core/turn.js';
 export type Settings = {
   readonly runner: string;
   readonly pollTimeoutSec: number;
+  readonly claimsWhileBusy: boolean;
   /** The server's limit, which the protocol does not announce. */
   readonly maxMessageBytes: number;
   /** From the claim to the start of the benchmark. */
@@ -80,6 +81,8 @@ export type State = HostState & {
   problem: Problem | null;
   skewMs: number | null;
   hasExecutor: boolean;
+  /** The broker's last answer on other work, and when it may be asked again. */
+  readonly host: { isBusy: boolean; answeredAt: number; probeAt: number };
   job: Job | null;
   /** Broker jobs whose cancel is not confirmed. */
   readonly cancelling: Set<string>;
@@ -113,6 +116,7 @@ export function restore(settings: Settings, rows: readonly string[], paused: boo
     skewMs: null,
     broker: 'absent',
     hasExecutor: false,
+    host: { isBusy: false, answeredAt: Number.NEGATIVE_INFINITY, probeAt: now },
     lowSpace: null,
     paused,
     job,

@@ -2,7 +2,8 @@
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import type { StatusView } from '../../../core/upstream.js';
 import { REFUSAL_FIX } from './connection.js';
-import { openLink, type Problem, type State } from './state.js';
+import { isDelivering } from './outbox.js';
+import { openLink, type Problem, type State, wantsJob } from './state.js';
 
 /** The broker and the executor start beside the bridge. For so long their absence is no problem. */
 const START_MS = 10_000;
@@ -16,6 +17,7 @@ const FIXES: Readonly<Record<Problem['state'], string>> = {
 export function statusOf(state: State, now: number): StatusView {
   const [name, reason = null, fix = null] = conditionOf(state, now);
   const { link, job, outbox } = state;
+  const isBetweenPolls = link.phase === 'idle' && wantsJob(state) && !isDelivering(state) && !state.host.isBusy;
   return {
     state: name,
     healthy: ['connected', 'paused', 'starting', 'draining'].includes(name),
@@ -24,7 +26,7 @@ export function statusOf(state: State, now: number): StatusView {
     dialAt: link.phase === 'down' && !state.ended ? link.dialAt : null,
     runnerId: openLink(state) === null ? null : state.settings.runner,
     slots: 1,
-    freeSlots: link.phase === 'polling' ? 1 : 0,
+    freeSlots: link.phase === 'polling' || isBetweenPolls ? 1 : 0,
     paused: state.paused,
     broker: state.broker,
     jobTypes: state.hasExecutor ? ['benchmark'] : [],
@@ -61,5 +63,8 @@ function conditionOf(state: State, now: number): [name: string, reason?: string,
   if (broker !== 'ready') return ['broker_unavailable', 'the broker does not answer', 'reelhost logs shows why'];
   if (!state.hasExecutor)
     return ['no_executor', 'no executor can run benchmarks', 'reelhost doctor checks the container engine'];
-  return [openLink(state) === null ? 'connecting' : 'connected'];
+  if (openLink(state) === null) return ['connecting'];
+  return state.host.isBusy && state.job === null
+    ? ['connected', 'asks for no job until the host is free']
+    : ['connected'];
 }

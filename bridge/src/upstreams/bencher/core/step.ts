@@ -8,6 +8,7 @@ import { received, speak } from './channel.js';
 import * as connection from './connection.js';
 import { drainOn, stopRequested } from './draining.js';
 import * as job from './job.js';
+import { hostProbed } from './polling.js';
 import { openLink, type State, type Turn } from './state.js';
 
 /** `now` never goes back; `random` is in [0, 1). */
@@ -54,9 +55,8 @@ function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void 
   switch (input.kind) {
     case 'brokerConnected':
       return job.submit(turn);
-    case 'hostChanged':
-      // Heartbeats keep the claim of a benchmark that waits for the host.
-      return;
+    case 'hostProbed':
+      return hostProbed(turn, input.isBusy);
     case 'runtimesChanged':
       state.hasExecutor = input.runtimes.some(({ tasks }) => BENCHMARK_TASK in tasks);
       return;

@@ -1,12 +1,13 @@
 /** The runner's core against the fake server on a simulated clock, with a network and a broker that tests control. */
 import { BENCHMARK_TASK } from '@reelhost/daemon/benchmark';
 import { jobPayload, ServerModel } from '@reelhost/fixtures/bencher';
-import { restore, statusOf, step } from './index.js';
+import { restore, SHORT_POLL_SEC, statusOf, step } from './index.js';
 
 const TICK_MS = 250;
 const SETTINGS = {
   runner: 'reelhost',
-  pollTimeoutSec: 55,
+  pollTimeoutSec: SHORT_POLL_SEC,
+  claimsWhileBusy: false,
   maxMessageBytes: 1_048_576,
   maxWaitMs: 3_600_000,
   drainLimitMs: 120_000,
@@ -36,7 +37,7 @@ export class World {
   #replies = [];
   #followed = new Set();
 
-  constructor() {
+  constructor(readonly settings = {}) {
     this.restart();
   }
 
@@ -67,7 +68,7 @@ export class World {
     this.server.disconnect(this.peer);
     this.#replies = [];
     this.#followed.clear();
-    this.#state = restore(SETTINGS, [...this.journal.values()], false, this.now);
+    this.#state = restore({ ...SETTINGS, ...this.settings }, [...this.journal.values()], false, this.now);
     this.#inputs = [
       { kind: 'brokerConnected' },
       { kind: 'runtimesChanged', runtimes: [{ tasks: { [BENCHMARK_TASK]: {} } }] },
@@ -119,6 +120,7 @@ export class World {
     const { kind, id, generation } = order;
     const reply = (event) => this.#replies.push({ at: this.now + this.replyDelayMs, event: { ...event, generation } });
     if (kind === 'dial') this.#dial(reply);
+    if (kind === 'probeHost') this.input({ kind: 'hostProbed', isBusy: this.isHostBusy });
     if (kind === 'ping' && this.server.ping(this.peer)) reply({ kind: 'pongReceived' });
     if (kind === 'closeLink' || kind === 'destroyLink') this.server.disconnect(this.peer);
     if (kind === 'send') {

@@ -1,0 +1,55 @@
+/**
+ * When the runner asks for a job. A claim cannot be handed back, and `bencher run` gives up on a job that waits. So by
+ * default each poll follows the broker's answer that the whole host is free.
+ *
+ * Only a close withdraws a poll, and a job that is claimed at that moment is lost. So polls are short by default, and
+ * run out when other work arrives. Only a longer one is withdrawn.
+ */
+import { send } from './connection.js';
+import { isDelivering } from './outbox.js';
+import { type OpenLink, type Turn, wantsJob } from './state.js';
+
+/** The server looks for a job once a second however long a poll is, and its rate limit counts only connections. */
+export const SHORT_POLL_SEC = 2;
+/** The shortest poll timeout. A server that answers `no_job` sooner must not cause a busy loop. */
+const MIN_POLL_MS = 1_000;
+const PROBE_MS = 1_000;
+
+export function pollWhenDue(turn: Turn, link: OpenLink): void {
+  const { state, now } = turn;
+  if (hasLongPoll(turn, link)) return probeHost(turn);
+  if (link.phase !== 'idle' || !wantsJob(state) || isDelivering(state) || now < link.polledAt + MIN_POLL_MS) return;
+  const isFreeNow = !state.host.isBusy && state.host.answeredAt === now;
+  if (!isFreeNow && !state.settings.claimsWhileBusy) return probeHost(turn);
+  send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
+  link.phase = 'polling';
+  link.polledAt = now;
+}
+
+/** Why the open poll must be withdrawn, if it must. */
+export function withdrawal(turn: Turn, link: OpenLink): 'paused' | 'busy' | null {
+  const { paused, lowSpace, host } = turn.state;
+  if (link.phase === 'polling' && (paused || lowSpace !== null)) return 'paused';
+  return host.isBusy && hasLongPoll(turn, link) ? 'busy' : null;
+}
+
+export function hostProbed({ state: { host }, now }: Turn, isBusy: boolean): void {
+  host.isBusy = isBusy;
+  host.answeredAt = now;
+}
+
+/** The next poll need not wait for the interval between probes. */
+export function pollEnded({ state, now }: Turn): void {
+  state.host.probeAt = now;
+}
+
+function hasLongPoll({ state: { settings }, now }: Turn, link: OpenLink): boolean {
+  const leftMs = link.polledAt + settings.pollTimeoutSec * 1_000 - now;
+  return link.phase === 'polling' && !settings.claimsWhileBusy && leftMs > SHORT_POLL_SEC * 1_000;
+}
+
+function probeHost({ state: { host }, now, orders }: Turn): void {
+  if (now < host.probeAt) return;
+  host.probeAt = now + PROBE_MS;
+  orders.push({ kind: 'probeHost' });
+}
