@@ -5,9 +5,11 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BrokerHome, requires } from '@reelhost/fixtures/harness';
+import { BrokerHome, requires, SharedBuild } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test } from 'vitest';
 
+const build = new SharedBuild();
+afterAll(() => build.close());
 const home = new BrokerHome();
 const readOnly = join(home.directory, 'read-only');
 const isMounted =
@@ -79,10 +81,10 @@ test('no right to write', async () => {
   mkdirSync(closed, { mode: 0o500 });
   chmodSync(home.directory, 0o755);
   // Root may write everywhere: another user tries.
-  const prefix = isRoot ? ['setpriv', '--reuid', '4321', '--regid', '4321', '--clear-groups'] : [];
-  const broker = home.spawn(['--state-dir', join(closed, 'state'), '--socket', '/tmp/rhb-no-right.sock'], { prefix });
-  expect((await broker.exited).code).toBe(75);
-  expect(broker.events.at(-1)).toMatchObject({
+  const args = [build.reelhost, 'broker', '--state-dir', join(closed, 'state'), '--socket', '/tmp/rhb-no-right.sock'];
+  const { status, stderr } = spawnSync(build.node, args, { cwd: '/', ...(isRoot && { uid: 4321, gid: 4321 }) });
+  expect(status).toBe(75);
+  expect(JSON.parse(String(stderr).trim().split('\n').at(-1))).toMatchObject({
     code: 'EACCES',
     reason: expect.stringContaining('give this user the right to write there'),
   });

@@ -5,11 +5,13 @@ import { chmodSync, chownSync, mkdirSync, mkdtempSync, realpathSync, rmSync, sym
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { requires, SharedBuild } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { BrokerClient } from './client.js';
 import { createExecutor } from './local-executor.js';
 
+const build = new SharedBuild();
+afterAll(() => build.close());
 const STRANGER = 65_534;
 const isRoot = requires('root');
 let home = '';
@@ -37,7 +39,7 @@ async function listenAsStranger(path: string, mode = 0o666): Promise<() => strin
   const program = `const fs = require('fs'); fs.mkdirSync(require('path').dirname(process.argv[1]), { recursive: true });
     require('net').createServer((c) => c.on('data', (d) => process.stdout.write(d))).listen(process.argv[1], () => {
       fs.chmodSync(process.argv[1], ${mode}); process.stdout.write('listening'); });`;
-  stranger = spawn(process.execPath, ['-e', program, path], {
+  stranger = spawn(build.node, ['-e', program, path], {
     uid: STRANGER,
     gid: STRANGER,
     stdio: ['ignore', 'pipe', 'inherit'],

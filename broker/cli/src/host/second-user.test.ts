@@ -1,15 +1,15 @@
 /** Another user of the computer cannot keep a host from starting, and clients find the host where it went. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { requires, requiresThat } from '@reelhost/fixtures/harness';
-import { expect, test } from 'vitest';
+import { requires, SharedBuild } from '@reelhost/fixtures/harness';
+import { afterAll, expect, test } from 'vitest';
 
-const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
+const build = new SharedBuild();
+afterAll(() => build.close());
 const OWNER = 4_321;
 const STRANGER = 65_534;
 
@@ -17,10 +17,7 @@ test.runIf(requires('root'))('a folder in /tmp that another user took first', as
   const shared = realpathSync(mkdtempSync(join(tmpdir(), 'rh-two-')));
   context.onTestFinished(() => rmSync(shared, { recursive: true }));
   chmodSync(shared, 0o1777);
-  // The running Node may lie in a home folder that the owner cannot enter.
-  const isReachable = spawnSync(process.execPath, ['--version'], { uid: OWNER, gid: OWNER }).status === 0;
-  const node = isReachable ? process.execPath : join(shared, 'node');
-  if (!isReachable) copyFileSync(process.execPath, node);
+  const { node, reelhost } = build;
   const home = join(shared, 'home');
   const taken = join(shared, `tay-${OWNER}`);
   for (const [folder, user] of [
@@ -31,13 +28,11 @@ test.runIf(requires('root'))('a folder in /tmp that another user took first', as
     chownSync(folder, user, user);
   }
   const as = { uid: OWNER, gid: OWNER, cwd: home, env: { PATH: process.env['PATH'], HOME: home, TMPDIR: shared } };
-  const canRead = spawnSync(node, ['--check', REELHOST], as).status === 0;
-  context.skip(!requiresThat('readable-checkout', canRead ? undefined : 'another user cannot read this checkout'));
   const brokerState = (): unknown => {
-    const { stdout } = spawnSync(node, [REELHOST, 'status', '--json'], { ...as, encoding: 'utf8' });
+    const { stdout } = spawnSync(node, [reelhost, 'status', '--json'], { ...as, encoding: 'utf8' });
     return JSON.parse(stdout).broker;
   };
-  const broker = spawn(node, [REELHOST, 'broker', '--state-dir', join(home, 'state')], {
+  const broker = spawn(node, [reelhost, 'broker', '--state-dir', join(home, 'state')], {
     ...as,
     stdio: ['ignore', 'inherit', 'pipe'],
   });

@@ -12,9 +12,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { SharedBuild } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { emptyFolder, removeTree, walkTree } from './folder-tree.js';
 
+const build = new SharedBuild();
+afterAll(() => build.close());
 let base: string;
 let root: string;
 beforeEach(() => {
@@ -26,9 +29,9 @@ afterEach(() => rmSync(base, { recursive: true, force: true }));
 
 /** Runs the built module as an ordinary user: root may read folders of mode 000 anyway. */
 function asOrdinaryUser(call: string): void {
-  const module = new URL('../../dist/fs/folder-tree.js', import.meta.url).href;
+  const module = build.path('sdk/daemon/dist/fs/folder-tree.js');
   const script = `const tree = await import(${JSON.stringify(module)}); await tree.${call};`;
-  const node = [process.execPath, '--input-type=module', '-e', script];
+  const node = [build.node, '--input-type=module', '-e', script];
   if (process.getuid?.() !== 0) execFileSync(node[0] ?? '', node.slice(1));
   else {
     execFileSync('chown', ['-R', '--no-dereference', '65534:65534', base]);

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { requires, SharedBuild } from '@reelhost/fixtures/harness';
 import type { TaskError } from '@reelhost/sdk';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { OpRun, Services } from '../ops/op.js';
@@ -15,6 +15,8 @@ import { type ProgramRequest, runProgram } from './program.js';
 import { ResourceWatch, resourceBounds } from './resource-watch.js';
 import { WorkHold } from './work-hold.js';
 
+const build = new SharedBuild();
+afterAll(() => build.close());
 const MIB = 1 << 20;
 const owner = ownerMarker();
 const nextMarker = markerSequence(owner);
@@ -201,10 +203,10 @@ describe('the session directory of an order', () => {
 it('an ordinary user can close a session in which a program left closed folders', () => {
   mkdirSync(join(sessionDir, 'closed/inner'), { recursive: true });
   chmodSync(join(sessionDir, 'closed'), 0);
-  const module = new URL('../../dist/session-task.js', import.meta.url).href;
+  const module = build.path('sdk/executors/session-ops/dist/session-task.js');
   const order = JSON.stringify({ op: 'close', args: {}, session: { dir: sessionDir } });
   const script = `const { runSessionOp } = await import(${JSON.stringify(module)}); await runSessionOp({}, ${order}, {}, {});`;
-  const node = [process.execPath, '--input-type=module', '-e', script];
+  const node = [build.node, '--input-type=module', '-e', script];
   const isRoot = process.getuid?.() === 0;
   if (isRoot) spawnSync('chown', ['-R', '65534:65534', base]);
   const [program = '', ...argv] = [

@@ -2,9 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { requires, SharedBuild } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 
+const build = new SharedBuild();
+afterAll(() => build.close());
 const STRANGER = 65534;
 const VICTIM = 4242;
 const isRoot = process.getuid?.() === 0;
@@ -18,9 +20,9 @@ afterEach(() => rmSync(shared, { recursive: true, force: true }));
 
 /** Opens a scratch folder as an ordinary user whose temporary folder is the shared one. @returns its path */
 function openAsVictim(env: Record<string, string> = {}): string {
-  const module = new URL('../../dist/process/scratch.js', import.meta.url).href;
+  const module = build.path('sdk/executors/session-ops/dist/process/scratch.js');
   const script = `const { openScratch } = await import(${JSON.stringify(module)}); console.log(await openScratch('test'));`;
-  const node = [process.execPath, '--input-type=module', '-e', script];
+  const node = [build.node, '--input-type=module', '-e', script];
   const user = isRoot ? ['setpriv', `--reuid=${VICTIM}`, `--regid=${VICTIM}`, '--clear-groups'] : [];
   const [program = '', ...argv] = [...user, ...node];
   return execFileSync(program, argv, { cwd: '/', env: { PATH: process.env['PATH'], TMPDIR: shared, ...env } })
