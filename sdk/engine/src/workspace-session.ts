@@ -5,6 +5,7 @@
  */
 
 import type { SessionContext } from './context.js';
+import { OpFailed } from './errors.js';
 import type { Json } from './gateway-api.js';
 import type { Journal } from './journal.js';
 import type { RunOptions } from './media-session.js';
@@ -23,6 +24,7 @@ export interface CommandEnd {
 /** A file, folder or link of the workspace. */
 export interface WorkspaceEntry {
   readonly path: string;
+  /** `file`, `directory`, `link` or `other`. */
   readonly kind: string;
   readonly bytes: number;
 }
@@ -47,7 +49,7 @@ export class WorkspaceSession extends TransferSession {
     await this.#journal.wrote(path, bytes);
   }
 
-  /** Reads a file of at most 4 MiB. @throws OpFailed file_too_large */
+  /** Reads a file of at most 4 MiB. @throws OpFailed file_too_large, and invalid_path if it is absent */
   readFile(path: string): Promise<Buffer> {
     return this.content('readFile', path);
   }
@@ -55,9 +57,10 @@ export class WorkspaceSession extends TransferSession {
   /** Lists a folder with everything below it. */
   async listFiles(path = '.', depth?: number): Promise<WorkspaceEntry[]> {
     const args = { path, ...(depth !== undefined && { depth }) };
-    return (await this.run({ op: 'listFiles', label: `list ${path}`, args: () => args }))[
-      'entries'
-    ] as WorkspaceEntry[];
+    const { entries } = await this.run({ op: 'listFiles', label: `list ${path}`, args: () => args });
+    return (entries as WorkspaceEntry[]).map((entry) =>
+      entry.kind === 'dir' ? { ...entry, kind: 'directory' } : entry,
+    );
   }
 
   /** Deletes a file, or a folder with everything in it. */
@@ -95,6 +98,14 @@ export class WorkspaceSession extends TransferSession {
       args: async (jobId) => ({ compositionId, args, putUrl: await putUrl(jobId), outputName }),
       timeoutSec,
     }));
+  }
+
+  /** Runners say `not_found` for an absent path, and ours said `invalid_path` up to 0.2.0. Callers keep getting that. */
+  protected override run(step: Step): Promise<Json> {
+    return super.run(step).catch((error: unknown) => {
+      if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;
+      throw new OpFailed(error.op, 'invalid_path', error.message.slice(`${error.op}: ${error.reason}: `.length));
+    });
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {

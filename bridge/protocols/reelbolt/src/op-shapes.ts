@@ -43,7 +43,7 @@ const REMOTION_SHAPES: Readonly<Record<string, OpShape>> = {
   },
   deletePath: { args: z.strictObject({ path }), result: z.strictObject({ deleted: z.boolean() }) },
   exec: {
-    args: z.strictObject({ command: z.string().min(1), args: argv, timeoutSec: z.int().min(1) }),
+    args: z.strictObject({ command: z.string().min(1), args: argv, timeoutSec: count }),
     result: z.strictObject({
       exitCode: z.int(),
       stdout: z.string(),
@@ -97,6 +97,7 @@ export const OP_SHAPES: Readonly<Record<JobType, Readonly<Record<string, OpShape
 /** `error.code` of an op.response (Error and failure classes). An open set. */
 export const OP_ERROR_CODES = [
   'invalid_path',
+  'not_found',
   'argv_not_allowed',
   'exec_not_allowed',
   'file_too_large',
