@@ -13,6 +13,7 @@ import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
+import { ownArgs } from '../up/executor-plan.js';
 import { checkParts } from '../up/part-check.js';
 import { type PartPlan, planParts } from '../up/plan.js';
 import { version } from '../version.js';
@@ -117,7 +118,7 @@ function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 
   if (config === undefined || block === undefined) return undefined;
   const parts = planParts({ ...config, executor: [block] }, config.log_level, process.env);
   const part = parts.find(({ kind }) => kind === 'executor');
-  return part && { env: part.env, args: block.args };
+  return part && { env: part.env, args: ownArgs(block, config) };
 }
 
 /** A missing file is fine, unless `--config` names it. */

@@ -159,9 +159,10 @@ function wallsOf({ tasks }: ExecutorStatus): string[] {
   const found = Object.values(tasks).flatMap((task) => {
     const attributes = fieldsOf(fieldsOf(task)['attributes']);
     const { sandbox, sandboxNetwork: network, container, containerMode, containerReason } = attributes;
-    const { gpu, gpuEncoders } = attributes;
+    const { gpu, gpuEncoders, containerCaveat } = attributes;
     if (typeof containerReason === 'string') return [`containers: none, ${containerReason}`];
-    if (typeof containerMode === 'string') return [`containers: ${String(container)}, ${containerMode}`];
+    const caveat = typeof containerCaveat === 'string' ? `; ${containerCaveat}` : '';
+    if (typeof containerMode === 'string') return [`containers: ${String(container)}, ${containerMode}${caveat}`];
     if (typeof sandbox !== 'string') return [];
     const graphics =
       gpu === 'local' || gpu === 'all'

@@ -95,7 +95,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     ...builtIn(block.name, block, rules.socket, host),
     ...(block.name === 'benchmark' ? [] : transferFlags(config)),
     ...flag('--gpu', block.gpu),
-    ...block.args,
+    ...ownArgs(block, config),
   ];
   const env = {
     REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto',
@@ -103,6 +103,11 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     [PARENT_PIPE_VARIABLE]: '1',
   };
   return { ...part, file: process.execPath, args, env, isOurs: true };
+}
+
+/** The arguments of a built-in executor that `doctor` needs too. */
+export function ownArgs({ name, args }: UpConfig['executor'][number], { bridge }: UpConfig): string[] {
+  return [...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []), ...args];
 }
 
 function planTask(block: TaskConfig, host: Host): PartPlan {

@@ -31,8 +31,11 @@ export async function checkHost(
   );
   await proof.start();
   await proof.close();
-  if (found === undefined || found.container === 'none')
-    return [skip('containers', `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`)];
+  if (found === undefined || found.container === 'none') {
+    const message = `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`;
+    if (options['platform-url'] === undefined) return [skip('containers', message)];
+    return [warn('containers', message, 'until then, ReelBolt sends this host only media jobs')];
+  }
   const { container, containerMode, runtimeImageDigest, containerCaveat } = found;
   const holds = `${container} (${containerMode}) holds, image ${runtimeImageDigest.slice(0, 19)}`;
   if (containerCaveat === undefined) return [pass('containers', holds)];
