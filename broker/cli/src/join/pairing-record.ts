@@ -3,9 +3,11 @@
  * A platform delivers the approval once and never discloses the device's id again, so the record is flushed to disk.
  * There is one file per platform, beside the configuration.
  */
+
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readOwnedFile } from '@reelhost/daemon/owned-file';
+import { flushFolderSync } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { z } from 'zod';
@@ -50,6 +52,8 @@ export function writeRecord(config: string, record: PairingRecord): void {
 
 export function removeRecord(config: string, platform: string): void {
   rmSync(fileOf(config, platform), { force: true });
+  // If it came back after a power cut, the next join would use the approval of a removed device.
+  if (existsSync(dirname(config))) flushFolderSync(dirname(config));
 }
 
 function fileOf(config: string, platform: string): string {

@@ -3,13 +3,15 @@
  * folder names the keeper. It says to each later executor that there was a workspace, so a lost one is never replaced by
  * an empty one.
  */
+
 import { randomUUID } from 'node:crypto';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Engine, refused, statusOf } from '@reelhost/containers/engine';
 import { type ContainerPlan, makeContainer, WORKSPACE } from '@reelhost/containers/hardening';
 import { LABEL, sessionLabels } from '@reelhost/containers/labels';
 import type { Removals } from '@reelhost/containers/removals';
+import { writeWhole } from '@reelhost/daemon/whole-file';
 import { TaskError } from '@reelhost/sdk';
 import type { ImageLayout } from '../core/image-layout.js';
 import { AgentLink, AgentRefusal } from './agent/link.js';
@@ -61,8 +63,7 @@ export async function openKeeper(
   if (known === undefined) {
     await create(box.engine, name, session, plan, signal);
     await fill(keeper.link, plan, signal);
-    await writeFile(`${mark}.new`, name, { mode: 0o600 });
-    await rename(`${mark}.new`, mark);
+    writeWhole(mark, name);
   }
   return keeper;
 }
