@@ -22,7 +22,7 @@ export interface GatewayLimits {
   readonly heartbeatEveryMs: number;
   /** `graceSec` of cancel. */
   readonly cancelGraceMs: number;
-  /** After the answer to a `close` op the gateway waits this long for the runner's `complete`. */
+  /** The answer to `close` ends the job after this time. A `complete` within it does so at once, and may bring a result. */
   readonly completeAfterCloseMs: number;
   /** The HTTP request for an op ends this long after its timeoutSec, so that the runner's own `timeout` can arrive. */
   readonly opAnswerGraceMs: number;
@@ -84,7 +84,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   deadAfterMs: DEAD_AFTER_SEC * 1000,
   heartbeatEveryMs: HEARTBEAT_SEC * 1000,
   cancelGraceMs: CANCEL_GRACE_SEC * 1000,
-  completeAfterCloseMs: 10_000,
+  completeAfterCloseMs: 250,
   opAnswerGraceMs: 15_000,
   rejectCooldownMs: 15_000,
   maxAttempts: 2,

@@ -173,6 +173,8 @@ export class JobsInHand {
         if (state === 'Queued') connection.spare(id, clock.now() + limits.rejectCooldownMs);
         if (tell !== undefined && !held.isCancelled) this.sendCancel(connection, id, tell);
         if (held.sessionId !== undefined) ops.look(held.sessionId);
+        // A runner that sends no `complete` after `close` has declared this slot already.
+        if (connection.freeSlots > 0) runners.free.add(connection);
       }
       watch.changed(id);
       if (state === 'Queued') assigner.waits(lane);
@@ -218,7 +220,7 @@ export function isOverdue(job: Job | undefined, now: number): boolean {
   return job !== undefined && job.leaseExpiresAt !== null && job.leaseExpiresAt <= now;
 }
 
-/** The assign of a job. */
+/** The assign of a job. It must not name the session: hosts tell this gateway from ReelBolt's by that. */
 export function assignOf(
   job: Omit<Offered, 'leaseExpiresAt' | 'answerBy' | 'sessionId'>,
   jobToken: string,

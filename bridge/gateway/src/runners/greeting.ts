@@ -156,6 +156,7 @@ export class Greeter {
         deadAfterSec: limits.deadAfterMs / 1000,
         maxInlineBytes: MAX_PAYLOAD_BYTES,
         gatewayInstance: this.parts.store.instance,
+        // Hosts tell this gateway from ReelBolt's by the milliseconds.
         serverTime: new Date(clock.now()).toISOString(),
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),
