@@ -98,7 +98,7 @@ export class Driver {
     const { link, work, onExit } = this.parts;
     switch (order.kind) {
       case 'dial':
-        return link.dial(order.generation);
+        return link.dial(order.generation, order.keep);
       case 'send':
         return link.send(order.generation, order.text);
       case 'ping':

@@ -22,8 +22,9 @@ export type LinkEvent = {
   | { readonly kind: 'pongReceived' }
 );
 
-export type LinkOrder = { readonly generation: number } & (
-  | { readonly kind: 'dial' | 'destroyLink' | 'ping' }
+export type LinkOrder = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
+  | { readonly kind: 'dial'; readonly keep?: number }
+  | { readonly kind: 'destroyLink' | 'ping' }
   | { readonly kind: 'send'; readonly text: string }
   | { readonly kind: 'closeLink'; readonly code: number; readonly reason: string }
 );

@@ -42,16 +42,17 @@ type Current = {
 };
 
 export class SocketLink {
-  #current: Current | null = null;
+  /** By generation. There are two only while one replaces the other. */
+  readonly #open = new Map<number, Current>();
 
   constructor(
     private readonly options: DialOptions,
     private readonly emit: (event: LinkEvent) => void,
   ) {}
 
-  /** Opens connection number `generation` and destroys an older one. */
-  dial(generation: number): void {
-    this.stop();
+  /** Opens connection number `generation` and destroys all others but `keep`. */
+  dial(generation: number, keep?: number): void {
+    for (const other of this.#open.keys()) if (other !== keep) this.destroy(other);
     const { url, subprotocol, headers, maxMessageBytes, ca, environment } = this.options;
     const isSecure = url.protocol === 'wss:';
     const port = url.port === '' ? 443 : Number(url.port);
@@ -78,7 +79,7 @@ export class SocketLink {
       return;
     }
     const current: Current = { generation, socket, pressed: false };
-    this.#current = current;
+    this.#open.set(generation, current);
     let skewMs: number | null = null;
     let failure: LinkEvent | null = null;
     let isOpened = false;
@@ -111,7 +112,7 @@ export class SocketLink {
       failure ??= failed(causeOf(error, url, route));
     });
     socket.on('close', (code, reason) => {
-      if (this.#current === current) this.#current = null;
+      this.#open.delete(generation);
       if (!isOpened) return this.emit(failure ?? failed(`no connection (${code})`));
       // The gateway's message was too large. Code 1009 would blame ours.
       this.emit({ kind: 'linkClosed', generation, code: tooLarge ? 1006 : code, reason: reason.toString('utf8') });
@@ -120,8 +121,8 @@ export class SocketLink {
 
   /** Sends one message. It is dropped when that connection is gone. */
   send(generation: number, text: string): void {
-    const current = this.#current;
-    if (current === null || current.generation !== generation || current.socket.readyState !== WebSocket.OPEN) return;
+    const current = this.#open.get(generation);
+    if (current?.socket.readyState !== WebSocket.OPEN) return;
     const { socket } = current;
     socket.send(text, () => this.#measure(current));
     if (socket.bufferedAmount > MAX_BUFFERED_BYTES) {
@@ -131,30 +132,30 @@ export class SocketLink {
   }
 
   ping(generation: number): void {
-    const current = this.#current;
-    if (current?.generation === generation && current.socket.readyState === WebSocket.OPEN) current.socket.ping();
+    const socket = this.#open.get(generation)?.socket;
+    if (socket?.readyState === WebSocket.OPEN) socket.ping();
   }
 
   /** Begins the close handshake. The upstream destroys the socket when that takes too long. */
   close(generation: number, code: number, reason: string): void {
-    if (this.#current?.generation === generation) this.#current.socket.close(code, reason.slice(0, 120));
+    this.#open.get(generation)?.socket.close(code, reason.slice(0, 120));
   }
 
   destroy(generation: number): void {
-    if (this.#current?.generation === generation) this.stop();
+    const socket = this.#open.get(generation)?.socket;
+    if (socket === undefined) return;
+    this.#open.delete(generation);
+    socket.removeAllListeners();
+    socket.on('error', () => undefined);
+    socket.terminate();
   }
 
   stop(): void {
-    const current = this.#current;
-    this.#current = null;
-    if (current === null) return;
-    current.socket.removeAllListeners();
-    current.socket.on('error', () => undefined);
-    current.socket.terminate();
+    for (const generation of this.#open.keys()) this.destroy(generation);
   }
 
   #measure(current: Current): void {
-    if (this.#current !== current) return;
+    if (this.#open.get(current.generation) !== current) return;
     const { socket } = current;
     if (socket.bufferedAmount > PAUSE_BYTES && !socket.isPaused) socket.pause();
     else if (socket.bufferedAmount <= PRESSED_BYTES && socket.isPaused) socket.resume();

@@ -190,7 +190,7 @@ export abstract class Session {
   /** Returns if the same runner should try again. @throws JobLost, Relocated, OpFailed */
   async #beforeRetry({ op, label }: Step, error: Json, tries: number): Promise<void> {
     const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
-    if (code === 'op_expired') throw new JobLost('it has forgotten the op');
+    if (code === 'op_expired') throw new JobLost(message);
     const fault = faultOf({ code, retryable });
     const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.has(code));
     // A move repeats all earlier steps, so a fault that may pass gets its retries first.

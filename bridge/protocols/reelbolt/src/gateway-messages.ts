@@ -16,6 +16,7 @@ import {
   opIdText,
   orElse,
   positive,
+  printable,
   protocolVersionText,
   shownName,
   shownProse,
@@ -26,12 +27,28 @@ import { CANCEL_GRACE_SEC, DEAD_AFTER_SEC, HEARTBEAT_SEC, MAX_PAYLOAD_BYTES, MAX
 import { CANCEL_REASONS } from './names.js';
 import { fromRunner, heldJobs, heldJobsOut } from './runner-messages.js';
 
+const MAX_DISPLAY_LENGTH = 200;
+
 const leaseAnswer = z.object({ jobId: idText, ok: z.boolean() });
 const assignLimits = z.object({ maxOutputBytes: unlessZero, idleTimeoutSec: unlessZero });
 /** Keeps pins that this version does not know. */
 const assignRequires = z
   .object({ runtimeImageDigest: absent(name), fontsetVersion: absent(name) })
   .catchall(z.unknown());
+/** Names are only shown, so a long one is cut and a wrong one left out. Neither may cost the job. */
+const displayName = z
+  .string()
+  .transform((text) => printable(text.slice(0, MAX_DISPLAY_LENGTH)))
+  .optional()
+  .catch(undefined);
+const displayOf = <T extends z.ZodType>(field: T) => ({
+  workspaceName: field,
+  projectName: field,
+  workflowName: field,
+  projectId: field,
+  workflowId: field,
+  executionId: field,
+});
 
 export const fromGateway = {
   /** `orgId` is null for the pool. `gatewayInstance` and `serverTime` are empty when the gateway left them out. */
@@ -89,6 +106,7 @@ export const fromGateway = {
       requires: orElse(assignRequires, { runtimeImageDigest: undefined, fontsetVersion: undefined }),
       spec: orElse(jsonObject, {}),
       orgId: absent(name),
+      display: z.object(displayOf(displayName)).optional().catch(undefined).optional(),
     }),
     write: z.strictObject({
       jobType: name,
@@ -100,6 +118,7 @@ export const fromGateway = {
       requires: z.object({ runtimeImageDigest: name.nullish(), fontsetVersion: name.nullish() }).catchall(z.unknown()),
       spec: jsonObject,
       orgId: name,
+      display: z.strictObject(displayOf(z.string().optional())).optional(),
     }),
   },
   /** `timeoutSec` is undefined when the gateway sent none. The job's own limit holds then. */

@@ -76,7 +76,7 @@ const MEDIA_SHAPES: Readonly<Record<string, OpShape>> = {
     result: z.strictObject({ exitCode: z.int(), stderrTail, durationMs: count }),
   },
   ffprobe: {
-    args: z.strictObject({ argv }),
+    args: z.strictObject({ argv, timeoutSec: z.int().min(1).optional() }),
     result: z.strictObject({ exitCode: z.int(), stdout: z.string(), stderrTail }),
   },
   read: {

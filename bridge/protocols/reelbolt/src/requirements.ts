@@ -90,10 +90,15 @@ function meets(name: Name, wanted: string, offered: unknown): boolean {
     case 'minimum':
       return typeof offered === 'string' && compareVersions(offered, wanted) >= 0;
     case 'range':
-      return offered === wanted || (typeof offered === 'string' && isInRange(offered, wanted));
+      // Hosts from 0.3.0 announce the build `n7.1` as `7.1`.
+      return typeof offered === 'string' && (untagged(offered) === untagged(wanted) || isInRange(offered, wanted));
     case 'list':
       return Array.isArray(offered) && offered.includes(wanted);
   }
+}
+
+function untagged(version: string): string {
+  return version.replace(/^n(?=\d)/, '');
 }
 
 function isInRange(version: string, range: string): boolean {

@@ -123,5 +123,14 @@ function readJob(job: Unread<BridgeJob>): BridgeJob {
     leaseLeftMs: numberOf(job.leaseLeftMs),
     op: textOf(job.op),
     ending: job.ending === true,
+    ...(isFields(job.display) && { display: readDisplay(job.display) }),
+  };
+}
+
+function readDisplay(display: Unread<NonNullable<BridgeJob['display']>>): NonNullable<BridgeJob['display']> {
+  return {
+    workspaceName: textOf(display.workspaceName) ?? undefined,
+    projectName: textOf(display.projectName) ?? undefined,
+    workflowName: textOf(display.workflowName) ?? undefined,
   };
 }

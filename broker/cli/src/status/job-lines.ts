@@ -1,5 +1,6 @@
 /** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
 
+import type { BridgeJob } from '@reelhost/daemon/host-files';
 import type { JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
 import { fieldsOf, numberOf } from '../client/json-fields.js';
@@ -17,10 +18,15 @@ const WAITING = ['available', 'retryable', 'scheduled'];
 export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors): string[] {
   if (broker.activity === null) return [];
   const { running, failedToday } = broker.activity;
-  const lines = running.map((job) => runningLine(job, colors));
+  const remote = bridge.alive ? bridge.jobs : [];
+  const lines = running.flatMap((job) => [
+    runningLine(job, colors),
+    ...ownerLines(remote.find(({ jobId }) => jobId === job.id)),
+  ]);
   const known = new Set(running.map(({ id }) => id));
-  for (const { jobId, jobType, ending } of bridge.alive ? bridge.jobs : []) {
-    if (!ending && !known.has(jobId)) lines.push(`${head({ id: jobId }, jobType)}between two ops`);
+  for (const job of remote) {
+    if (job.ending || known.has(job.jobId)) continue;
+    lines.push(`${head({ id: job.jobId }, job.jobType)}between two ops`, ...ownerLines(job));
   }
   for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
     if (!ending && op !== 'running') lines.push(`${head({ id: jobId, from: 'bencher' }, jobType)}${op ?? 'waiting'}`);
@@ -36,6 +42,12 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
     ...(failedToday === 0 ? [] : [`${failedToday} failed today (reelhost jobs --failed)`]),
   ];
   return ['', ...lines, `  ${facts.join(' · ')}`];
+}
+
+/** The project and workflow of a remote job, if its gateway named them. */
+function ownerLines(job: BridgeJob | undefined): string[] {
+  const names = [job?.display?.projectName, job?.display?.workflowName].filter(Boolean);
+  return names.length === 0 ? [] : [`    ${names.join(' · ')}`];
 }
 
 function runningLine({ id, from, what, ops, startedAt, createdAt }: JobEntry, colors: Colors): string {

@@ -68,6 +68,12 @@ export interface BridgeJob {
   readonly op: string | null;
   /** It has ended here; the gateway has not confirmed that yet. */
   readonly ending: boolean;
+  /** What the gateway says that the job belongs to. Printable, and for showing only. */
+  readonly display?: {
+    readonly workspaceName?: string | undefined;
+    readonly projectName?: string | undefined;
+    readonly workflowName?: string | undefined;
+  };
 }
 
 /** `bridge.control.json`: asks the bridge to take no new work, also after a restart. */

@@ -83,7 +83,8 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     container: workspace === undefined ? 'none' : workspace.attributes['container'] === 'docker' ? 'docker' : 'podman',
     ...(mode === undefined ? {} : { containerMode: mode }),
     runtimeImageDigest: text(workspace?.attributes['runtimeImageDigest']) ?? null,
-    ffmpegVersion: lowest('ffmpegVersion') ?? NO_CAPABILITIES.ffmpegVersion,
+    // ReelBolt's gateway reads the major version from the first characters, so the tag `n7.1` is announced as `7.1`.
+    ffmpegVersion: lowest('ffmpegVersion')?.replace(/^n(?=\d)/, '') ?? NO_CAPABILITIES.ffmpegVersion,
     fontsetVersion: lowest('fontsetVersion') ?? NO_CAPABILITIES.fontsetVersion,
     maxOutputBytes: offered.length === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, ...caps),
     ...listField('hardwareEncoders', commonNames(withFfmpeg, 'hardwareEncoders').slice(0, MAX_HARDWARE_ENCODERS)),

@@ -41,6 +41,8 @@ export type CloseFacts = {
   readonly random: number;
   readonly skewMs: number | null;
   readonly identity: string;
+  /** The text of the close frame, made printable. */
+  readonly reason?: string;
 };
 
 type Wait = (facts: CloseFacts) => number | null;
@@ -72,13 +74,26 @@ const MEANINGS: Readonly<Record<number, readonly [wait: Wait, code: Trouble['cod
 export function verdictOf(code: number, facts: CloseFacts): Verdict {
   if (code === CLOSE_CODES.unauthenticated) return unauthenticated(facts);
   const [wait, trouble, message] = MEANINGS[code] ?? [() => null, 'unreachable', `the connection was closed (${code})`];
-  return { waitMs: wait(facts), trouble: { code: trouble, message }, dropJobs: code === CLOSE_CODES.superseded };
+  const said = quoted(facts);
+  return {
+    waitMs: wait(facts),
+    trouble: {
+      code: trouble,
+      message: said === null || code === CLOSE_CODES.superseded ? message : `${message}; ${said}`,
+    },
+    dropJobs: code === CLOSE_CODES.superseded,
+  };
+}
+
+/** Null if the gateway gave no more than the name of the code. */
+function quoted({ reason = '' }: CloseFacts): string | null {
+  return ['', 'unauthenticated', 'forbidden'].includes(reason.trim()) ? null : `it says "${reason}"`;
 }
 
 function unauthenticated(facts: CloseFacts): Verdict {
   const { skewMs, identity } = facts;
   if (skewMs === null || Math.abs(skewMs) <= REDIAL.skewMs) {
-    const why = 'it was revoked there, or one of them is mistyped here';
+    const why = quoted(facts) ?? 'it was revoked there, or one of them is mistyped here';
     const message = `the gateway does not accept ${identity}: ${why}`;
     return { waitMs: likeRefused(facts), trouble: { code: 'revoked', message }, dropJobs: true };
   }

@@ -11,6 +11,7 @@ import {
   MAX_PAYLOAD_BYTES,
   type Malformed,
   PROTOCOL_VERSION,
+  printable,
   sameMajor,
   type Welcome,
 } from '@reelhost/reelbolt-protocol';
@@ -18,6 +19,7 @@ import { backoffMs, between } from '../../../core/back-off.js';
 import { blameOversized } from './answers.js';
 import { type CloseFacts, REDIAL, verdictOf } from './close-codes.js';
 import { resumed, unsendEndings } from './endings.js';
+import { hasMilliseconds } from './gateway-kind.js';
 import { sayHello } from './hello.js';
 import { beat, listedJobs, loseJob } from './leases.js';
 import { MAX_NOISE, noise } from './noise.js';
@@ -25,7 +27,7 @@ import { type BridgeState, type Link, OpenLink, type Trouble } from './state.js'
 import { holdsLease, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** Limit of a dial, upgrade included. It is shorter while a lease runs out. */
-const DIAL_MS = 10_000;
+export const DIAL_MS = 10_000;
 const DIAL_HELD_MS = 5_000;
 /** Limit for the answer to `hello`. */
 const WELCOME_MS = 10_000;
@@ -43,9 +45,11 @@ export function dialWhenDue(turn: Turn): void {
   if (link.phase !== 'down' || now < link.redialAt || ended) return;
   const isHeld = holdsLease(state, now);
   if (drain !== null && (drain.fast || !isHeld)) return;
-  state.generation += 1;
+  state.dials += 1;
+  state.generation = state.dials;
   state.link = { phase: 'dialling', giveUpAt: now + (isHeld ? DIAL_HELD_MS : DIAL_MS) };
-  turn.orders.push({ kind: 'dial', generation: state.generation });
+  const keep = isHeld && state.retired !== null ? { keep: state.retired } : {};
+  turn.orders.push({ kind: 'dial', generation: state.generation, ...keep });
 }
 
 /** The WebSocket is open. Sends `hello` with every job that can still be resumed. */
@@ -77,6 +81,9 @@ export function welcomed(turn: Turn, welcome: Welcome): void {
     welcome.runnerId,
     isTooOld ? minAgentVersion : null,
   );
+  state.link.hasMilliseconds = hasMilliseconds(welcome.serverTime);
+  if (state.retired !== null) turn.orders.push({ kind: 'destroyLink', generation: state.retired });
+  state.retired = null;
   log(turn, 'info', 'link.open', { runnerId: welcome.runnerId, gatewayInstance: welcome.gatewayInstance });
   if (!sameMajor(welcome.protocolVersion, PROTOCOL_VERSION)) {
     trouble(turn, 'incompatible', `the gateway speaks protocol ${welcome.protocolVersion}`);
@@ -84,7 +91,7 @@ export function welcomed(turn: Turn, welcome: Welcome): void {
     return;
   }
   if (isTooOld) log(turn, 'error', 'update.required', { minAgentVersion });
-  resumed(turn, new Map(welcome.resumed.map((job) => [job.jobId, job.leaseEpoch])));
+  resumed(turn, state.link, new Map(welcome.resumed.map((job) => [job.jobId, job.leaseEpoch])));
   if (state.jobs.size > 0) beat(turn);
   // The heartbeat renews the leases. `ready` follows in any case.
   state.link.announced = null;
@@ -104,17 +111,18 @@ export function failed(turn: Turn, message: string, rateLimitedSec: number | nul
 }
 
 /** The connection is closed, by either side. */
-export function closed(turn: Turn, code: number, reason: string): void {
+export function closed(turn: Turn, code: number, given: string): void {
   const { state } = turn;
   const { link } = state;
-  log(turn, 'info', 'link.closed', { code, reason: reason.slice(0, 120), phase: link.phase });
+  const reason = printable(given.slice(0, 123));
+  log(turn, 'info', 'link.closed', { code, reason, phase: link.phase });
   if (link.phase === 'closing') {
     state.link = { phase: 'down', redialAt: link.redialAt };
     return;
   }
   if (code === 1009 && link.phase === 'open') blameOversized(turn);
   const attempt = isProven(link) ? 0 : state.attempt;
-  const verdict = verdictOf(code, factsOf(turn, attempt));
+  const verdict = verdictOf(code, { ...factsOf(turn, attempt), reason });
   trouble(turn, verdict.trouble.code, verdict.trouble.message);
   log(turn, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });
   if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(turn, job, verdict.trouble.code);
@@ -248,8 +256,10 @@ function goDown(turn: Turn, waitMs: number | null): void {
   log(turn, 'info', 'link.redial', { waitMs: wait, attempt: attempt + 1 });
 }
 
-/** Offers and unconfirmed messages end with their connection. */
-function detach(turn: Turn): void {
+/** Offers, unconfirmed messages and a handover end with their connection. */
+export function detach(turn: Turn): void {
+  const successor = openLink(turn.state)?.successor;
+  if (successor != null) turn.orders.push({ kind: 'destroyLink', generation: successor.generation });
   turn.state.offers.clear();
   unsendEndings(turn);
 }

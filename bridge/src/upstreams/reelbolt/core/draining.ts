@@ -1,7 +1,6 @@
 /**
- * Takes no new work. A signal drains the runner for good, and so does the gateway of a pool worker. A pause by the user
- * ends again. A drain by a desktop's gateway ends with the connection. At the gateway's deadline a desktop takes its
- * jobs to a new connection. An idle connection is also renewed when its `hello` is no longer true.
+ * Takes no new work. A signal drains the runner for good, and so does the gateway of a pool worker. A drain by a
+ * desktop's gateway ends with the connection. At the gateway's deadline a desktop takes its jobs to a new connection.
  *
  * Order of an end: `drain` and `ready` with 0 slots → idle sessions end soon, running ones at the limit → terminal
  * messages → their confirmation, for a short while → `bye` → close 1000 → exit 0. A second signal skips all waiting and
@@ -9,18 +8,16 @@
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
-import { sameCapabilities } from './capabilities.js';
+import { announceDrain, renewWhenDue } from './availability.js';
 import { leave } from './connection.js';
 import { endJob, failure } from './endings.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
 import type { Drain, OpenLink } from './state.js';
-import { holdsLease, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
+import { holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 
 /** How long `bye` waits for the answer to the last heartbeat. */
 const CONFIRM_MS = 3_000;
-/** A gateway without its database confirms nothing. It is not asked more often than this. */
-const CONFIRM_EVERY_MS = 1_000;
 /** A drain without a connection ends after this time at the latest, because the leases end anyway. */
 const OFFLINE_MS = 20_000;
 /** After its limit a drain ends within this time, even if something hangs. */
@@ -29,11 +26,6 @@ const LAST_MS = 20_000;
 const FAST_MS = 8_000;
 /** A desktop stays away from a draining gateway for at least this time. */
 const AWAY_MS = 5_000;
-/** How long changed capabilities must last before a renewal. Losses wait longer: an executor may just restart. */
-const GAIN_MS = 1_000;
-const LOSS_MS = 5_000;
-/** Shortest time between two such renewals. */
-const RENEW_MS = 3_000;
 
 /** Begins a drain: after a signal, or when the gateway drains a pool worker. The second request ends all waiting. */
 export function stopRequested(turn: Turn, reason: string, limitMs: number): void {
@@ -50,6 +42,11 @@ export function stopRequested(turn: Turn, reason: string, limitMs: number): void
 
 export function gatewayDrained(turn: Turn, link: OpenLink, reason: string, deadlineSec: number | undefined): void {
   noise(turn, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
+  // ReelBolt's remote control of a runner. It cannot end a pause that was asked for on this host.
+  if (reason === 'paused_by_user' || reason === 'resumed_by_user') {
+    turn.state.isPausedByGateway = reason === 'paused_by_user';
+    return;
+  }
   const withinMs = (deadlineSec ?? Number.POSITIVE_INFINITY) * 1_000;
   link.gatewayDrains = true;
   link.leaveBy = turn.now + withinMs;
@@ -59,20 +56,12 @@ export function gatewayDrained(turn: Turn, link: OpenLink, reason: string, deadl
 
 /** Continues a drain, a pause or a due renewal. Runs at the end of every step. */
 export function drainOn(turn: Turn): void {
-  const { drain, paused } = turn.state;
+  announceDrain(turn);
+  const { drain } = turn.state;
   const link = openLink(turn.state);
-  if (link !== null && !link.drainSent && (drain !== null || paused)) {
-    const deadline = drain === null ? {} : { deadlineSec: Math.max(0, Math.ceil((drain.deadline - turn.now) / 1_000)) };
-    send(turn, {
-      type: 'drain',
-      id: nextId(turn),
-      payload: { reason: drain === null ? 'paused_by_user' : drain.reason, ...deadline },
-    });
-    link.drainSent = true;
-    link.announced = null;
-  }
   if (drain !== null) endOn(turn, drain);
-  else renew(turn);
+  else if (link?.gatewayDrains === true) leaveDrained(turn, link);
+  else if (link !== null) renewWhenDue(turn, link);
 }
 
 function endOn(turn: Turn, drain: Drain): void {
@@ -122,48 +111,14 @@ function exit(turn: Turn, { fast }: Drain): void {
   turn.orders.push({ kind: 'exit', code: fast ? ExitCode.tryAgain : ExitCode.done });
 }
 
-function renew(turn: Turn): void {
-  const link = openLink(turn.state);
-  if (link === null) return;
-  if (turn.now >= link.leaveBy && turn.state.jobs.size > 0) {
-    // The leases outlive the connection. The next one resumes the jobs, perhaps at another instance of the gateway.
-    const waitMs = backoffMs(turn.state.attempt, turn.random, true);
-    turn.state.attempt += 1;
-    leave(turn, 'drained', waitMs);
-    return;
-  }
-  if (usedSlots(turn.state) > 0) return;
-  if (turn.state.jobs.size > 0) {
-    // Only unconfirmed messages are left. Confirm them now: until the renewal the gateway does not know what we serve.
-    const isSoon = turn.now < link.nextBeatAt - link.heartbeatMs + CONFIRM_EVERY_MS;
-    if (!isSoon && turn.now >= renewAt(turn) && isUnconfirmed(turn.state, link)) beat(turn);
-    return;
-  }
-  if (link.gatewayDrains) {
-    const waitMs = AWAY_MS + backoffMs(turn.state.attempt + 3, turn.random, false);
-    turn.state.attempt += 1;
-    leave(turn, 'drained', waitMs);
-  } else if (link.drainSent && !turn.state.paused) {
-    leave(turn, 'resumed', 0);
-  } else if (turn.now >= renewAt(turn)) {
-    log(turn, 'info', 'capabilities.changed', { jobTypes: turn.state.capabilities.jobTypes.join(' ') });
-    leave(turn, 'capabilities_changed', 0);
-  }
-}
-
-/** Whether a terminal message was sent on this connection and no heartbeat is under way that would confirm it. */
-function isUnconfirmed(state: Turn['state'], link: OpenLink): boolean {
-  return [...state.jobs.values()].some(({ ending }) => {
-    const sent = ending?.sent ?? null;
-    return sent !== null && link.asks.every((ask) => ask.seq < sent);
-  });
-}
-
-/** When an idle connection is renewed because of changed capabilities. Infinity while `hello` is still true. */
-function renewAt(turn: Turn): number {
-  const link = openLink(turn.state);
-  const { broker, capabilities, capabilitiesSince, declared } = turn.state;
-  if (link === null || broker !== 'ready' || sameCapabilities(declared, capabilities)) return Number.POSITIVE_INFINITY;
-  const isLoss = declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
-  return Math.max(capabilitiesSince + (isLoss ? LOSS_MS : GAIN_MS), link.openedAt + RENEW_MS);
+function leaveDrained(turn: Turn, link: OpenLink): void {
+  const { state, now, random } = turn;
+  const hasJobs = state.jobs.size > 0;
+  if (hasJobs ? now < link.leaveBy : usedSlots(state) > 0) return;
+  // The leases outlive the connection. The next one resumes the jobs, perhaps at another instance of the gateway.
+  const waitMs = hasJobs
+    ? backoffMs(state.attempt, random, true)
+    : AWAY_MS + backoffMs(state.attempt + 3, random, false);
+  state.attempt += 1;
+  leave(turn, 'drained', waitMs);
 }

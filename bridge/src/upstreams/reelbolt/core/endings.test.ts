@@ -25,9 +25,9 @@ describe('cancel', () => {
     expect(rig.of('complete')).toHaveLength(1);
     expect(rig.sent.find((one) => one.message.type === 'complete')?.at).toBeLessThan(1_000_000 + 10_000);
     rig.brokerUp();
-    expect(rig.types).toEqual(['complete']);
+    rig.welcome();
+    expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(0);
     rig.sessionGone();
-    expect(rig.types).toEqual(['complete', 'ready']);
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
   });
 
@@ -216,7 +216,8 @@ describe('restart of the bridge', () => {
         why: 'used',
         message: 'session_closed',
       })
-      .sessionGone();
+      .sessionGone()
+      .answer();
     expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'session_lost' } }]);
   });
 

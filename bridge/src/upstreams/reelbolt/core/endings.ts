@@ -3,12 +3,18 @@
  * work has stopped or at a deadline, and kept until a later heartbeat is answered (leases.ts).
  *
  * A `close` of the engine ends a job as succeeded, a cancel as cancelled, everything else with `fail`.
+ *
+ * A gateway releases a waiting op at a cancel, but ReelBolt's does not at `fail`. So such ops are answered with
+ * `op_expired`, on which an engine rebuilds the session. That happens right before the `fail`: by then the op has
+ * stopped here, and the job is over before the engine opens the next.
  */
-import { CANCEL_GRACE_SEC, type Cancel } from '@reelhost/reelbolt-protocol';
+import { CANCEL_GRACE_SEC, type Cancel, printable } from '@reelhost/reelbolt-protocol';
+import { answer, problem } from './answers.js';
+import { isOwnGateway } from './gateway-kind.js';
 import { loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { isTearingDown, phaseOf } from './phase.js';
-import type { Assignment, Ending, Terminal } from './state.js';
+import type { AskedOp, Assignment, Ending, OpenLink, Terminal } from './state.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
 /** Time between our answer to a cancel and its deadline, for a slow network. */
@@ -19,8 +25,15 @@ const CLEAN_MARGIN_MS = 1_200;
 const MAX_KILL_GRACE_MS = 8_000;
 /** The bridge ends old and idle sessions this much later than the gateway should. */
 const BACKSTOP_MS = 15_000;
-/** After a resume the gateway has this time to ask again for the answer to `close`. */
-const CLOSE_REPLAY_MS = 2_000;
+/** After a resume the gateway has this time to ask again for unanswered ops. */
+const REPLAY_MS = 2_000;
+/**
+ * ReelBolt's gateway takes up to 5 s to end a job after the answer to `close`, and discards a later `complete`. Another
+ * gateway may still wait for it.
+ */
+const LATE_COMPLETE_MS = 6_000;
+/** More ops than this of an ending job are answered at once. */
+const MAX_CUT_OFF = 16;
 /** After this many requests to close a session, its slot is given back with an error in the log. */
 const TEARDOWN_TRIES = 12;
 
@@ -30,7 +43,8 @@ const INPUT_CODES: ReadonlySet<string> = new Set(['invalid_media', 'input_unread
 /** Makes a `fail` message. Failures of the input are never retryable. */
 export function failure(code: string, message: string, retryable: boolean): Terminal {
   const failClass = INPUT_CODES.has(code) ? 'input' : 'runner';
-  return { type: 'fail', failClass, code, message, retryable: retryable && failClass !== 'input' };
+  // ReelBolt's gateway stores the message in PostgreSQL, which refuses NUL.
+  return { type: 'fail', failClass, code, message: printable(message), retryable: retryable && failClass !== 'input' };
 }
 
 /** Ends the job. No more ops start, its session is closed, and the message follows within `answerMs`. */
@@ -42,11 +56,46 @@ export function endJob(
 ): void {
   const { answerMs, closeOpId = null } = limits;
   const isActive = job.ending === null || isTearingDown(turn.state, job.jobId);
+  const open = openOps(job);
   stopOps(job, { terminal, sendBy: turn.now + answerMs, sent: null, closeOpId });
+  for (const op of open) opCutOff(turn, job, op);
   keepJob(turn, job);
   const how = terminal.type === 'complete' ? terminal.outcome : terminal.code;
   log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how });
   if (job.session !== null && isActive) tearDown(turn, job.jobId, job.session.localId, limits.killMs);
+}
+
+function openOps({ session, op, parked }: Assignment): AskedOp[] {
+  const waiting = parked.map(({ sessionId, payload }) => ({ sessionId, opId: payload.opId, op: payload.op }));
+  return op === null || session === null
+    ? waiting
+    : [{ sessionId: session.sessionId, opId: op.opId, op: op.op }, ...waiting];
+}
+
+/** An op of a job that is ending. It does not run. */
+export function opCutOff(turn: Turn, job: Assignment, asked: AskedOp): void {
+  const { ending } = job;
+  if (ending?.terminal == null || isCancelled(ending)) return;
+  const { terminal, sent, cutOff = [] } = ending;
+  if (cutOff.some(({ opId }) => opId === asked.opId)) return;
+  if (terminal.type === 'fail' && sent === null && cutOff.length < MAX_CUT_OFF) ending.cutOff = [...cutOff, asked];
+  else expire(turn, job, terminal, asked);
+}
+
+function expire(turn: Turn, job: Assignment, terminal: Terminal, asked: AskedOp): void {
+  const message = terminal.type === 'fail' ? terminal.message : 'the session is closed';
+  answer(turn, job, asked.sessionId, asked, problem('op_expired', message, false));
+}
+
+/** The answer to `close` was the last message sent. */
+export function closeAnswered(turn: Turn, { ending }: Assignment): void {
+  if (ending === null) return;
+  ending.closeAnswer = openLink(turn.state)?.seq;
+  ending.sendBy = turn.now + (isOwnGateway(turn.state) ? 0 : LATE_COMPLETE_MS);
+}
+
+function isCancelled({ terminal }: Ending): boolean {
+  return terminal?.type === 'complete' && terminal.outcome === 'cancelled';
 }
 
 function stopOps(job: Assignment, ending: Ending): void {
@@ -63,8 +112,7 @@ export function cancelled(turn: Turn, jobId: string, cancel: Cancel): void {
   const job = offer?.job ?? turn.state.jobs.get(jobId);
   const ending = job?.ending;
   // Each ending is committed, so a repeated cancel must not begin another one.
-  const isCancelled = ending?.terminal?.type === 'complete' && ending.terminal.outcome === 'cancelled';
-  const isRepeated = isCancelled && turn.now + answerMs >= ending.sendBy;
+  const isRepeated = ending != null && isCancelled(ending) && turn.now + answerMs >= ending.sendBy;
   const note = job === undefined || isRepeated ? noise : log;
   note(turn, 'info', 'cancel.received', { jobId, reason: cancel.reason, held: job !== undefined });
   turn.state.offers.delete(jobId);
@@ -76,10 +124,13 @@ export function deliverEndings(turn: Turn): void {
   for (const job of turn.state.jobs.values()) {
     const ending = job.ending;
     const phase = phaseOf(turn.state, job);
-    if (ending?.terminal == null || (phase !== 'stopping' && phase !== 'owed')) continue;
+    if (ending?.terminal == null || phase === 'sent') continue;
     const due = turn.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
     const link = openLink(turn.state);
     if (!due || link === null) continue;
+    if (ending.terminal.type === 'fail' && turn.now < link.resendsUntil) continue;
+    for (const asked of ending.cutOff ?? []) expire(turn, job, ending.terminal, asked);
+    ending.cutOff = undefined;
     sendTerminal(turn, job, ending.terminal);
     ending.sent = link.seq;
   }
@@ -90,7 +141,7 @@ export function unsendEndings(turn: Turn): void {
   for (const job of turn.state.jobs.values()) {
     if (phaseOf(turn.state, job) === 'silent') loseJob(turn, job, 'not_resumed');
     job.lastResponse = null;
-    if (job.ending !== null) job.ending.sent = null;
+    if (job.ending !== null) job.ending = { ...job.ending, sent: null, closeAnswer: undefined };
   }
 }
 
@@ -98,13 +149,15 @@ export function unsendEndings(turn: Turn): void {
  * After a welcome, the jobs that the gateway kept go on. All others are stopped and wait for the cancel that follows.
  * We answer that cancel even for a finished job; the gateway then discards the answer.
  */
-export function resumed(turn: Turn, kept: ReadonlyMap<string, number>): void {
+export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, number>): void {
   for (const job of turn.state.jobs.values()) {
     if (kept.get(job.jobId) === job.epoch) {
       log(turn, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
-      if (job.ending?.closeOpId != null) job.ending.sendBy = turn.now + CLOSE_REPLAY_MS;
+      link.resendsUntil = turn.now + REPLAY_MS;
+      if (job.ending?.closeOpId != null) job.ending.sendBy = link.resendsUntil;
     } else {
-      log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });
+      if (job.ending === null)
+        log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });
       if (job.ending === null && job.session !== null)
         tearDown(turn, job.jobId, job.session.localId, MAX_KILL_GRACE_MS);
       stopOps(job, { terminal: null, sendBy: turn.now, sent: null, closeOpId: null });

@@ -46,6 +46,7 @@ export function beat(turn: Turn): void {
   const ask: Ask = { at: now, seq: link.seq, epochs };
   link.asks = [...link.asks, ask].filter((old) => old.at > now - LEASE_MS);
   link.announced = free;
+  link.hasAcceptedSinceBeat = false;
   link.nextBeatAt = now + link.heartbeatMs;
 }
 
@@ -57,6 +58,7 @@ export function answered(turn: Turn, link: OpenLink, answer: GatewayHeartbeat): 
   const [ask, ...asks] = link.asks;
   if (ask === undefined) noise(turn, 'debug', 'heartbeat.unasked', {});
   link.asks = asks;
+  link.resendsUntil = 0;
   link.proven ||= ask !== undefined && ask.at >= link.openedAt + Math.max(link.heartbeatMs, HEARTBEAT_SEC * 1_000);
   const unsettled = new Set(answer.unsettled);
   const refused = new Set(answer.leases.filter((lease) => !lease.ok).map((lease) => lease.jobId));
@@ -67,8 +69,9 @@ export function answered(turn: Turn, link: OpenLink, answer: GatewayHeartbeat): 
       continue;
     }
     if (ask === undefined) continue;
-    const isConfirmed = job.ending !== null && job.ending.sent !== null && job.ending.sent < ask.seq;
-    if (isConfirmed && !unsettled.has(job.jobId)) {
+    // A bridge that stops does not wait to send a `complete` that the answer to `close` has made needless.
+    const lastWord = job.ending?.sent ?? (turn.state.drain === null ? undefined : job.ending?.closeAnswer);
+    if (lastWord !== undefined && lastWord < ask.seq && !unsettled.has(job.jobId)) {
       log(turn, 'info', 'job.delivered', { jobId: job.jobId, epoch: job.epoch });
       dropJob(turn, job.jobId);
       continue;

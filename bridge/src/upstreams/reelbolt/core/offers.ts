@@ -1,6 +1,7 @@
 /**
  * `assign` → `accept` or `reject`, always within 10 s. Reasons to reject are checked at once. Before an accept, the
  * broker must answer a probe: a frozen broker must not collect jobs. The job is committed before `accept` is sent.
+ * An op that comes meanwhile runs after the `accept`, or is answered before the `reject`.
  */
 import {
   ASSIGN_ANSWER_SEC,
@@ -8,9 +9,12 @@ import {
   DEFAULT_IDLE_TIMEOUT_SEC,
   type GatewayMessage,
 } from '@reelhost/reelbolt-protocol';
+import { answer, problem } from './answers.js';
 import { misfitOf } from './capabilities.js';
+import { isOwnGateway } from './gateway-kind.js';
 import { LEASE_MS, loseJob } from './leases.js';
 import { noise } from './noise.js';
+import { opRequested } from './ops.js';
 import type { Assignment, Offer } from './state.js';
 import { fenceOf, heldSlots, keepJob, log, openLink, type Refusal, send, stopReasonOf, type Turn } from './turn.js';
 
@@ -28,6 +32,7 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   const { state, now } = turn;
   const { jobId, payload } = message;
   const job = jobOf(message, now);
+  state.assignsNameSessions ||= message.sessionId !== undefined;
   const held = state.jobs.get(jobId);
   const offered = state.offers.get(jobId);
   const known = held ?? offered?.job;
@@ -42,7 +47,7 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   state.offers.delete(jobId);
   const refusal = refusalOf(turn, payload, known !== undefined);
   if (refusal !== null) return reject(turn, message.id, job, refusal);
-  state.offers.set(jobId, { assignId: message.id, answerBy: now + PROBE_MS, isProven: false, job });
+  state.offers.set(jobId, { assignId: message.id, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
   expectSlots(turn, -1);
   turn.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
 }
@@ -72,6 +77,8 @@ export function acceptProven(turn: Turn): void {
     keepJob(turn, job);
     accept(turn, offer.assignId, job);
     log(turn, 'info', 'job.accepted', { jobId: job.jobId, epoch: job.epoch, jobType: job.jobType });
+    recountSlots(turn, true);
+    if (offer.firstOp !== null) opRequested(turn, offer.firstOp);
   }
 }
 
@@ -84,11 +91,21 @@ export function expireOffers(turn: Turn): void {
   }
 }
 
-function decline(turn: Turn, { job, assignId }: Offer, refusal: Refusal): void {
+export function declineAll(turn: Turn, refusal: Refusal): void {
+  for (const offer of turn.state.offers.values()) decline(turn, offer, refusal);
+}
+
+function decline(turn: Turn, { job, assignId, firstOp }: Offer, refusal: Refusal): void {
   turn.state.offers.delete(job.jobId);
   expectSlots(turn, 1);
-  if (turn.now < job.acceptedAt + ANSWER_MS) reject(turn, assignId, job, refusal);
-  else log(turn, 'warn', 'assign.late', { jobId: job.jobId, epoch: job.epoch });
+  recountSlots(turn, false);
+  if (turn.now >= job.acceptedAt + ANSWER_MS) {
+    return log(turn, 'warn', 'assign.late', { jobId: job.jobId, epoch: job.epoch });
+  }
+  if (firstOp !== null) {
+    answer(turn, job, firstOp.sessionId, firstOp.payload, problem('op_expired', refusal.message, false));
+  }
+  reject(turn, assignId, job, refusal);
 }
 
 /** `replaces`: we hold the job with a lower epoch. Its new assignment takes over the slot while the old work stops. */
@@ -114,6 +131,14 @@ function expectSlots(turn: Turn, change: number): void {
   if (link !== null && link.announced !== null) link.announced = Math.max(0, link.announced + change);
 }
 
+/** ReelBolt's gateway counts an offer twice if we declared our slots while it was open. So they are declared again. */
+function recountSlots({ state }: Turn, isAccepted: boolean): void {
+  const link = openLink(state);
+  if (link === null || isOwnGateway(state)) return;
+  link.hasAcceptedSinceBeat ||= isAccepted;
+  if (link.announced !== 0) link.announced = null;
+}
+
 function reject(turn: Turn, assignId: string, job: Assignment, refusal: Refusal): void {
   noise(turn, 'info', 'job.rejected', { jobId: job.jobId, epoch: job.epoch, reason: refusal.reason });
   send(turn, { type: 'reject', id: assignId, jobId: job.jobId, payload: { ...fenceOf(job), ...refusal } });
@@ -130,6 +155,7 @@ function jobOf(message: AssignMessage, now: number): Assignment {
     idleTimeoutSec: payload.limits.idleTimeoutSec ?? DEFAULT_IDLE_TIMEOUT_SEC,
     maxOutputBytes: payload.limits.maxOutputBytes ?? 0,
     specText: message.specText,
+    display: payload.display,
     acceptedAt: now,
     leaseUntil: now + LEASE_MS,
     lastOpAt: now,

@@ -9,7 +9,7 @@ import { MAX_SECRETS } from '@reelhost/protocol';
 import { MAX_PAYLOAD_BYTES, MAX_SESSION_SEC, type Malformed, OP_CACHE_SIZE } from '@reelhost/reelbolt-protocol';
 import type { OpOutcome, OpRef, Progress } from '../../../core/work.js';
 import { answer, problem, tooLarge } from './answers.js';
-import { endJob } from './endings.js';
+import { closeAnswered, endJob, opCutOff } from './endings.js';
 import { noise } from './noise.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
@@ -40,12 +40,11 @@ export function opRequested(turn: Turn, message: OpRequest): void {
   const { jobId, sessionId, payload } = message;
   const { opId, op } = payload;
   const job = turn.state.jobs.get(jobId);
-  if (job === undefined) return noise(turn, 'warn', 'op.unheld', { jobId, opId });
+  if (job === undefined) return keepWithOffer(turn, message);
   if (job.ending !== null) {
-    if (job.ending.closeOpId !== opId) return;
+    if (job.ending.closeOpId !== opId) return opCutOff(turn, job, { sessionId, opId, op });
     answer(turn, job, sessionId, payload, { ok: true, resultText: '{}' });
-    job.ending.sendBy = turn.now;
-    return;
+    return closeAnswered(turn, job);
   }
   if (job.session !== null && job.session.sessionId !== sessionId) {
     answer(turn, job, sessionId, payload, problem('op_expired', 'this job serves another session', false));
@@ -60,6 +59,18 @@ export function opRequested(turn: Turn, message: OpRequest): void {
     return;
   }
   start(turn, job, message);
+}
+
+/** ReelBolt's engine can send an op from the moment of the assignment. */
+function keepWithOffer(turn: Turn, message: OpRequest): void {
+  const { jobId, sessionId, payload } = message;
+  const offer = turn.state.offers.get(jobId);
+  if (offer === undefined) return noise(turn, 'warn', 'op.unheld', { jobId, opId: payload.opId });
+  offer.firstOp ??= message;
+  const first = offer.firstOp.payload.opId;
+  if (first === payload.opId) return;
+  noise(turn, 'warn', 'op.crowded', { jobId, opId: first });
+  answer(turn, offer.job, sessionId, payload, problem('op_in_flight', `${first} is still running`, true));
 }
 
 /**
@@ -96,14 +107,16 @@ export function opRecalled(turn: Turn, ref: OpRef, outcome: OpOutcome | null): v
   else refuseBusy(turn, job, message);
 }
 
-/** Answers a request that cannot be read but names a held job and an op. */
+/** Answers a request that cannot be read but names a known job and an op. */
 export function malformedOp(turn: Turn, malformed: Malformed): void {
   const { jobId, opId } = malformed;
-  const job = jobId === undefined ? undefined : turn.state.jobs.get(jobId);
+  const { jobs, offers } = turn.state;
+  const job = jobId === undefined ? undefined : (jobs.get(jobId) ?? offers.get(jobId)?.job);
   if (malformed.type !== 'op.request' || job === undefined || opId === undefined) return;
-  if (job.ending !== null || job.op?.opId === opId) return;
+  if (job.op?.opId === opId) return;
   // A session is one job, so the job id can replace a missing session id.
   const sessionId = malformed.sessionId ?? job.session?.sessionId ?? job.jobId;
+  if (job.ending !== null) return opCutOff(turn, job, { sessionId, opId, op: '' });
   answer(turn, job, sessionId, { opId, op: '' }, problem('invalid_request', malformed.detail, false));
 }
 
@@ -163,8 +176,9 @@ export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: bo
   job.lastOpAt = turn.now;
   const isSent = answer(turn, job, session.sessionId, op, outcome);
   if (op.op !== 'close' || !outcome.ok) return;
-  const limits = { answerMs: isSent ? 0 : CLOSE_GRACE_MS, killMs: CLOSE_GRACE_MS, closeOpId: op.opId };
+  const limits = { answerMs: CLOSE_GRACE_MS, killMs: CLOSE_GRACE_MS, closeOpId: op.opId };
   endJob(turn, job, { type: 'complete', outcome: 'succeeded' }, limits);
+  if (isSent) closeAnswered(turn, job);
 }
 
 /** The bridge closes the session itself. So `close` succeeds even when its executor died or hung. */
@@ -223,7 +237,7 @@ function sendProgress(turn: Turn, job: Assignment, op: RunningOp, { stage, perce
       ...fenceOf(job),
       opId: op.opId,
       stage: stage.slice(0, STAGE_LENGTH) || op.op.slice(0, STAGE_LENGTH),
-      ...(percent === undefined || !(percent >= 0) ? {} : { percent: Math.min(100, percent) }),
+      ...(percent === undefined || !(percent >= 0) ? {} : { percent: Math.min(100, Math.floor(percent)) }),
       ...(detail === undefined ? {} : { detail: detail.slice(0, DETAIL_LENGTH) }),
     },
   });

@@ -4,17 +4,19 @@
  * - `held`: the engine may send ops. → `stopping` when its end is decided, `silent` when not resumed.
  * - `stopping`: the last message is committed, the work stops. → `owed` when it has stopped, `sent` at the deadline.
  * - `owed`: the message waits for a connection. → `sent`.
+ * - `closed`: `close` is answered, which ends the job at the gateway. → `sent`, or `owed` without the connection.
  * - `sent`: the gateway may have read it. → forgotten after a later heartbeat, `owed` without the connection.
  * - `silent`: nothing is owed. → `stopping` or `owed` when a cancel comes, forgotten with the connection.
  */
 import type { Assignment, BridgeState } from './state.js';
 
-export type Phase = 'held' | 'stopping' | 'owed' | 'sent' | 'silent';
+export type Phase = 'held' | 'stopping' | 'owed' | 'closed' | 'sent' | 'silent';
 
 export function phaseOf(state: BridgeState, { jobId, ending }: Assignment): Phase {
   if (ending === null) return 'held';
   if (ending.terminal === null) return 'silent';
   if (ending.sent !== null) return 'sent';
+  if (ending.closeAnswer !== undefined) return 'closed';
   return isTearingDown(state, jobId) ? 'stopping' : 'owed';
 }
 

@@ -5,7 +5,7 @@ import type { Assignment } from './state.js';
 /** What is worth keeping. The gateway asks again for the running op, and what belongs to a connection ends with it. */
 export function writeAssignment(job: Assignment): string {
   const session = job.session === null ? null : { ...job.session, state: 'reopening', dir: '' };
-  const ending = job.ending === null ? null : { ...job.ending, sent: null };
+  const ending = job.ending === null ? null : { ...job.ending, sent: null, closeAnswer: undefined, cutOff: undefined };
   return JSON.stringify({ ...job, op: null, parked: [], lastResponse: null, session, ending });
 }
 

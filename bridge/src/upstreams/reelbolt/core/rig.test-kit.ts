@@ -40,6 +40,8 @@ export class Rig {
   now = 1_000_000;
   /** The gateway answers each heartbeat at once. */
   answering = false;
+  /** Whose habits `welcome` and `assign` have. */
+  gatewayKind: 'reelhost' | 'reelbolt' = 'reelhost';
   random = 0.5;
   auth: Auth | null = { kind: 'pool', credential: 'FIXTURE-credential', workerName: 'w' };
   readonly state: BridgeState;
@@ -102,6 +104,7 @@ export class Rig {
       rows.map((row) => row.text ?? ''),
     );
     next.now = this.now;
+    next.gatewayKind = this.gatewayKind;
     next.records.push(...rows);
     return next;
   }
@@ -134,7 +137,7 @@ export class Rig {
     resumed: { jobId: string; leaseEpoch: number }[] = [],
     more: { minAgentVersion?: string; heartbeatSec?: number; deadAfterSec?: number; maxInlineBytes?: number } = {},
   ): this {
-    this.input({ kind: 'linkUpgraded', generation: this.generation, skewMs: 0 });
+    this.input({ kind: 'linkUpgraded', generation: this.state.dials, skewMs: 0 });
     return this.gateway({
       type: 'welcome',
       payload: {
@@ -146,11 +149,16 @@ export class Rig {
         deadAfterSec: 45,
         maxInlineBytes: 4_194_304,
         gatewayInstance: 'gw-a',
-        serverTime: '2026-07-01T00:00:00Z',
+        serverTime: this.gatewayKind === 'reelhost' ? '2026-07-01T00:00:00.000Z' : '2026-07-01T00:00:00Z',
         resumed,
         ...more,
       },
     });
+  }
+
+  atReelBolt(): this {
+    this.gatewayKind = 'reelbolt';
+    return this.connected();
   }
 
   connected(): this {
@@ -173,6 +181,7 @@ export class Rig {
       {
         type: 'assign',
         jobId: over.jobId ?? JOB,
+        ...(this.gatewayKind === 'reelbolt' && { sessionId: SESSION }),
         payload: {
           jobType: over.jobType ?? 'video.compile',
           leaseEpoch: over.leaseEpoch ?? 1,
@@ -241,8 +250,8 @@ export class Rig {
     return this.gateway({ type: 'heartbeat', payload: { serverTime: '2026-07-01T00:00:00Z', leases } });
   }
 
-  closed(code = 1006): this {
-    return this.input({ kind: 'linkClosed', generation: this.generation, code, reason: '' });
+  closed(code = 1006, reason = ''): this {
+    return this.input({ kind: 'linkClosed', generation: this.generation, code, reason });
   }
 
   sessionGone(localId = SESSION, gone = true): this {

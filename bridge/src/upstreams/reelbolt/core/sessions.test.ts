@@ -180,25 +180,19 @@ describe('assign', () => {
     expect(reason).toMatch(/at least version 0\.2, this is 0\.1/);
   });
 
-  it('changed capabilities cause a short reconnect, but never while a job is held [RB-CAP-04]', () => {
-    const rig = new Rig().connected().answered().advance(5_000).held().mark();
-    rig.input({ kind: 'runtimesChanged', runtimes: [media('8.0')] }).advance(10_000);
+  it('changed capabilities cause a short reconnect, or a handover while a job is held [RB-CAP-04]', () => {
+    const changed = (rig: Rig) =>
+      rig
+        .mark()
+        .input({ kind: 'runtimesChanged', runtimes: [media('8.0')] })
+        .advance(4_000);
+    expect(changed(new Rig().connected()).types).toEqual(['bye']);
+    const rig = changed(new Rig().connected().held()).welcome([{ jobId: JOB, leaseEpoch: 1 }]);
     expect(rig.of('bye')).toEqual([]);
-    rig.op('c', 'close').sessionOpened().settled('c', '{}').sessionGone().advance(20_000);
-    expect(rig.of('bye')).toHaveLength(1);
-    expect(rig.generation).toBeGreaterThan(1);
-  });
-
-  it('a heartbeat leaves at once to settle an ended job if the capabilities have changed', () => {
-    const rig = new Rig().connected().held();
-    rig.gateway({ type: 'cancel', jobId: JOB, payload: { reason: 'user', graceSec: 10 } }).sessionGone();
-    expect(rig.of('complete')).toHaveLength(1);
-    rig.answering = true;
-    rig
-      .input({ kind: 'runtimesChanged', runtimes: [media('8.0')] })
-      .mark()
-      .advance(4_000);
-    expect(rig.types).toEqual(['heartbeat', 'bye']);
+    expect(rig.of('hello').at(-1)?.payload).toMatchObject({
+      capabilities: { ffmpegVersion: '8.0' },
+      running: [{ jobId: JOB }],
+    });
   });
 });
 
@@ -462,7 +456,12 @@ describe('ops', () => {
     expect(rig.of('op.response')).toMatchObject([{ payload: { error: { code: 'disk_full', retryable: true } } }]);
     rig.assign({ jobId: `${JOB}1` }, 'assign-9');
     expect(rig.of('reject')).toMatchObject([{ id: 'assign-9', payload: { reason: 'busy' } }]);
-    rig.brokerUp().op('op-2').sessionOpened().settled('op-2');
+    rig
+      .brokerUp()
+      .welcome([{ jobId: JOB, leaseEpoch: 1 }])
+      .op('op-2')
+      .sessionOpened()
+      .settled('op-2');
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
     expect(rig.of('op.response').at(-1)?.payload).toMatchObject({ opId: 'op-2', ok: true });
   });
@@ -476,7 +475,10 @@ describe('ops', () => {
     expect(rig.of('reject')).toMatchObject([
       { id: 'assign-9', payload: { reason: 'busy', message: expect.stringContaining('1234 bytes') } },
     ]);
-    rig.settled('op-1').input({ kind: 'spaceChanged', lowSpace: null });
+    rig
+      .settled('op-1')
+      .input({ kind: 'spaceChanged', lowSpace: null })
+      .welcome([{ jobId: JOB, leaseEpoch: 1 }]);
     expect(rig.of('op.response')).toMatchObject([{ payload: { ok: true } }]);
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
   });

@@ -81,9 +81,6 @@ export function sessionRefused(turn: Turn, { ref, why, message }: SessionRefused
 
 /** The workspace is lost. The running op and then the job fail. */
 export function loseSession(turn: Turn, job: Assignment, message: string): void {
-  if (job.op !== null && job.session !== null) {
-    answer(turn, job, job.session.sessionId, job.op, problem('op_expired', message, false));
-  }
   endJob(turn, job, failure('session_lost', message, true), { answerMs: CLOSE_GRACE_MS, killMs: 0 });
 }
 

@@ -4,10 +4,13 @@
  * All times are milliseconds of the clock in link/suspend-clock.ts. It never goes back, continues while the computer
  * sleeps, and is the same for all processes of one boot.
  */
-import { DRAIN_SEC, type GatewayMessage } from '@reelhost/reelbolt-protocol';
+import { type Assign, DRAIN_SEC, type GatewayMessage } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
 import type { Progress } from '../../../core/work.js';
 import { NO_CAPABILITIES } from './capabilities.js';
+import type { Link } from './link-state.js';
+
+export * from './link-state.js';
 
 export type Settings = {
   /** Jobs held at the same time. */
@@ -52,6 +55,8 @@ export type Terminal =
       readonly retryable: boolean;
     };
 
+export type AskedOp = { readonly sessionId: string; readonly opId: string; readonly op: string };
+
 /** How a job ends. See phase.ts. */
 export type Ending = {
   /** Null: the gateway did not resume the job, so nothing is owed unless it sends a cancel. */
@@ -62,6 +67,10 @@ export type Ending = {
   sent: number | null;
   /** The engine's `close` op. The gateway may have missed its answer, so the bridge can repeat it. */
   readonly closeOpId: string | null;
+  /** The number of that answer among the messages of the present connection. */
+  closeAnswer?: number | undefined;
+  /** Ops that the end has cut off. They are answered right before the message. */
+  cutOff?: readonly AskedOp[] | undefined;
 };
 
 /** The session of a job, once the first op named it. */
@@ -106,6 +115,7 @@ export type Assignment = {
   readonly maxOutputBytes: number;
   /** `assign.spec` as JSON text. */
   readonly specText: string;
+  readonly display?: Assign['display'];
   readonly acceptedAt: number;
   /** End of the lease: time of asking plus 45 s. */
   leaseUntil: number;
@@ -131,6 +141,8 @@ export type Offer = {
   readonly assignId: string;
   answerBy: number;
   isProven: boolean;
+  /** An op that came before our `accept`. */
+  firstOp: OpRequest | null;
   readonly job: Assignment;
 };
 
@@ -142,58 +154,6 @@ export type Teardown = {
   retryAt: number;
   tries: number;
 };
-
-/** A heartbeat without an answer. */
-export type Ask = {
-  readonly at: number;
-  readonly seq: number;
-  readonly epochs: ReadonlyMap<string, number>;
-};
-
-/** A connection after `welcome`. */
-export class OpenLink {
-  readonly phase = 'open';
-  lastHeardAt: number;
-  nextBeatAt: number;
-  asks: readonly Ask[] = [];
-  /** Number of messages sent on this connection. */
-  seq = 0;
-  /** The free slots that the gateway knows of. Null before the first `ready`. */
-  announced: number | null = null;
-  drainSent = false;
-  /** The gateway sent `drain`: no new work on this connection. */
-  gatewayDrains = false;
-  /** The gateway's deadline for its drain. Held jobs then move to another connection. Infinity: it named none. */
-  leaveBy = Number.POSITIVE_INFINITY;
-  /** A heartbeat was answered that left at least one period after the opening. The back-off then begins again. */
-  proven = false;
-  /** The socket is full. No progress is sent until it drains. */
-  pressed = false;
-
-  /**
-   * - `maxPayloadBytes`: `welcome.maxInlineBytes`, at most 4 MiB
-   * - `updateRequired`: `welcome.minAgentVersion` if this bridge is older, else null
-   */
-  constructor(
-    readonly openedAt: number,
-    readonly heartbeatMs: number,
-    readonly deadAfterMs: number,
-    readonly maxPayloadBytes: number,
-    readonly runnerId: string,
-    readonly updateRequired: string | null,
-  ) {
-    this.lastHeardAt = openedAt;
-    this.nextBeatAt = openedAt + heartbeatMs;
-  }
-}
-
-export type Link =
-  | { readonly phase: 'down'; readonly redialAt: number }
-  | { readonly phase: 'dialling' | 'greeting'; readonly giveUpAt: number }
-  | OpenLink
-  | { readonly phase: 'closing'; readonly giveUpAt: number; readonly redialAt: number }
-  /** No more dials: two computers share one identity. */
-  | { readonly phase: 'halted' };
 
 /** Why the bridge is not connected. `reelhost status` shows it. */
 export type Trouble = {
@@ -220,13 +180,31 @@ export type Drain = {
   finishBy: number | null;
 };
 
+/** Why this host cannot take work, as the reason of its `drain`. */
+export type Obstacle = 'paused_by_user' | 'update_required' | 'disk_full' | 'broker_unavailable' | 'host_taken';
+
+export type Availability = {
+  obstacle: Obstacle | null;
+  /** When the host last became able or unable. */
+  since: number;
+  /** The last obstacle that was announced. It must be absent for `calmMs` before a renewal; that began at `overAt`. */
+  last: { readonly obstacle: Obstacle; readonly calmMs: number; overAt: number } | null;
+};
+
 /** The first dial waits this long for executors, so that `hello` can announce them. */
 const FIRST_DIAL_MS = 3_000;
 
 export class BridgeState {
   link: Link;
-  /** Number of the newest connection. Events of older ones change nothing. */
+  /** Number of the connection in use. Events of older ones change nothing. */
   generation = 0;
+  dials = 0;
+  /** An older connection that stays open until the next `welcome`. See handover.ts. */
+  retired: number | null = null;
+  /** See gateway-kind.ts. */
+  assignsNameSessions = false;
+  isPausedByGateway = false;
+  readonly availability: Availability;
   /** Failed dials in a row. */
   attempt = 0;
   /** Local clock minus the gateway's. Null when unknown. */
@@ -263,6 +241,7 @@ export class BridgeState {
   ) {
     this.link = { phase: 'down', redialAt: lastStepAt + FIRST_DIAL_MS };
     this.capabilitiesSince = lastStepAt;
+    this.availability = { obstacle: null, since: lastStepAt, last: null };
     // Idle time counts from now: an op may have run in a restored session all the time.
     this.jobs = new Map(jobs.map((job) => [job.jobId, { ...job, lastOpAt: lastStepAt }]));
   }

@@ -43,6 +43,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
       leaseLeftMs: Math.max(0, Math.round(job.leaseUntil - now)),
       op: job.op === null ? null : printable(job.op.op.slice(0, 64)),
       ending: job.ending !== null,
+      ...(job.display !== undefined && { display: job.display }),
     })),
   };
 }
@@ -66,6 +67,7 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.broker === 'absent') return ['broker_unavailable', 'the broker is not running'];
   if (state.lowSpace !== null) return ['disk_low', lowSpaceText(state.lowSpace)];
   if (state.paused) return ['paused', 'this host takes no new work now'];
+  if (state.isPausedByGateway) return ['paused', 'paused at the gateway: resume it there, or restart this host'];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];

@@ -8,17 +8,19 @@ import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import type { RegisteredRuntime } from '../../../core/work.js';
+import { announceSlots } from './availability.js';
 import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
+import { successorFailed, successorUpgraded } from './handover.js';
 import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
 import * as ops from './ops.js';
 import * as sessions from './sessions.js';
 import type { BridgeState } from './state.js';
-import { freeSlots, log, nextId, openLink, send, type Turn } from './turn.js';
+import { log, openLink, type Turn } from './turn.js';
 import { endUnserved } from './unserved.js';
 
 /** After such a gap between two steps the process, or the computer, did not run. */
@@ -40,6 +42,7 @@ export function step(state: BridgeState, input: Input, now: number, random: numb
   connection.expireLink(turn, napped);
   offers.expireOffers(turn);
   if (!isStale(state, input)) apply(turn, input);
+  followSuccessor(turn, input);
   conclude(turn);
   return turn;
 }
@@ -49,6 +52,17 @@ function isStale(state: BridgeState, input: Input): boolean {
   if (!('generation' in input)) return false;
   const { link } = state;
   return link.phase === 'down' || link.phase === 'halted' || state.generation !== input.generation;
+}
+
+function followSuccessor(turn: Turn, input: Input): void {
+  const link = openLink(turn.state);
+  if (link?.successor == null) return;
+  const { generation, giveUpAt } = link.successor;
+  if (input.kind === 'linkUpgraded' && input.generation === generation) {
+    successorUpgraded(turn, link, input.skewMs, input.auth);
+  } else if (input.kind === 'linkFailed' && input.generation === generation) {
+    successorFailed(turn, link, input.message, input.rateLimitedSec ?? 0);
+  } else if (turn.now >= giveUpAt) successorFailed(turn, link, 'the gateway does not answer');
 }
 
 function apply(turn: Turn, input: Input): void {
@@ -160,15 +174,6 @@ function conclude(turn: Turn): void {
   if (link !== null && turn.now >= link.nextBeatAt) leases.beat(turn);
   draining.drainOn(turn);
   endings.deliverEndings(turn);
-  announce(turn);
+  announceSlots(turn);
   connection.dialWhenDue(turn);
-}
-
-/** Sends `ready` when the gateway has a wrong number of free slots. */
-function announce(turn: Turn): void {
-  const link = openLink(turn.state);
-  const free = freeSlots(turn.state);
-  if (link === null || link.announced === free) return;
-  send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free } });
-  link.announced = free;
 }

@@ -105,13 +105,14 @@ export function stopReasonOf(state: BridgeState): Refusal | null {
   const link = openLink(state);
   if (state.drain !== null) return { reason: 'shutting_down', message: 'this runner is shutting down' };
   if (link?.gatewayDrains === true) return { reason: 'shutting_down', message: 'the gateway asked for a drain' };
-  if (state.paused) return { reason: 'paused_by_user', message: 'paused by the user' };
+  if (state.paused || state.isPausedByGateway) return { reason: 'paused_by_user', message: 'paused by the user' };
   if (link !== null && link.updateRequired !== null) {
     return { reason: 'capability_mismatch', message: `this runner is older than ${link.updateRequired}` };
   }
   if (state.lowSpace !== null) return { reason: 'busy', message: lowSpaceText(state.lowSpace) };
   if (state.broker !== 'ready') return { reason: 'busy', message: 'the local broker is not available' };
   if (state.isHostTaken) return { reason: 'busy', message: 'another job needs the whole host' };
+  if (link?.drainSent === true || link?.successor != null) return { reason: 'busy', message: 'this runner reconnects' };
   return null;
 }
 

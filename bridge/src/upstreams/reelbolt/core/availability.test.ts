@@ -1,0 +1,109 @@
+import { describe, expect, it } from 'vitest';
+import type { UpstreamInput } from '../../../core/upstream.js';
+import { statusOf } from './index.js';
+import { JOB, media, Rig } from './rig.test-kit.js';
+
+const HELD = [{ jobId: JOB, leaseEpoch: 1 }];
+const lowSpace = (bytes: number | null): UpstreamInput => ({ kind: 'spaceChanged', lowSpace: bytes });
+const pause = (paused: boolean): UpstreamInput => ({ kind: 'pauseChanged', paused });
+const taken = (isHostTaken: boolean): UpstreamInput => ({ kind: 'hostChanged', isHostTaken });
+const back: UpstreamInput = { kind: 'brokerConnected' };
+const drains = (rig: Rig) => rig.of('drain').map(({ payload }) => payload.reason);
+
+describe('a host that cannot work [RB-DRN-05]', () => {
+  it.each<[string, UpstreamInput, UpstreamInput, number]>([
+    ['paused_by_user', pause(true), pause(false), 0],
+    ['disk_full', lowSpace(1), lowSpace(null), 0],
+    ['disk_full', { kind: 'brokerWedged', isFull: true }, back, 0],
+    ['broker_unavailable', { kind: 'brokerWedged', isFull: false }, back, 5_000],
+    ['broker_unavailable', { kind: 'brokerLost' }, back, 5_000],
+    ['host_taken', taken(true), taken(false), 5_000],
+  ])('sends drain for %s, and reconnects as soon as it can', (reason, begins, ends, graceMs) => {
+    const rig = new Rig().atReelBolt().answered().input(begins);
+    if (graceMs > 0) expect(drains(rig.advance(graceMs - 1))).toEqual([]);
+    expect(drains(rig.advance(60_000))).toEqual([reason]);
+    expect(rig.of('bye')).toEqual([]);
+    expect(rig.input(ends).closed(1000).mark().welcome().advance(60_000).types).not.toContain('drain');
+    expect(rig.of('hello')).toHaveLength(2);
+    expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
+  });
+
+  it('sends drain at once when it is too old, or is still unable on a new connection', () => {
+    expect(drains(new Rig().brokerUp().welcome([], { minAgentVersion: '9' }))).toEqual(['update_required']);
+    const rig = new Rig().atReelBolt().input({ kind: 'brokerLost' }).closed().advance(5_000);
+    expect(drains(rig.welcome())).toEqual(['broker_unavailable']);
+  });
+
+  it('stays for busy slots, a short restart of the broker, and an exclusive job at our own gateway', () => {
+    const restart = new Rig().atReelBolt().input({ kind: 'brokerLost' }).advance(4_000).input(back);
+    for (const rig of [restart, new Rig().atReelBolt().held(), new Rig().connected().input(taken(true))]) {
+      expect(drains(rig.answered().advance(60_000))).toEqual([]);
+      expect(rig.state.dials).toBe(1);
+    }
+  });
+
+  it('does not reconnect for every swing of a disk at its limit', () => {
+    const rig = new Rig().atReelBolt().answered();
+    const swing = (low: number | null) => {
+      rig.input(lowSpace(low));
+      for (let second = 0; second < 3; second += 1) {
+        if (rig.advance(1_000).state.link.phase === 'closing') rig.closed(1000).welcome();
+      }
+    };
+    for (let count = 0; count < 100; count += 1) swing(count % 2 === 0 ? null : 1);
+    expect(rig.state.dials).toBe(3);
+    rig.input(lowSpace(null)).advance(4_000);
+    expect(rig.of('bye')).toHaveLength(3);
+  });
+
+  it('waits for its executors after the broker is back', () => {
+    const rig = new Rig().atReelBolt().input({ kind: 'brokerLost' }).advance(6_000);
+    rig.input({ kind: 'runtimesChanged', runtimes: [] }).input(back).advance(2_000);
+    expect(rig.of('bye')).toEqual([]);
+    expect(rig.input({ kind: 'runtimesChanged', runtimes: [media()] }).of('bye')).toHaveLength(1);
+  });
+
+  it.each(['device', 'pool'] as const)('is paused by its gateway until that resumes it (%s)', (kind) => {
+    const rig = new Rig({ kind }).atReelBolt().answered();
+    rig.gateway({ type: 'drain', payload: { reason: 'paused_by_user' } }).advance(60_000);
+    expect(rig.of('bye')).toEqual([]);
+    expect(drains(rig.closed().advance(1_000).welcome())).toEqual(['paused_by_user', 'paused_by_user']);
+    expect(statusOf(rig.state, rig.now)).toMatchObject({ state: 'paused', freeSlots: 0 });
+    rig
+      .gateway({ type: 'drain', payload: { reason: 'resumed_by_user' } })
+      .closed(1000)
+      .welcome();
+    expect(statusOf(rig.state, rig.now)).toMatchObject({ state: 'connected', freeSlots: 1 });
+  });
+});
+
+describe('a handover', () => {
+  const resumed = () =>
+    new Rig({ slots: 2 }).atReelBolt().answered().held().running('op-1').input(pause(true)).mark().input(pause(false));
+
+  it('serves the old connection until the new one is open, and keeps it until the welcome', () => {
+    const rig = resumed();
+    expect(rig.did('dial')).toEqual([{ kind: 'dial', generation: 2, keep: 1 }]);
+    expect(rig.settled('op-1').sent.at(-1)).toMatchObject({ generation: 1, message: { type: 'op.response' } });
+    rig.input({ kind: 'linkUpgraded', generation: 2, skewMs: 0 });
+    expect(rig.sent.at(-1)).toMatchObject({ generation: 2, message: { type: 'hello', payload: { running: HELD } } });
+    expect([...rig.did('destroyLink'), ...rig.did('closeLink')]).toEqual([]);
+    rig.input({ kind: 'linkClosed', generation: 1, code: 4409, reason: '' }).welcome(HELD);
+    expect(rig.did('destroyLink')).toMatchObject([{ generation: 1 }]);
+    expect(statusOf(rig.state, rig.now)).toMatchObject({ state: 'connected', freeSlots: 1, jobs: [{ ending: false }] });
+    expect(rig.state.supersededAt).toEqual([]);
+  });
+
+  it('that cannot dial leaves the job on the old connection, and is tried again with a back-off', () => {
+    const rig = resumed().input({ kind: 'linkFailed', generation: 2, message: '429', rateLimitedSec: 20 });
+    expect(rig.advance(19_000).did('dial')).toHaveLength(1);
+    expect(rig.advance(20_000).did('dial')).toHaveLength(3);
+    expect(rig.settled('op-1').sent.at(-1)).toMatchObject({ generation: 1, message: { type: 'op.response' } });
+  });
+
+  it('whose hello is refused keeps the old connection open for the next try', () => {
+    const rig = resumed().input({ kind: 'linkUpgraded', generation: 2, skewMs: 0 }).closed(1011).advance(5_000);
+    expect(rig.did('dial').at(-1)).toEqual({ kind: 'dial', generation: 3, keep: 1 });
+    expect(rig.did('destroyLink')).toEqual([]);
+  });
+});

@@ -1,0 +1,104 @@
+/**
+ * Keeps the gateway's picture of this host true. ReelBolt's engine chooses any connected desktop that lists the job type
+ * and has not sent `drain`, whatever its free slots, and fails the step if nobody takes it. So a host that cannot work
+ * sends `drain`. Only a new connection undoes that or changes the capabilities.
+ */
+import { sameCapabilities } from './capabilities.js';
+import { leave } from './connection.js';
+import { isOwnGateway } from './gateway-kind.js';
+import { beginHandover } from './handover.js';
+import { beat } from './leases.js';
+import type { BridgeState, Obstacle, OpenLink } from './state.js';
+import { freeSlots, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
+
+/** How long an obstacle must last before `drain`. A restart of the broker or a short exclusive job is over sooner. */
+const GRACE_MS: Readonly<Record<Obstacle, number>> = {
+  paused_by_user: 0,
+  update_required: 0,
+  disk_full: 0,
+  broker_unavailable: 5_000,
+  host_taken: 5_000,
+};
+/** An obstacle that returns this soon is a relapse. Each one in a row doubles how long the host must then be well. */
+const RELAPSE_MS = 60_000;
+const FIRST_CALM_MS = 2_000;
+const MAX_CALM_MS = 30_000;
+/** How long changed capabilities must last before a renewal. Losses wait longer: an executor may just restart. */
+const GAIN_MS = 1_000;
+const LOSS_MS = 5_000;
+/** Shortest time between two such renewals. */
+const RENEW_MS = 3_000;
+
+/** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. */
+export function announceDrain(turn: Turn): void {
+  const { state, now } = turn;
+  const { drain, availability } = state;
+  const obstacle = obstacleOf(state);
+  if ((obstacle === null) !== (availability.obstacle === null)) availability.since = now;
+  availability.obstacle = obstacle;
+  const link = openLink(state);
+  if (link === null || link.drainSent) return;
+  if (drain !== null) {
+    const deadlineSec = Math.max(0, Math.ceil((drain.deadline - now) / 1_000));
+    sendDrain(turn, link, { reason: drain.reason, deadlineSec });
+  } else if (obstacle !== null && now >= availability.since + GRACE_MS[obstacle]) {
+    const { last } = availability;
+    const isRelapse = obstacle !== 'paused_by_user' && last?.obstacle === obstacle && now < last.overAt + RELAPSE_MS;
+    const calmMs = isRelapse ? Math.min(MAX_CALM_MS, 2 * last.calmMs || FIRST_CALM_MS) : 0;
+    availability.last = { obstacle, calmMs, overAt: Number.NEGATIVE_INFINITY };
+    log(turn, 'info', 'drain.announced', { reason: obstacle });
+    sendDrain(turn, link, { reason: obstacle });
+  }
+}
+
+/** Busy slots are no obstacle. Nor is a missing executor: the next `hello` leaves out its job types. */
+function obstacleOf(state: BridgeState): Obstacle | null {
+  if (state.paused || state.isPausedByGateway) return 'paused_by_user';
+  if (openLink(state)?.updateRequired != null) return 'update_required';
+  if (state.lowSpace !== null || state.broker === 'full') return 'disk_full';
+  if (state.broker !== 'ready') return 'broker_unavailable';
+  // Our own engine client waits for a busy host, and gives up on a draining one.
+  return state.isHostTaken && !isOwnGateway(state) ? 'host_taken' : null;
+}
+
+function sendDrain(turn: Turn, link: OpenLink, payload: { reason: string; deadlineSec?: number }): void {
+  send(turn, { type: 'drain', id: nextId(turn), payload });
+  link.drainSent = true;
+  link.announced = null;
+}
+
+/** Replaces a connection whose `drain` or `hello` is no longer true. */
+export function renewWhenDue(turn: Turn, link: OpenLink): void {
+  const { state, now } = turn;
+  if (link.successor !== null || now < link.renewAfter) return;
+  const isRecovered = now >= recoveredAt(state, link);
+  if (!isRecovered && now < outdatedAt(state, link)) return;
+  if (!isRecovered) log(turn, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
+  const { obstacle, last } = state.availability;
+  if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
+  if (state.jobs.size + usedSlots(state) > 0) beginHandover(turn, link);
+  else leave(turn, isRecovered ? 'resumed' : 'capabilities_changed', 0);
+}
+
+function recoveredAt({ availability, capabilities }: BridgeState, link: OpenLink): number {
+  const { obstacle, since, last } = availability;
+  const isAble = obstacle === null && capabilities.jobTypes.length > 0;
+  return link.drainSent && isAble ? since + (last?.calmMs ?? 0) : Number.POSITIVE_INFINITY;
+}
+
+function outdatedAt({ broker, capabilities, capabilitiesSince, declared }: BridgeState, link: OpenLink): number {
+  if (broker !== 'ready' || sameCapabilities(declared, capabilities)) return Number.POSITIVE_INFINITY;
+  const isLoss = declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
+  return Math.max(capabilitiesSince + (isLoss ? LOSS_MS : GAIN_MS), link.openedAt + RENEW_MS);
+}
+
+/** Tells the gateway when it has a wrong number of free slots. */
+export function announceSlots(turn: Turn): void {
+  const link = openLink(turn.state);
+  const free = freeSlots(turn.state);
+  if (link === null || link.announced === free) return;
+  // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
+  if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(turn.state)) return beat(turn);
+  send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free } });
+  link.announced = free;
+}

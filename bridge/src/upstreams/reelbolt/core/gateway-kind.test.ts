@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest';
+import { statusOf } from './index.js';
+import { JOB, media, Rig, refOf, SESSION } from './rig.test-kit.js';
+
+const close = (rig: Rig): Rig => rig.running('c', 'close').mark().settled('c', '{}');
+const probed = { kind: 'brokerProbed', jobId: JOB, epoch: 1, alive: true } as const;
+
+/** Recorded from a gateway of release 0.2.0, with other ids and a shorter token. */
+const WELCOME_020 =
+  '{"v":1,"type":"welcome","id":"w","payload":{"runnerId":"d","kind":"Desktop","orgId":"o","protocolVersion":"1.0","heartbeatSec":15,"deadAfterSec":45,"maxInlineBytes":4194304,"gatewayInstance":"any-name","serverTime":"2026-12-25T21:20:00.000Z","resumed":[]}}';
+const assign020 = (payload = '') =>
+  `{"v":1,"type":"assign","id":"a","jobId":"${JOB}","payload":{"jobType":"video.compile","leaseEpoch":1,"jobToken":"t","attempt":1,"timeoutSec":3600,"limits":{"maxOutputBytes":4294967296,"idleTimeoutSec":1800},"requires":{},"spec":{},"orgId":"o"${payload}}}`;
+const at020 = () => new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).text(WELCOME_020);
+
+describe('after the answer to close [RB-JOB-08]', () => {
+  it('a gateway of 0.2.0 gets complete at once', () => {
+    expect(close(at020().text(assign020()).input(probed)).types).toEqual(['op.response', 'complete']);
+  });
+
+  it("ReelBolt's gets none until it has ended the job itself, and a heartbeat frees the slot", () => {
+    const rig = close(new Rig().atReelBolt().answered().held()).sessionGone();
+    expect(rig.types).toEqual(['op.response', 'heartbeat']);
+    expect(rig.of('heartbeat').at(-1)?.payload).toEqual({ freeSlots: 1, running: [] });
+    expect(rig.advance(5_500).of('complete')).toEqual([]);
+    expect(rig.advance(500).of('complete')).toHaveLength(1);
+    expect(rig.advance(15_000).state.jobs.size).toBe(0);
+  });
+
+  it('one habit of ours is not enough', () => {
+    const namesSession = at020().text(assign020().replace('"payload"', `"sessionId":"${SESSION}","payload"`));
+    const wholeSeconds = new Rig().atReelBolt().text(assign020());
+    for (const rig of [namesSession, wholeSeconds]) expect(close(rig.input(probed)).types).toEqual(['op.response']);
+  });
+
+  it('a lost answer is repeated without complete', () => {
+    const rig = close(new Rig().atReelBolt().held()).sessionGone().closed().advance(1_000);
+    rig
+      .welcome([{ jobId: JOB, leaseEpoch: 1 }])
+      .op('c', 'close')
+      .advance(5_000);
+    expect(rig.of('op.response')).toHaveLength(2);
+    expect(rig.of('complete')).toEqual([]);
+  });
+
+  it('a bridge that stops leaves without waiting for that', () => {
+    const rig = new Rig().atReelBolt().answered().held().input({ kind: 'stopRequested', reason: 'shutdown' });
+    expect(close(rig).sessionGone().types).toEqual(['op.response', 'heartbeat', 'bye']);
+  });
+});
+
+it('progress is a whole number, and 100 only at the end [RB-ENV-08]', () => {
+  const rig = new Rig().atReelBolt().held().running('op-1');
+  rig.input({ kind: 'opProgressed', ref: refOf('op-1'), progress: { stage: 's', percent: 99.7 } });
+  expect(rig.of('progress')).toMatchObject([{ payload: { percent: 99 } }]);
+});
+
+it.each([
+  ['n7.1', '7.1'],
+  ['N-47683-g0e8eb07', 'N-47683-g0e8eb07'],
+])('ffmpeg %s is announced as %s', (version, announced) => {
+  const rig = new Rig().brokerUp([media(version)]).welcome();
+  expect(rig.of('hello')[0]?.payload.capabilities.ffmpegVersion).toBe(announced);
+});
+
+it('status shows the names of a job as printable text, also after a restart, and wrong ones cost no job', () => {
+  const shown = (display: unknown) => {
+    const { state, now } = at020()
+      .text(assign020(`,"display":${JSON.stringify(display)}`))
+      .input(probed)
+      .reborn();
+    return statusOf(state, now).jobs.map((job) => job.display);
+  };
+  expect(shown({ projectName: 'Café\u001b[2J\n', workflowName: 'w'.repeat(9_000), workspaceName: 7 })).toEqual([
+    { projectName: 'Café\ufffd[2J\ufffd', workflowName: 'w'.repeat(200) },
+  ]);
+  expect(shown('text')).toEqual([undefined]);
+});
+
+it('status quotes a close reason as printable text, and guesses only without one', () => {
+  const reasonAfter = (code: number, reason: string) => {
+    const { state, now } = new Rig().connected().closed(code, reason);
+    return statusOf(state, now).reason;
+  };
+  expect(reasonAfter(4401, 'not\u202e enrolled')).toMatch(/FIXTURE: it says "not\ufffd enrolled"$/);
+  expect(reasonAfter(4401, 'unauthenticated')).toMatch(/revoked there/);
+  expect(reasonAfter(4400, 'no slots')).toContain('"no slots"');
+});

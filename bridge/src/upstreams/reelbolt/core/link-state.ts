@@ -1,0 +1,62 @@
+/** What the machine knows of its connection. Times are those of state.ts. */
+
+/** A heartbeat without an answer. */
+export type Ask = {
+  readonly at: number;
+  readonly seq: number;
+  readonly epochs: ReadonlyMap<string, number>;
+};
+
+/** A connection after `welcome`. */
+export class OpenLink {
+  readonly phase = 'open';
+  lastHeardAt: number;
+  nextBeatAt: number;
+  asks: readonly Ask[] = [];
+  /** Number of messages sent on this connection. */
+  seq = 0;
+  /** The free slots that the gateway knows of. Null before the first `ready`. */
+  announced: number | null = null;
+  hasAcceptedSinceBeat = false;
+  drainSent = false;
+  /** The gateway sent `drain`: no new work on this connection. */
+  gatewayDrains = false;
+  /** The gateway's deadline for its drain. Held jobs then move to another connection. Infinity: it named none. */
+  leaveBy = Number.POSITIVE_INFINITY;
+  /** A heartbeat was answered that left at least one period after the opening. The back-off then begins again. */
+  proven = false;
+  /** The socket is full. No progress is sent until it drains. */
+  pressed = false;
+  /** See gateway-kind.ts. */
+  hasMilliseconds = false;
+  /** Until then the gateway may still repeat the ops of resumed jobs. */
+  resendsUntil = 0;
+  /** The connection that is being dialled to replace this one. See handover.ts. */
+  successor: { readonly generation: number; readonly giveUpAt: number } | null = null;
+  failedHandovers = 0;
+  renewAfter = 0;
+
+  /**
+   * - `maxPayloadBytes`: `welcome.maxInlineBytes`, at most 4 MiB
+   * - `updateRequired`: `welcome.minAgentVersion` if this bridge is older, else null
+   */
+  constructor(
+    readonly openedAt: number,
+    readonly heartbeatMs: number,
+    readonly deadAfterMs: number,
+    readonly maxPayloadBytes: number,
+    readonly runnerId: string,
+    readonly updateRequired: string | null,
+  ) {
+    this.lastHeardAt = openedAt;
+    this.nextBeatAt = openedAt + heartbeatMs;
+  }
+}
+
+export type Link =
+  | { readonly phase: 'down'; readonly redialAt: number }
+  | { readonly phase: 'dialling' | 'greeting'; readonly giveUpAt: number }
+  | OpenLink
+  | { readonly phase: 'closing'; readonly giveUpAt: number; readonly redialAt: number }
+  /** No more dials: two computers share one identity. */
+  | { readonly phase: 'halted' };
