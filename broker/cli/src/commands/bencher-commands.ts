@@ -32,6 +32,8 @@ export function declareBencherCommands(maker: CommandMaker): void {
     )
     .option('--allow-network', 'run specs that ask for network')
     .option('--allow-container-sandbox', 'run Firecracker specs in a container')
+    .option('--allow-perf-events', 'let benchmarks call perf_event_open')
+    .option('--allow-io-uring', 'let benchmarks use io_uring')
     .option('--engine <socket>', 'the container engine (DOCKER_HOST)')
     .option('--cpus <list>', 'the CPUs for benchmarks, such as 2-5,7')
     .option('--image-cache-bytes <n>', 'size of the image cache', parseWhole)

@@ -34,6 +34,8 @@ export const BencherTable = z.strictObject({
   allow_registries: z.array(HttpUrl).default([]),
   allow_network: z.boolean().default(false),
   allow_container_sandbox: z.boolean().default(false),
+  allow_perf_events: z.boolean().optional(),
+  allow_io_uring: z.boolean().optional(),
   engine: z.string().min(1).optional(),
   cpus: z.string().min(1).optional(),
   image_cache_bytes: z.int().optional(),
@@ -65,7 +67,7 @@ export function bencherExecutor(table: BencherConfig): { name: string; args: str
     name: 'benchmark',
     args: [
       ...registries.flatMap((url) => ['--allow-registry', url]),
-      ...flagsOf(table, ['allow_network', 'allow_container_sandbox', 'ca_file']),
+      ...flagsOf(table, ['allow_network', 'allow_container_sandbox', 'allow_perf_events', 'allow_io_uring', 'ca_file']),
       ...flagsOf(table, ['engine', 'cpus', 'image_cache_bytes', 'max_processes']),
     ],
   };

@@ -35,8 +35,10 @@ export type BenchmarkArgs = {
   readonly files?: readonly string[] | undefined;
   /** Report the size of `files` without their text. */
   readonly sizesOnly?: boolean | undefined;
-  /** For all iterations together, without the pull. */
+  /** For each iteration, from the start of its program. */
   readonly timeoutSec: number;
+  /** All iterations together, with the setup of their containers, get `timeoutSec` plus this. Default 0. */
+  readonly graceSec?: number | undefined;
   readonly cpu: number;
   readonly memoryBytes: number;
   readonly diskBytes: number;

@@ -1,19 +1,18 @@
 /** Runs the iterations of a job. Once one has started, every end is a result, so that no output is lost. */
 
+import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
-import { labels } from '@reelhost/containers/labels';
 import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/benchmark';
 import type { TaskContext } from '@reelhost/sdk';
-import { CONTAINER_KIND, type ReadyHost } from './container-host.js';
-import { jsonBytes, runIteration } from './iteration.js';
+import type { ReadyHost } from './container-host.js';
+import { containerPlan } from './container-plan.js';
+import { IterationTimeout, jsonBytes, runIteration } from './iteration.js';
 import { admitJob, commandOf, type Job } from './job.js';
 import type { Options } from './options.js';
 
 /** Of the broker's limit on a result, for the failure. */
 const FAILURE_BYTES = 16 * 1024;
 const MAX_MESSAGE_LENGTH = 1_000;
-/** This long after its timeout, any executor may remove a container. */
-const SPARE_SEC = 600;
 
 export type JobContext = Pick<TaskContext, 'jobId' | 'signal' | 'progress' | 'terms'>;
 
@@ -32,17 +31,8 @@ export async function prepare(
 ): Promise<PreparedJob> {
   const job = admitJob(args, host, options);
   const { Id, Config } = await host.images.get(job.image, context);
-  const container: ContainerPlan = {
-    image: Id,
-    argv: commandOf(job, Config),
-    labels: { ...labels(CONTAINER_KIND, job.timeoutSec + SPARE_SEC), 'reelhost.job': context.jobId },
-    memoryBytes: job.memoryBytes,
-    processes: options['max-processes'],
-    cores: job.cpu,
-    ...(job.network && { network: 'bridge' }),
-    // One byte more, so that a file which was cut off is over the disk limit.
-    dedicated: { cpus: host.cpus.slice(0, job.cpu), env: job.env, maxFileBytes: job.diskBytes + 1 },
-  };
+  const run = { image: Id, argv: commandOf(job, Config), jobId: context.jobId, lifeSec: job.timeoutSec + job.graceSec };
+  const container = containerPlan({ ...job, ...run }, host, options);
   return { job, container, workingDir: Config.WorkingDir ?? '/' };
 }
 
@@ -57,8 +47,9 @@ export async function runBenchmark(
     const message = reason.slice(0, MAX_MESSAGE_LENGTH);
     return { iterations, failure: { code, message }, exitCode: iterations.at(-1)?.exitCode || 1, stderrTail: message };
   };
-  const late = `the benchmark did not finish within its timeout of ${job.timeoutSec} s`;
-  const deadline = performance.now() + job.timeoutSec * 1_000;
+  const grace = job.graceSec === 0 ? '' : ` plus ${job.graceSec} s for all iterations`;
+  const late = `the benchmark did not finish within its timeout of ${job.timeoutSec} s${grace}`;
+  const deadline = performance.now() + (job.timeoutSec + job.graceSec) * 1_000;
   let freeBytes = context.terms.maxResultBytes - FAILURE_BYTES;
   await host.guard.start();
   for (let done = 0; done < job.iterations; done += 1) {
@@ -74,6 +65,10 @@ export async function runBenchmark(
     );
     iterations.push(output);
     freeBytes -= jsonBytes(output) + 1;
+    if (error instanceof IterationTimeout) return failed(error.code, `${detail} ${error.message}`);
+    // A crash during a load can leave an image that is not unpacked, and would fail every later job too.
+    if (error?.cause !== undefined && statusOf(error.cause) !== undefined && error.code === 'container_unavailable')
+      await host.images.evict(prepared.container.image);
     if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);
     if (output.exitCode === 0 || job.allowFailure) continue;
     return ranOutOfMemory

@@ -1,4 +1,8 @@
-/** Finds an engine that can run benchmarks, and makes sure that no container of a dead executor is left in it. */
+/**
+ * Finds an engine that can run benchmarks. Order: the engine's own report → containers of dead executors are removed →
+ * a trial container → the offer. A job that the engine fails repeats all of it.
+ */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { enforcementProblem } from '@reelhost/containers/enforcement';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
@@ -7,13 +11,16 @@ import { Removals } from '@reelhost/containers/removals';
 import type { Logger } from '@reelhost/daemon';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
 import { builtFile } from '@reelhost/session-ops/built-file';
+import { CONTAINER_KIND } from './container-plan.js';
 import { preferredCpus } from './cpus.js';
 import { ImageCache } from './image/cache.js';
 import { Registries } from './image/registry.js';
 import type { Options } from './options.js';
+import { type Finding, type Passed, runTrial } from './trial.js';
 
-export const CONTAINER_KIND = 'benchmark';
 const LOOK_MS = 5_000;
+/** The wait after a failed trial doubles up to this. */
+const TRIAL_AGAIN_MS = 60_000;
 
 export interface ContainerHost extends FoundEngine {
   /** In the order of use. */
@@ -28,7 +35,7 @@ interface EngineServices {
   readonly guard: ProgramGuard;
 }
 
-export type ReadyHost = ContainerHost & EngineServices;
+export type ReadyHost = ContainerHost & EngineServices & Passed;
 
 /** Changes nothing. @returns the host, or why there is none */
 export async function findHost(
@@ -45,55 +52,99 @@ export async function findHost(
   return enforcementProblem(found, 'CPUSet') ?? { ...found, cpus };
 }
 
-/** Reports the host, or why there is none, at first and at each change. Resolves after `signal`. */
-export async function watchHost(
-  options: Options,
-  log: Logger,
-  onChange: (host: ReadyHost | string) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  const registries = new Registries(options['allow-registry'], options['ca-file']);
-  const bySocket = new Map<string, EngineServices>();
-  const closed = new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
-  let reported: ReadyHost | string | undefined;
+/** Reports the host, or why there is none, at first and at each change. */
+export class HostWatch {
+  readonly #registries: Registries;
+  readonly #bySocket = new Map<string, EngineServices>();
+  readonly #closed: Promise<unknown>;
+  #reported: ReadyHost | Finding | undefined;
+  #looking: Promise<void> = Promise.resolve();
+  #failedTrials = 0;
 
-  const look = async (): Promise<ReadyHost | string> => {
-    if (typeof reported === 'object') {
-      const { engine } = reported;
-      await engine.once(() => engine.docker.ping(), { signal });
-      return reported;
+  constructor(
+    private readonly options: Options,
+    private readonly log: Logger,
+    private readonly onChange: (host: ReadyHost | Finding) => void,
+    private readonly signal: AbortSignal,
+  ) {
+    this.#registries = new Registries(options['allow-registry'], options['ca-file']);
+    this.#closed = once(signal, 'abort');
+  }
+
+  /** Resolves after `signal`. */
+  async run(): Promise<void> {
+    const { signal } = this;
+    while (!signal.aborted) {
+      await this.#lookInTurn(false);
+      const waitMs = Math.min(LOOK_MS * 2 ** Math.max(0, this.#failedTrials - 1), TRIAL_AGAIN_MS);
+      await sleep(waitMs, undefined, { signal }).catch(() => undefined);
     }
+    await this.#looking;
+    this.#registries.close();
+    await Promise.all([...this.#bySocket.values()].flatMap(({ removals, guard }) => [removals.close(), guard.stop()]));
+  }
+
+  /** Repeats the trial. Resolves when a change has been reported. */
+  recheck(): Promise<void> {
+    return this.#lookInTurn(true);
+  }
+
+  #lookInTurn(isDoubted: boolean): Promise<void> {
+    this.#looking = this.#looking.then(async () => {
+      const before = this.#reported;
+      const now = await this.#look(isDoubted).catch((error: Error) => ({
+        message: `the container engine failed: ${error.message}`,
+        fix: null,
+      }));
+      this.#reported = now;
+      const isSame = now === before || (before && 'fix' in before && 'fix' in now && before.message === now.message);
+      if (!isSame && !this.signal.aborted) this.onChange(now);
+    });
+    return this.#looking;
+  }
+
+  async #look(isDoubted: boolean): Promise<ReadyHost | Finding> {
+    const { options, log, signal } = this;
+    const known = this.#reported;
+    if (known !== undefined && 'engine' in known && !isDoubted) {
+      await known.engine.once(() => known.engine.docker.ping(), { signal });
+      return known;
+    }
+    const failedBefore = this.#failedTrials;
+    this.#failedTrials = 0;
     const found = await findHost(options, signal);
-    if (typeof found === 'string') return found;
+    if (typeof found === 'string') return { message: found, fix: null };
+    const host = { ...found, ...this.#servicesOf(found) };
+    await host.guard.start();
+    await Promise.race([removeLeftovers(host, log, signal), this.#closed]);
+    await host.images.trim(signal);
+    const trial = await runTrial(host, options, signal);
+    if ('extras' in trial) return { ...host, ...trial };
+    this.#failedTrials = failedBefore + 1;
+    return trial;
+  }
+
+  #servicesOf(found: FoundEngine): EngineServices {
     const { socketPath } = found.engine;
-    const services = bySocket.get(socketPath) ?? {
-      removals: new Removals(found.engine, log),
-      images: new ImageCache(found, registries, options, log),
+    const services = this.#bySocket.get(socketPath) ?? {
+      removals: new Removals(found.engine, this.log),
+      images: new ImageCache(found, this.#registries, this.options, this.log),
       guard: createProgramGuard(
         builtFile('./guard-main.js', import.meta.url).href,
         socketPath,
         `${LABEL.generation}=${generation()}`,
       ),
     };
-    bySocket.set(socketPath, services);
-    const host = { ...found, ...services };
-    await host.guard.start();
-    await Promise.race([removeLeftovers(host, log, signal), closed]);
-    await host.images.trim(signal);
-    return host;
-  };
-
-  while (!signal.aborted) {
-    const now = await look().catch((error: Error) => `the container engine failed: ${error.message}`);
-    if (now !== reported && !signal.aborted) onChange(now);
-    reported = now;
-    await sleep(LOOK_MS, undefined, { signal }).catch(() => undefined);
+    this.#bySocket.set(socketPath, services);
+    return services;
   }
-  registries.close();
-  await Promise.all([...bySocket.values()].flatMap(({ removals, guard }) => [removals.close(), guard.stop()]));
 }
 
-async function removeLeftovers({ engine, removals }: ReadyHost, log: Logger, signal: AbortSignal): Promise<void> {
+async function removeLeftovers(
+  { engine, removals }: FoundEngine & EngineServices,
+  log: Logger,
+  signal: AbortSignal,
+): Promise<void> {
   const filters = { label: [`${LABEL.kind}=${CONTAINER_KIND}`] };
   const found = await engine.once((abortSignal) => engine.docker.listContainers({ all: true, filters, abortSignal }), {
     signal,

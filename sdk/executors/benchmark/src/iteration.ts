@@ -26,6 +26,7 @@ export interface IterationPlan {
   readonly job: Job;
   readonly container: ContainerPlan;
   readonly workingDir: string;
+  /** What is left of the time for all iterations. The job's own timeout counts from the start of this container. */
   readonly timeoutSec: number;
   /** Its share of the result, as JSON. */
   readonly maxBytes: number;
@@ -37,6 +38,8 @@ export interface IterationEnd {
   /** Why the job cannot go on, whatever the exit code. */
   readonly error: TaskError | undefined;
 }
+
+export class IterationTimeout extends TaskError {}
 
 export async function runIteration(host: ReadyHost, plan: IterationPlan, signal: AbortSignal): Promise<IterationEnd> {
   const { job, container, timeoutSec, maxBytes } = plan;
@@ -53,12 +56,20 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
   let end: ContainerEnd | undefined;
   let files: BenchmarkIteration['files'] = [];
   let error: TaskError | undefined;
+  const onStarted = (): void => {
+    const late = new IterationTimeout('timeout', `did not finish within the timeout of ${job.timeoutSec} s`);
+    sleep(job.timeoutSec * 1_000, undefined, { signal: running }).then(
+      () => over.abort(late),
+      () => undefined,
+    );
+  };
   try {
     watchDisk(checkDisk, running).catch((reason: unknown) => over.abort(reason));
     end = await runAndKeep(host, name, container, {
       argv: container.argv,
       timeoutSec,
       signal: running,
+      onStarted,
       onStdout: (chunk) => stdout.feed(chunk),
       onStderr: (chunk) => stderr.feed(chunk),
     }).finally(() => over.abort());

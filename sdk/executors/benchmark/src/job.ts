@@ -47,6 +47,7 @@ const job = z.object({
     .number()
     .positive()
     .transform((value) => Math.min(value, MAX_TIMEOUT_SEC)),
+  graceSec: z.number().min(0).max(MAX_TIMEOUT_SEC).default(0),
   cpu: z.int().positive(),
   memoryBytes: size.pipe(z.number().min(MIN_MEMORY_BYTES)),
   diskBytes: size,

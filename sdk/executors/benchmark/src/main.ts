@@ -1,7 +1,7 @@
 /** The benchmark executor. `@reelhost/daemon/benchmark` describes its tasks. */
 import { createLog, exitOnCrash } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
+import type { CheckResult } from '@reelhost/daemon/host-check';
 import { describeOptions, UsageError } from '@reelhost/session-ops/options';
 import { OPTIONS, readCommandLine, SWITCHES } from './options.js';
 
@@ -39,18 +39,9 @@ export async function run(argv: string[]): Promise<number> {
   }
 }
 
-/** For `reelhost doctor`, with the variables and arguments that the executor would get. It starts no container. */
+/** For `reelhost doctor`, with the variables and arguments that the executor would get. It runs a trial container. */
 export async function checkHost(variables: NodeJS.ProcessEnv, args: readonly string[] = []): Promise<CheckResult[]> {
   const options = readCommandLine(args, variables);
   if (typeof options === 'string') return [];
-  const { findHost } = await import('./container-host.js');
-  const host = await findHost(options, new AbortController().signal, variables);
-  if (typeof host === 'string') return [fail('benchmarks', `no benchmarks: ${host}`, null)];
-  const memory = `${(host.memoryBytes / 1024 ** 3).toFixed(1)} GiB`;
-  return [
-    pass(
-      'benchmarks',
-      `${host.container} ${host.version} (${host.containerMode}), ${host.cpus.length} CPUs, ${memory}`,
-    ),
-  ];
+  return (await import('./host-checks.js')).hostChecks(options, variables);
 }

@@ -13,6 +13,8 @@ import { parseCpuList } from './cpus.js';
 export const SWITCHES = {
   '--allow-network': "give a job that asks for it the engine's default network, which reaches your LAN",
   '--allow-container-sandbox': 'run a job that asks for Firecracker in a container, which shares the kernel',
+  '--allow-perf-events': 'allow perf_event_open, within the limits of kernel.perf_event_paranoid',
+  '--allow-io-uring': 'allow io_uring, which exposes much more of the kernel',
 } as const;
 
 export const OPTIONS = {
@@ -64,6 +66,8 @@ export const OPTIONS = {
 export type Options = OptionValues<typeof OPTIONS> & {
   readonly allowsNetwork: boolean;
   readonly allowsContainerSandbox: boolean;
+  readonly allowsPerfEvents: boolean;
+  readonly allowsIoUring: boolean;
 };
 
 /** @throws UsageError */
@@ -76,6 +80,8 @@ export function readCommandLine(argv: readonly string[], variables?: NodeJS.Proc
     ...options,
     allowsNetwork: has('--allow-network'),
     allowsContainerSandbox: has('--allow-container-sandbox'),
+    allowsPerfEvents: has('--allow-perf-events'),
+    allowsIoUring: has('--allow-io-uring'),
   };
 }
 

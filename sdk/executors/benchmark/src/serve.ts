@@ -4,6 +4,7 @@
  * The SDK must never give up on a benchmark: the broker would free the host beside a live container, or hand the job
  * out again. So its grace periods are endless, and a shutdown stops the benchmark here and reports it as failed.
  */
+import { once } from 'node:events';
 import { refused } from '@reelhost/containers/engine';
 import type { Logger } from '@reelhost/daemon';
 import { BENCHMARK_TASK, type BenchmarkResult, PREPARE_TASK } from '@reelhost/daemon/benchmark';
@@ -13,8 +14,10 @@ import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { createExecutor, type JsonObject, type TaskContext, TaskError, type TaskHandler } from '@reelhost/sdk';
 import { prepare, runBenchmark } from './benchmark.js';
-import { type ReadyHost, watchHost } from './container-host.js';
+import { HostWatch, type ReadyHost } from './container-host.js';
+import { LoadFailed } from './image/load.js';
 import type { Options } from './options.js';
+import type { Finding } from './trial.js';
 
 /** How long a benchmark may go on after SIGTERM. `reelhost up` passes its `stop_sec`. */
 const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
@@ -44,24 +47,27 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     }
   };
 
-  const offer = (host: ReadyHost | string): void => {
-    if (typeof host === 'string') {
-      log.warn({ event: 'container.none', reason: host }, `no benchmarks: ${host}`);
-      const fault: ExecutorFault = { code: 'container_unavailable', message: host, fix: null };
+  const offer = (host: ReadyHost | Finding): void => {
+    if ('fix' in host) {
+      log.warn({ event: 'container.none', reason: sentenceOf(host) }, `no benchmarks: ${sentenceOf(host)}`);
+      const fault: ExecutorFault = { code: 'container_unavailable', ...host };
       executor.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
       for (const task of [BENCHMARK_TASK, PREPARE_TASK]) executor.removeTask(task);
     } else {
       const facts = { container: host.container, containerMode: host.containerMode, cpus: host.cpus.length };
       log.info({ event: 'benchmark.available', ...facts }, `benchmarks run in ${host.container}`);
+      for (const warning of host.warnings) log.warn({ event: 'benchmark.limited' }, sentenceOf(warning));
       executor.removeTask(EXECUTOR_FAULT_TASK);
       executor.setTask(PREPARE_TASK, {
         idempotent: true,
-        handler: logged(log, (args, context) => prepare(args, host, options, context).then(() => ({ iterations: [] }))),
+        handler: handlerOf(log, watch, (args, context) =>
+          prepare(args, host, options, context).then(() => ({ iterations: [] })),
+        ),
       });
       executor.setTask(BENCHMARK_TASK, {
         // After a crash the broker holds the host until this registration, which follows the removal of leftovers.
         attributes: { ...facts, outlivesExecutor: true },
-        handler: logged(log, (args, context) => measure(host, args, context)),
+        handler: handlerOf(log, watch, (args, context) => measure(host, args, context)),
       });
     }
     if (executor.state === 'idle')
@@ -81,7 +87,8 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     void executor.stop({ graceMs: running === undefined ? 0 : ENDLESS_MS });
   });
   const closed = new AbortController();
-  const watching = watchHost(options, log, offer, closed.signal);
+  const watch = new HostWatch(options, log, offer, closed.signal);
+  const watching = watch.run();
   try {
     await Promise.race([executor.finished, watching]);
   } finally {
@@ -91,20 +98,36 @@ export async function serve(options: Options, log: Logger): Promise<void> {
   }
 }
 
-function logged(log: Logger, work: (args: JsonObject, context: TaskContext) => Promise<BenchmarkResult>): TaskHandler {
+function sentenceOf({ message, fix }: Finding): string {
+  return fix === null ? message : `${message}; ${fix}`;
+}
+
+/** If the engine may be at fault, the trial comes before the result. Then a broken host gets no second job. */
+function handlerOf(
+  log: Logger,
+  watch: HostWatch,
+  work: (args: JsonObject, context: TaskContext) => Promise<BenchmarkResult>,
+): TaskHandler {
   return async (args, context) => {
     const settled = (failure: BenchmarkResult['failure']): void => {
       const fields = { event: 'benchmark.settled', jobId: context.jobId, task: context.task };
       if (failure === undefined) log.debug(fields);
       else log.warn({ ...fields, code: failure.code }, failure.message);
     };
+    const recheck = async (): Promise<void> => {
+      if (!context.signal.aborted) await Promise.race([watch.recheck(), once(context.signal, 'abort')]);
+    };
     try {
       const result = await work(args, context);
       settled(result.failure);
+      // Docker reports some failures of its runtime as a program that did not start.
+      const neverRan = result.iterations.some(({ exitCode, durationMs }) => exitCode !== 0 && durationMs === 0);
+      if (neverRan || result.failure?.code === 'container_unavailable') await recheck();
       return result as unknown as JsonObject;
     } catch (thrown) {
       const error = refused(thrown);
       settled(error as TaskError);
+      if (error instanceof LoadFailed || (error as TaskError).code === 'container_unavailable') await recheck();
       throw error;
     }
   };

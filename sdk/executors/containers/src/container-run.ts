@@ -33,6 +33,8 @@ export interface Command {
   readonly argv: readonly string[];
   readonly timeoutSec: number;
   readonly signal: AbortSignal;
+  /** The engine has set up the container and started the program. */
+  onStarted?(): void;
   onStdout(chunk: Buffer): void;
   onStderr(chunk: Buffer): void;
 }
@@ -109,6 +111,7 @@ export async function runAndKeep(
       const durationMs = Math.round(performance.now() - startedAt);
       return { exitCode: notStarted, ranOutOfMemory: false, durationMs, runningMs: 0, isOutputComplete: true };
     }
+    command.onStarted?.();
     if (wasAway && output.hasEnded) output.isComplete = false;
     const { ExitCode, OOMKilled, StartedAt, FinishedAt } = await endOf(engine, container, output, signal);
     await output.end();

@@ -1,6 +1,9 @@
 /**
  * What every container of ours may do, which is next to nothing. The probe checks that the engine obeys (probe.ts).
  */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import { type Engine, refused, statusOf } from './engine/engine.js';
 
@@ -53,6 +56,10 @@ export interface DedicatedPlan {
   /** Added to the image's variables. */
   readonly env: Readonly<Record<string, string>>;
   readonly maxFileBytes: number;
+  /** Under the engine's init, which reaps orphans. As process 1, a program also ignores signals without a handler. */
+  readonly init?: boolean;
+  /** Replaces the engine's profile. Docker takes the JSON itself, and Podman only a file with it. */
+  readonly seccomp?: { readonly profile: string; readonly asFile: boolean };
 }
 
 /**
@@ -65,16 +72,22 @@ export async function makeContainer(
   plan: ContainerPlan,
   signal: AbortSignal,
 ): Promise<void> {
+  const { profile, asFile } = plan.dedicated?.seccomp ?? {};
+  const folder = asFile ? await mkdtemp(join(tmpdir(), 'reelhost-seccomp-')) : undefined;
+  const file = folder && join(folder, 'profile.json');
   // Without this division dockerode puts everything into the URL too.
-  const request = { _query: { name }, _body: hardened(plan) };
+  const request = { _query: { name }, _body: hardened(plan, file ?? profile) };
   try {
+    if (file && profile) await writeFile(file, profile);
     await engine.call((abortSignal) => engine.docker.createContainer({ ...request, abortSignal }), { signal });
   } catch (error) {
     if (statusOf(error) !== 409) throw refused(error);
+  } finally {
+    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }
 }
 
-function hardened(plan: ContainerPlan): ContainerCreateOptions {
+function hardened(plan: ContainerPlan, seccomp: string | undefined): ContainerCreateOptions {
   const [program = '', ...rest] = plan.argv;
   const { HostConfig, ...config } = plan.dedicated === undefined ? inBackground(plan) : dedicated(plan.dedicated);
   return {
@@ -93,7 +106,7 @@ function hardened(plan: ContainerPlan): ContainerCreateOptions {
       NetworkMode: plan.network ?? 'none',
       CapDrop: ['ALL'],
       ...(plan.dedicated !== undefined && plan.volume === undefined && { CapAdd: FILE_CAPABILITIES }),
-      SecurityOpt: ['no-new-privileges'],
+      SecurityOpt: ['no-new-privileges', ...(seccomp === undefined ? [] : [`seccomp=${seccomp}`])],
       IpcMode: 'private',
       Memory: plan.memoryBytes,
       // The same number: no swap.
@@ -136,13 +149,14 @@ function inBackground(plan: ContainerPlan): ContainerCreateOptions {
   };
 }
 
-function dedicated({ cpus, env, maxFileBytes }: DedicatedPlan): ContainerCreateOptions {
+function dedicated({ cpus, env, maxFileBytes, init }: DedicatedPlan): ContainerCreateOptions {
   return {
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     HostConfig: {
       // Without a network Docker omits this entry, and programs that look up their own name fail.
       ExtraHosts: [`${HOSTNAME}:127.0.0.1`],
       CpusetCpus: cpus.join(),
+      ...(init === true && { Init: true }),
       Ulimits: [{ Name: 'fsize', Soft: maxFileBytes, Hard: maxFileBytes }],
     },
   };

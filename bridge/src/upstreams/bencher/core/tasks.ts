@@ -8,6 +8,8 @@ import type { Job } from './state.js';
 const MAX_TIMEOUT_MS = 86_400_000;
 /** The executor enforces the job's timeout, which keeps the output. The broker's is a backstop. */
 const BACKSTOP_MS = 120_000;
+/** The server cancels a job 60 s after its timeout, by default, and drops its output. The rest is for the stop and the result. */
+const GRACE_SEC = 45;
 
 /** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. */
 export function taskIdOf({ uuid, stage }: Pick<Job, 'uuid' | 'stage'>): string {
@@ -45,6 +47,7 @@ export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
     files: config.file_paths,
     sizesOnly: config.file_size === true || config.build_time === true,
     timeoutSec: Math.min(config.timeout, (MAX_TIMEOUT_MS - BACKSTOP_MS) / 1_000),
+    graceSec: GRACE_SEC,
     cpu: spec.cpu,
     memoryBytes: spec.memory,
     diskBytes: spec.disk,

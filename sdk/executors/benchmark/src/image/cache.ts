@@ -10,11 +10,11 @@ import type { Logger } from '@reelhost/daemon';
 import type { BenchmarkImage } from '@reelhost/daemon/benchmark';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { Options } from '../options.js';
-import { loadImage } from './load.js';
+import { loadImage, removeImage } from './load.js';
 import { type RunConfig, resolveImage } from './manifest.js';
 import type { Registries } from './registry.js';
 
-const CACHE_LABEL = 'reelhost.cache';
+export const CACHE_LABEL = 'reelhost.cache';
 const MAX_IMAGES = 100;
 const RETRY_DELAYS_MS = [500, 2_000];
 
@@ -50,15 +50,22 @@ export class ImageCache {
       if (image === undefined) throw new TaskError('pull_failed', 'the container engine did not keep the image');
       this.log.info({ event: 'image.pulled', image: reference, bytes: image.Size });
       this.#usedAt.set(image.Id, Date.now());
-      await this.trim(context.signal);
+      // With the containerd store only the list counts the unpacked layers, and `trim` has gone by it.
+      this.#checkSize((await this.trim(context.signal)).get(image.Id) ?? 0);
     }
     this.#checkSize(image.Size);
     this.#usedAt.set(image.Id, Date.now());
     return image;
   }
 
-  /** A layer that images share counts for each of them. */
-  async trim(signal: AbortSignal): Promise<void> {
+  /** For an image that the engine refuses to run. The next job pulls it anew. */
+  async evict(id: string): Promise<void> {
+    this.#usedAt.delete(id);
+    await removeImage(this.host.engine, id);
+  }
+
+  /** A layer that images share counts for each of them. @returns the size of each image, also of removed ones, by id */
+  async trim(signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
     const { engine } = this.host;
     const filters = { label: [`${CACHE_LABEL}=${this.options['image-cache']}`] };
     const images = await engine.call((abortSignal) => engine.docker.listImages({ filters, abortSignal }), { signal });
@@ -74,6 +81,7 @@ export class ImageCache {
         .once((abortSignal) => engine.docker.getImage(Id).remove({ abortSignal }), { signal })
         .catch((error: Error) => this.log.warn({ event: 'image.not_removed', id: Id, reason: error.message }));
     }
+    return new Map(images.map(({ Id, Size }) => [Id, Size]));
   }
 
   async #pull(source: BenchmarkImage, name: string, reference: string, context: PullContext): Promise<void> {
@@ -94,6 +102,8 @@ export class ImageCache {
         return await loadImage(this.host.engine, { image, repository, name, labels, onBytes }, signal);
       } catch (error) {
         failed.abort();
+        // The containerd store keeps the tag of an image that it could not unpack.
+        await removeImage(this.host.engine, name);
         context.signal.throwIfAborted();
         if (delayMs === undefined || !(error as TaskError).retryable) throw error;
         await sleep(delayMs, undefined, { signal: context.signal });

@@ -11,6 +11,12 @@ import tar from 'tar-stream';
 import type { ResolvedImage } from './manifest.js';
 import type { Repository } from './registry.js';
 
+type Progress = {
+  readonly error?: string;
+  readonly errorDetail?: { readonly message?: string };
+  readonly stream?: string;
+};
+
 export interface Load {
   readonly image: ResolvedImage;
   readonly repository: Repository;
@@ -18,6 +24,9 @@ export interface Load {
   readonly labels: Readonly<Record<string, string>>;
   onBytes(count: number): void;
 }
+
+/** The image arrived whole, and the engine failed. */
+export class LoadFailed extends TaskError {}
 
 /** @throws TaskError `pull_failed`, `not_allowed`. The caller must then abort `signal`, to close the connections. */
 export async function loadImage(engine: Engine, load: Load, signal: AbortSignal): Promise<void> {
@@ -29,10 +38,15 @@ export async function loadImage(engine: Engine, load: Load, signal: AbortSignal)
     });
   } catch (cause) {
     if (cause instanceof TaskError) throw cause;
-    throw new TaskError('pull_failed', `the container engine could not load the image: ${(cause as Error).message}`, {
+    throw new LoadFailed('pull_failed', `the container engine could not load the image: ${(cause as Error).message}`, {
       cause,
     });
   }
+}
+
+/** Best effort, and also after an abort. */
+export async function removeImage(engine: Engine, name: string): Promise<void> {
+  await engine.once((abortSignal) => engine.docker.getImage(name).remove({ abortSignal })).catch(() => undefined);
 }
 
 async function pack(archive: tar.Pack, { image, repository, name, labels, onBytes }: Load): Promise<void> {
@@ -65,7 +79,9 @@ async function send(engine: Engine, body: Readable, abortSignal: AbortSignal): P
   const answer = await text(await engine.docker.loadImage(body, { quiet: true, abortSignal }));
   // A failure comes inside a 200.
   for (const line of answer.split('\n').filter((each) => each.startsWith('{'))) {
-    const { error, errorDetail } = JSON.parse(line) as { error?: string; errorDetail?: { message?: string } };
+    const { error, errorDetail, stream } = JSON.parse(line) as Progress;
     if (error ?? errorDetail) throw new Error(errorDetail?.message ?? error);
+    // Newer versions of Docker's containerd store report this failure only as progress text.
+    if (stream?.startsWith('Error unpacking image')) throw new Error(stream.trim());
   }
 }

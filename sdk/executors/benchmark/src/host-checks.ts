@@ -1,0 +1,23 @@
+import { Removals } from '@reelhost/containers/removals';
+import { createLog } from '@reelhost/daemon';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
+import { findHost } from './container-host.js';
+import type { Options } from './options.js';
+import { runTrial } from './trial.js';
+
+const CODE = 'benchmarks';
+
+/** What the executor checks before it offers its tasks, as lines of `reelhost doctor`. */
+export async function hostChecks(options: Options, variables: NodeJS.ProcessEnv): Promise<CheckResult[]> {
+  const { signal } = new AbortController();
+  const host = await findHost(options, signal, variables);
+  if (typeof host === 'string') return [fail(CODE, `no benchmarks: ${host}`, null)];
+  const removals = new Removals(host.engine, createLog('doctor', 'fatal'));
+  const trial = await runTrial({ ...host, removals }, options, signal).finally(() => removals.close());
+  if (!('extras' in trial)) return [fail(CODE, `no benchmarks: ${trial.message}`, trial.fix)];
+  const memory = `${(host.memoryBytes / 1024 ** 3).toFixed(1)} GiB`;
+  return [
+    pass(CODE, `${host.container} ${host.version} (${host.containerMode}), ${host.cpus.length} CPUs, ${memory}`),
+    ...trial.warnings.map(({ message, fix }) => warn(CODE, message, fix)),
+  ];
+}

@@ -1,0 +1,94 @@
+/**
+ * The seccomp profile of a benchmark: the engine's own, and on top of it only `personality(ADDR_NO_RANDOMIZE)` and the
+ * owner's opt-ins. Iai and Gungraun switch ASLR off, which the default profiles of Docker and Podman refuse.
+ */
+import { readFile } from 'node:fs/promises';
+import type { FoundEngine } from '@reelhost/containers/find';
+import type { Options } from './options.js';
+
+interface Rule {
+  readonly names?: readonly string[];
+  readonly action: string;
+  readonly args?: readonly object[];
+}
+
+interface Profile {
+  readonly syscalls?: readonly Rule[] | null;
+}
+
+const ADDR_NO_RANDOMIZE = 0x0040000;
+const ALLOW = 'SCMP_ACT_ALLOW';
+const DOCKER_DEFAULT = new URL('../seccomp/default.json', import.meta.url);
+/** Calls that our copy allows, by the first major version of Docker whose releases all do. */
+const ALLOWED_SINCE = {
+  25: 'cachestat fchmodat2 futex_requeue futex_wait futex_wake map_shadow_stack',
+  29: 'getxattrat listmount listxattrat mseal removexattrat riscv_hwprobe setxattrat statmount uretprobe',
+};
+
+export function optedInCalls(options: Pick<Options, 'allowsPerfEvents' | 'allowsIoUring'>): string[] {
+  return [
+    ...(options.allowsPerfEvents ? ['perf_event_open'] : []),
+    ...(options.allowsIoUring ? ['io_uring_setup', 'io_uring_enter', 'io_uring_register'] : []),
+  ];
+}
+
+/** @returns the profile as JSON. @throws if the engine's own profile cannot be read from this host */
+export async function benchmarkProfile(
+  found: FoundEngine,
+  calls: readonly string[],
+  signal: AbortSignal,
+): Promise<string> {
+  // Podman's profile has rules that refuse calls by name, and they would win.
+  const base = without(await engineProfile(found, signal), calls);
+  const added: Rule[] = [
+    { names: ['personality'], action: ALLOW, args: [{ index: 0, value: ADDR_NO_RANDOMIZE, op: 'SCMP_CMP_EQ' }] },
+    ...calls.map((name) => ({ names: [name], action: ALLOW })),
+  ];
+  return JSON.stringify({ ...base, syscalls: [...(base.syscalls ?? []), ...added] });
+}
+
+async function engineProfile(found: FoundEngine, signal: AbortSignal): Promise<Profile> {
+  const path = found.container === 'podman' ? await podmanProfilePath(found, signal) : dockerProfilePath(found);
+  if (path === undefined) {
+    const later = Object.entries(ALLOWED_SINCE).filter(([major]) => Number.parseInt(found.version, 10) < Number(major));
+    return without(
+      await read(DOCKER_DEFAULT),
+      later.flatMap(([, names]) => names.split(' ')),
+    );
+  }
+  if (!path.startsWith('/') || found.containerMode === 'vm') throw new Error('it is not a file on this host');
+  return read(path);
+}
+
+/** Undefined for the built-in profile. */
+function dockerProfilePath({ support }: FoundEngine): string | undefined {
+  const option = support.SecurityOptions?.find((each) => each.startsWith('name=seccomp'));
+  const path = /,profile=(.*)/.exec(option ?? '')?.[1];
+  return path === 'builtin' || path === 'default' ? undefined : path;
+}
+
+/** Only Podman's own API names it. Empty for the built-in profile. */
+async function podmanProfilePath({ engine }: FoundEngine, signal: AbortSignal): Promise<string> {
+  const call = { path: '/v4.0.0/libpod/info', method: 'GET', statusCodes: { 200: true } };
+  const info = await engine.once(
+    (abortSignal) =>
+      new Promise<unknown>((resolve, reject) =>
+        engine.docker.modem.dial({ ...call, abortSignal }, (error, answer) =>
+          error ? reject(error) : resolve(answer),
+        ),
+      ),
+    { signal },
+  );
+  return (info as { host?: { security?: { seccompProfilePath?: string } } }).host?.security?.seccompProfilePath ?? '';
+}
+
+async function read(file: string | URL): Promise<Profile> {
+  return JSON.parse(await readFile(file, 'utf8')) as Profile;
+}
+
+function without(profile: Profile, calls: readonly string[]): Profile {
+  const syscalls = (profile.syscalls ?? [])
+    .map((rule) => (rule.names ? { ...rule, names: rule.names.filter((name) => !calls.includes(name)) } : rule))
+    .filter(({ names }) => names?.length !== 0);
+  return { ...profile, syscalls };
+}
