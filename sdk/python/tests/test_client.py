@@ -12,6 +12,18 @@ import reelhost
 
 
 class Clients(BrokerCase):
+    def test_close_returns_at_any_moment_of_the_handshake(self) -> None:
+        def open_and_close() -> None:
+            for turn in range(100):
+                with reelhost.Client(self.socket):
+                    # Holds the interpreter lock, so that the reply waits when the client closes.
+                    sum(range(turn * 1000))
+
+        thread = threading.Thread(target=open_and_close, daemon=True)
+        thread.start()
+        thread.join(60)
+        self.assertFalse(thread.is_alive())
+
     # [sdk:control] [sdk:final]
     def test_a_final_failure_ends_its_dependent_and_a_retry_revives_it(self) -> None:
         executor = reelhost.Executor(self.socket)

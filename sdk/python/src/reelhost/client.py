@@ -478,7 +478,7 @@ class Client:
     def close(self) -> None:
         """Disconnects. The jobs go on."""
         self._requests.connection.call(lambda core, now: core.end())
-        self._requests.connection.ended.wait()
+        self._requests.connection.join()
 
     def __enter__(self) -> Client:
         return self
@@ -507,7 +507,7 @@ class AsyncClient:
     async def close(self) -> None:
         """Disconnects. The jobs go on."""
         self._requests.connection.call(lambda core, now: core.end())
-        await asyncio.to_thread(self._requests.connection.ended.wait)
+        await asyncio.to_thread(self._requests.connection.join)
 
     async def __aenter__(self) -> AsyncClient:
         return self

@@ -88,6 +88,14 @@ class Connection(Generic[L]):
         _say(logs)
         return result
 
+    def join(self) -> None:
+        """Waits until an ended link has closed its socket.
+
+        It returns at once in a log handler that this connection calls, and in a forked child, which lacks the thread.
+        """
+        if threading.current_thread() is not self._thread:
+            self._thread.join()
+
     def flush(self) -> None:
         """Sends what had to wait."""
         if self.link.outgoing:

@@ -109,7 +109,9 @@ class Link:
         self._hello = self._send("hello", fields)
 
     def received(self, data: bytes, now: float) -> None:
-        """Bytes came from the broker."""
+        """Bytes came from the broker. Those of a connection that was given up are dropped."""
+        if self.phase not in ("greeting", "preparing", "up"):
+            return
         reader = self._reader
         try:
             for payload in reader.feed(data):
