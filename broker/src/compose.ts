@@ -12,18 +12,17 @@ import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { isProcessAlive } from '@reelhost/daemon/processes';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { readGate } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
 import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
-import { durableMark } from './durable-mark.js';
 import { now, SystemEntropy } from './entropy.js';
 import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
 import { Degradation, keepHouse } from './guards/housekeeping.js';
 import { JournalGuard, retention, walGuard } from './guards/journal-guard.js';
 import { lockGuard, socketGuard } from './guards/socket-guard.js';
+import { hostProcesses } from './host-processes.js';
 import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
 import type { BrokerOptions } from './options.js';
@@ -256,8 +255,8 @@ export function createEngine(
       set_aside: setAside,
       lost: lost?.reason ?? null,
     }),
-    isProcessAlive,
-    processMark: durableMark,
+    processes: hostProcesses(),
+    hostClockMs: Number(process.hrtime.bigint() / 1000n) / 1000 - now().mono,
     ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),
   };

@@ -25,7 +25,12 @@ export class CoreBench {
   paused = false;
   /** Raise it, and every process id means another process. */
   boots = 0;
+  /** The pids of the host's living processes. */
   readonly alive = new Set<number>();
+  /** The host's pid of each process in another PID namespace, by `NAMESPACE/PID`. */
+  readonly nested = new Map<string, number>();
+  /** Instance ids whose programs still run. */
+  readonly programs = new Set<string>();
   /** Ids of the session directories that were made. */
   readonly directories = new Set<string>();
   /** Whether directories cannot be made at present. */
@@ -239,8 +244,15 @@ export class CoreBench {
   #newEngine(): Engine {
     const world = {
       facts: () => ({ durability: 'full', bytes: 0, wal_bytes: 0, finished: {}, set_aside: null, lost: null }) as const,
-      isProcessAlive: (pid: number) => this.alive.has(pid),
-      processMark: (pid: number) => (this.alive.has(pid) ? `boot-${this.boots}` : null),
+      processes: {
+        find: (claimed: number, namespace: string | null) => {
+          const pid = namespace === null ? claimed : this.nested.get(`${namespace}/${claimed}`);
+          return this.alive.has(pid) ? { pid, mark: `boot-${this.boots}` } : null;
+        },
+        isRunning: ({ pid, mark }) => this.alive.has(pid) && mark === `boot-${this.boots}`,
+        hasLeftPrograms: (_, instanceId) => this.programs.has(instanceId),
+      },
+      hostClockMs: 0,
       isPaused: () => this.paused,
       policy: this.policy,
       reloadPolicy: () => this.policy,

@@ -4,6 +4,7 @@
 export { type Effect, isNothing, noRecords, type Records } from './effects.js';
 export { putSecrets } from './jobs/secret-places.js';
 export { Hold } from './model/hold.js';
+export type { HostProcess } from './model/identity.js';
 export {
   type ExecutionTerms,
   hasFailed,
@@ -19,7 +20,7 @@ export { allowedSilenceMs } from './model/peer.js';
 export { Schedule, type ScheduleDefinition } from './model/schedule.js';
 export { Session } from './model/session.js';
 export type { Moment } from './model/timers.js';
-export type { Archive, Entropy, JobPage, PageRequest, SessionPage, StoredPayload, World } from './ports.js';
+export type { Archive, Entropy, JobPage, PageRequest, Processes, SessionPage, StoredPayload, World } from './ports.js';
 export type { StoredState } from './recovery.js';
 export {
   DEFAULT_SETTINGS,

@@ -247,11 +247,12 @@ test('an executor of the extension that is cut off may come back within its wind
 test('one that does not come back loses its execution: executor_lost, at once when its process is gone', () => {
   const bench = new CoreBench();
   const client = bench.client();
-  bench.alive.add(1);
+  bench.alive.add(1).add(2);
   const living = bench.worker(['a'], { pid: 1 });
   const dead = bench.worker(['b'], { pid: 2 });
   const a = bench.enqueue(client, 'a');
   const b = bench.enqueue(client, 'b');
+  bench.alive.delete(2);
   bench.disconnect(living);
   bench.disconnect(dead);
   bench.pass(100);
@@ -281,7 +282,9 @@ test('an idempotent op is run again without anyone noticing, but not for ever', 
   const args = { args: { op: 'stat' } };
   const id = bench.enqueue(client, 't', {}, args);
   for (let n = 1; n <= 3; n++) {
+    bench.alive.add(9);
     const worker = bench.worker(['t'], { pid: 9 }, { t: { idempotent_ops: ['stat'] } });
+    bench.alive.delete(9);
     expect(bench.take(worker, 'execute')).toMatchObject({ job_id: id, attempt: 1 });
     bench.disconnect(worker);
     bench.pass(100);

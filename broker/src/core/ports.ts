@@ -1,5 +1,6 @@
 /** What the core may ask while it decides. It changes nothing, except that it makes directories and sockets. */
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
+import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
 import type { Session } from './model/session.js';
 
@@ -30,9 +31,9 @@ export type SessionPage = { readonly sessions: Session[]; readonly nextCursor: s
 /** The host around the broker. */
 export interface World {
   facts(): JournalFacts;
-  isProcessAlive(pid: number): boolean;
-  /** When a process started, or null if it does not run. */
-  processMark(pid: number): string | null;
+  readonly processes: Processes;
+  /** The host's monotonic clock in ms when `Moment.mono` is 0. It goes on across restarts of the broker. */
+  readonly hostClockMs: number;
   /** Whether the work gate is closed. */
   isPaused(): boolean;
   /** The policy at the start. */
@@ -41,6 +42,14 @@ export interface World {
   reloadPolicy(): HostPolicy | string;
   /** Makes the directory of a session. One that is there already is kept. @throws the error of the file system */
   makeDirectory(sessionId: string): void;
+}
+
+export interface Processes {
+  /** The process that has this pid in this PID namespace. Null in any doubt. */
+  find(pid: number, namespace: string | null): HostProcess | null;
+  isRunning(process: HostProcess): boolean;
+  /** Whether programs of a dead executor still run, or the guard that ends them. */
+  hasLeftPrograms(executor: HostProcess, instanceId: string | null): boolean;
 }
 
 /** The journal's file, for `inspect` `stats` and with its names. */

@@ -43,5 +43,56 @@ it('a restored job does not run again on an executor whose process the broker ca
   expect(h.started()).toEqual([job]);
   h.crash();
   connect();
+  // It may be a twin, so the executor of the job keeps its resume window.
+  h.pass(15_100);
   expect([h.started(), h.job(job).error.type]).toEqual([[], 'executor_lost']);
+});
+
+describe('the timeout of a restored job', () => {
+  const HOUR_MS = 3_600_000;
+
+  function running(hello = {}) {
+    const h = new SharedHost();
+    const connection = h.executor('a', { pid: 7, ...hello });
+    const job = h.submit('a', { timeout_ms: 30_000 });
+    h.started();
+    h.pass(10_000);
+    return { h, job, connection, ids: h.runs.get(job).ids };
+  }
+
+  it.each([
+    ['on the host', {}],
+    ['out of sight', { pid_namespace: 'box', instance_id: 'x' }],
+  ])('does not count time without power, with an executor %s', (_, hello) => {
+    const { h, job } = running(hello);
+    h.boots++;
+    h.crash(60 * HOUR_MS);
+    h.executor('a');
+    h.pass(16_000);
+    expect(h.started()).toEqual([job]);
+    expect(h.job(job)).toMatchObject({ state: 'executing', attempt: 1, interruptions: 1 });
+  });
+
+  it.each([
+    ['a suspend', 20_000, ({ h }) => h.pass(0, 8 * HOUR_MS)],
+    [
+      'a hold',
+      20_000,
+      ({ h, connection, ids }) => {
+        h.request(connection, 'progress', { ...ids, progress: { stage: 'paused', held: true } });
+        h.pass(8 * HOUR_MS);
+      },
+    ],
+    ['5 s of work without a broker', 15_000, ({ h }) => h.crash(5000)],
+  ])('after %s has %i ms left', (_, leftMs, happen) => {
+    const run = running();
+    const { h, job, ids } = run;
+    happen(run);
+    h.crash(0);
+    const back = h.executor('a', { pid: 7, resume: [{ ...ids, job_id: job, state: 'running' }] });
+    h.pass(leftMs - 100);
+    expect(h.has(back, 'cancel_execution')).toBe(false);
+    h.pass(200);
+    expect(h.take(back, 'cancel_execution').reason).toBe('timeout');
+  });
 });

@@ -2,23 +2,27 @@
  * Restores the work from the journal after a start. Waiting jobs continue to wait. Jobs on an executor with the
  * extension can be resumed for a while. Jobs on a plain Tay connection were interrupted by the end of the broker, as
  * Tay documents.
+ *
+ * A restored execution cannot time out before its executor is back. If that does not come, as after a power cut, the
+ * job was interrupted, however long ago it started.
  */
 
-import { limitTime } from './jobs/cancellation.js';
 import { link } from './jobs/dependencies.js';
 import { beginExecution } from './jobs/executions.js';
 import { interrupt, jobDue, makeReady } from './jobs/settlement.js';
 import { awaitSecrets } from './jobs/submission.js';
 import { Execution } from './model/execution.js';
-import type { Hold } from './model/hold.js';
-import { type Job, NO_TERMS } from './model/job.js';
+import { Hold } from './model/hold.js';
+import { identityOf } from './model/identity.js';
+import { type Job, NO_TERMS, type StoredExecution } from './model/job.js';
+import type { RunClock } from './model/run-clock.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import { waitForExecutor } from './peers/absent-executors.js';
 import { forgetEnded, restoreSchedule } from './schedules/schedules.js';
 import { keepLost, watchPinned } from './sessions/sessions.js';
 import { awaitEnd } from './sharing/holds.js';
-import { after, type Core, log, loggedIds } from './state.js';
+import { after, type Core, hostTime, log, loggedIds } from './state.js';
 
 /** Everything unfinished in a journal, in the order of the journal. */
 export interface StoredState {
@@ -32,13 +36,15 @@ export interface StoredState {
 const MAX_RETRY_WAIT_MS = 75_000;
 
 export function restore(core: Core, stored: StoredState): void {
-  for (const session of stored.sessions) core.sessions.set(session.id, session);
+  for (const session of stored.sessions) restoreSession(core, session);
   for (const schedule of stored.schedules) restoreSchedule(core, schedule);
   const ended = stored.schedules.filter((schedule) => schedule.cancelledAt !== null);
   ended.sort((a, b) => (a.cancelledAt ?? 0) - (b.cancelledAt ?? 0));
   for (const schedule of ended) core.endedSchedules.add(schedule.id);
   forgetEnded(core);
-  for (const hold of stored.holds) {
+  for (const { run, jobId, task, timeoutMs } of stored.holds) {
+    const hold = new Hold(currentRun(core, run), jobId, task, timeoutMs);
+    hold.isLeftover = true;
     core.holds.set(hold.run.executionId, hold);
     awaitEnd(core, hold);
   }
@@ -61,21 +67,54 @@ export function restore(core: Core, stored: StoredState): void {
 }
 
 /** Replaces an execution that is missing in a damaged journal. */
-const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, terms: NO_TERMS };
+const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, clock: null, terms: NO_TERMS };
 
 function restoreExecution(core: Core, job: Job, session: Session | null): void {
   const stored = job.execution ?? { ...LOST, executionId: `lost.${job.id}`, startedAt: core.now.wall };
-  const { executionId: id, runtimeId, pid, extension, idempotent, startedAt } = stored;
-  const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, job, session, null);
-  execution.terms = stored.terms;
-  // Without a mark, no executor can prove that it is the process which never received the job.
-  execution.started = stored.terms.mark === null;
-  const elapsed = Math.min(job.definition.timeoutMs, Math.max(0, core.now.wall - startedAt));
+  const { executionId: id, runtimeId, pid, extension, idempotent, startedAt, clock, terms } = currentRun(core, stored);
+  const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
+  execution.terms = terms;
+  // With neither, no executor can prove that it is the process which never received the job.
+  execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
-  limitTime(core, execution, job.definition.timeoutMs - elapsed);
   if (!extension) return interrupt(core, execution);
   waitForExecutor(core, execution);
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
+}
+
+/** Adds what a journal of 0.2.0 or earlier lacks. */
+function currentRun(core: Core, run: StoredExecution): StoredExecution & { readonly clock: RunClock } {
+  const now = hostTime(core);
+  const { since, heldAt } = run.clock ?? { since: now - Math.max(0, core.now.wall - run.startedAt), heldAt: null };
+  // The host's clock begins again with each boot.
+  const clock = since > now ? { since: now, heldAt: null } : { since, heldAt };
+  if (run.terms.identity !== null) return { ...run, clock };
+  const { pid, ...executor } = recordedExecutor(core, run.runtimeId, run.pid, run.terms.mark, run.executionId);
+  return { ...run, pid, clock, terms: { ...run.terms, ...executor } };
+}
+
+function restoreSession(core: Core, session: Session): void {
+  core.sessions.set(session.id, session);
+  if (session.runtimeId === null || session.runtimeIdentity !== null) return;
+  const { identity, pid, mark } = recordedExecutor(core, session.runtimeId, session.runtimePid, null, session.id);
+  session.runtimeIdentity = identity;
+  session.runtimePid = pid;
+  session.runtimeMark = mark;
+  core.records.sessions.add(session);
+}
+
+/** Those releases stored the pid of `hello` unchecked, so it may be that of another PID namespace. */
+function recordedExecutor(
+  core: Core,
+  runtimeId: string,
+  pid: number | null,
+  mark: string | null,
+  nonce: string,
+): { readonly identity: string; readonly pid: number | null; readonly mark: string | null } {
+  const present = pid === null ? null : core.world.processes.find(pid, null);
+  const found = present && { pid: present.pid, mark: mark ?? present.mark };
+  const identity = identityOf({ runtimeId, pid, instanceId: null, extension: true }, found, nonce);
+  return { identity, pid: found?.pid ?? null, mark: found?.mark ?? null };
 }
 
 function restoreWaiting(core: Core, job: Job): void {

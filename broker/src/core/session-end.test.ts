@@ -100,7 +100,7 @@ test('a runtime that names no process is known by its runtime id alone', () => {
   const client = bench.client();
   bench.disconnect(pinned(bench, client, undefined));
   bench.pass(1000);
-  const again = bench.worker([TASK], { runtime_id: 'w', max_concurrency: 3, pid: 9 });
+  const again = bench.worker([TASK], { runtime_id: 'w', max_concurrency: 3 });
   enqueueIn(bench, client, 'second');
   expect(bench.has(again, 'execute')).toBe(true);
 });

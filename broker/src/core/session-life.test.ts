@@ -105,8 +105,10 @@ test('retries do not count in a session, and an interruption is final', () => {
   const bench = new CoreBench();
   const client = bench.client();
   open(bench, client);
+  bench.alive.add(1);
   const worker = bench.worker([TASK], { pid: 1 }, { [TASK]: { sessions: 'host' } });
   const job = enqueueIn(bench, client, 'op1');
+  bench.alive.delete(1);
   bench.disconnect(worker);
   bench.pass(100);
   expect(bench.take(client, 'job_settled')).toMatchObject({

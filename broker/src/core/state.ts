@@ -132,6 +132,16 @@ function newCounters() {
   return { ...jobs, retried: 0, interrupted: 0, timeouts: 0, refusals: 0, late: 0 };
 }
 
+/** The host's monotonic clock, in whole ms. */
+export function hostTime(core: Core): number {
+  return Math.round(core.world.hostClockMs + core.now.mono);
+}
+
+/** Whether the process of an executor has certainly ended. False for one that the broker has not found. */
+export function isDead(core: Core, pid: number | null, mark: string | null): boolean {
+  return pid !== null && mark !== null && !core.world.processes.isRunning({ pid, mark });
+}
+
 export function after(core: Core, ms: number, run: () => void): Timer {
   return core.timers.at(core.now.mono + ms, run);
 }

@@ -10,6 +10,7 @@
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
+import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Moment } from './model/timers.js';
 import { executorHeard, executorSilent, peerClosed } from './peers/absent-executors.js';
@@ -51,7 +52,7 @@ export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince'
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
   readonly isPaused: boolean;
-  readonly executions: { readonly size: number };
+  readonly executions: ReadonlyMap<string, Pick<Readonly<Execution>, 'phase' | 'terms'>>;
   readonly records: { readonly jobs: { readonly size: number } };
   readonly effects: readonly Effect[];
   /** Characters of all replies since the last turn ended. */

@@ -165,12 +165,28 @@ export class Journal implements Archive {
 
   #writeSession(session: Session): void {
     const { id, task, labels, state, runtimeId, runtimePid, openedAt, closedAt, lostAt, stopped } = session;
+    const { runtimeIdentity, runtimeMark } = session;
     const ended = stopped ? 1 : 0;
     this.#sql(
-      `INSERT INTO sessions (id, task, labels, state, runtime_id, runtime_pid, opened_at, closed_at, lost_at, stopped) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+      `INSERT INTO sessions (id, task, labels, state, runtime_id, runtime_pid, opened_at, closed_at, lost_at, stopped, runtime_identity, runtime_mark)
+       VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
        ON CONFLICT (id) DO UPDATE SET state = excluded.state, runtime_id = excluded.runtime_id, runtime_pid = excluded.runtime_pid,
-       closed_at = excluded.closed_at, lost_at = excluded.lost_at, stopped = excluded.stopped`,
-    ).run(id, task, labels, state, runtimeId, runtimePid, openedAt, closedAt, lostAt, ended);
+       closed_at = excluded.closed_at, lost_at = excluded.lost_at, stopped = excluded.stopped,
+       runtime_identity = excluded.runtime_identity, runtime_mark = excluded.runtime_mark`,
+    ).run(
+      id,
+      task,
+      labels,
+      state,
+      runtimeId,
+      runtimePid,
+      openedAt,
+      closedAt,
+      lostAt,
+      ended,
+      runtimeIdentity,
+      runtimeMark,
+    );
   }
 
   #writeSchedule(schedule: Schedule): void {

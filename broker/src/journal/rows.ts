@@ -110,24 +110,36 @@ export function jobOf(row: JobRow): Job {
   return job;
 }
 
-/** `[executionId, runtimeId, pid, extension, idempotent, startedAt, terms?]`. The first releases wrote an object instead. */
-type ExecutionText = readonly [string, string, number | null, boolean, boolean, number, Partial<ExecutionTerms>?];
+/** The first releases wrote an object instead. Those up to 0.2.0 wrote no clock. */
+type ExecutionText = readonly [
+  executionId: string,
+  runtimeId: string,
+  pid: number | null,
+  extension: boolean,
+  idempotent: boolean,
+  startedAt: number,
+  terms?: Partial<ExecutionTerms>,
+  clockSince?: number,
+  heldAt?: number | null,
+];
 
 function executionOf(text: string): StoredExecution {
   const stored = JSON.parse(text) as ExecutionText | StoredExecution;
-  if ('executionId' in stored) return { ...stored, terms: NO_TERMS };
-  const [executionId, runtimeId, pid, extension, idempotent, startedAt, terms] = stored;
-  return { executionId, runtimeId, pid, extension, idempotent, startedAt, terms: { ...NO_TERMS, ...terms } };
+  if ('executionId' in stored) return { ...stored, clock: null, terms: NO_TERMS };
+  const [executionId, runtimeId, pid, extension, idempotent, startedAt, terms, since, heldAt = null] = stored;
+  const clock = since === undefined ? null : { since, heldAt };
+  return { executionId, runtimeId, pid, extension, idempotent, startedAt, clock, terms: { ...NO_TERMS, ...terms } };
 }
 
 export function executionText(execution: StoredExecution | null): string | null {
   if (execution === null) return null;
-  const { executionId, runtimeId, pid, extension, idempotent, startedAt, terms } = execution;
-  const { name, silenceMs, excused, needs, mark, outlives } = terms;
+  const { executionId, runtimeId, pid, extension, idempotent, startedAt, clock, terms } = execution;
+  const { name, silenceMs, excused, needs, identity, mark, outlives } = terms;
   const isPlain = name === null && silenceMs === 0 && !excused && needs === null && !outlives;
-  const more = isPlain ? (mark === null ? '' : `,{"mark":${quote(mark)}}`) : `,${JSON.stringify(terms)}`;
+  const more = JSON.stringify(isPlain ? { identity, mark } : terms);
+  const times = clock === null ? '' : `,${clock.since},${clock.heldAt}`;
   // Built by hand for speed, because every job needs it once. The broker makes execution ids, so they need no escaping.
-  return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt}${more}]`;
+  return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt},${more}${times}]`;
 }
 
 /** A whole row of `sessions`, `holds` or `schedules`, with the names of the core. */

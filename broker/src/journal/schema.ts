@@ -65,6 +65,8 @@ const MIGRATIONS: readonly string[] = [
    CREATE INDEX dependencies_by_child ON dependencies (child);
    CREATE TABLE holds (
      id TEXT PRIMARY KEY, execution TEXT NOT NULL, job_id TEXT NOT NULL, task TEXT NOT NULL, timeout_ms INTEGER NOT NULL) WITHOUT ROWID;`,
+  `ALTER TABLE sessions ADD COLUMN runtime_identity TEXT;
+   ALTER TABLE sessions ADD COLUMN runtime_mark TEXT;`,
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */

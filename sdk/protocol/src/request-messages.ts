@@ -31,7 +31,12 @@ export interface Hello extends Base<'hello'> {
   /** 0 for a client, 1..65,535 otherwise. */
   readonly max_concurrency: number;
   readonly extensions?: readonly string[];
+  /** In the peer's own PID namespace. */
   readonly pid?: number;
+  /** On Linux: the boot id, a slash, and the target of `/proc/self/ns/pid`. */
+  readonly pid_namespace?: string;
+  /** Random, and chosen once per process. */
+  readonly instance_id?: string;
   readonly software?: string;
   /** Orders that may wait at the executor beyond `max_concurrency`. */
   readonly prefetch?: number;

@@ -64,6 +64,12 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
       return invalidHello('pid must be a process id');
     hello.pid = pid;
   }
+  for (const name of ['pid_namespace', 'instance_id'] as const) {
+    const text = envelope.value(name) ?? null;
+    if (text === null) continue;
+    if (!isBoundedText(text, maxIdBytes)) return invalidHello(`${name} must have 1 to ${maxIdBytes} bytes without NUL`);
+    hello[name] = text;
+  }
   const software = envelope.value('software') ?? null;
   if (software !== null) {
     if (!isBoundedText(software, MAX_SOFTWARE_BYTES)) return invalidHello('software must have 1 to 128 bytes');

@@ -3,7 +3,8 @@ import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
+import { setHeld, usedMs } from '../model/run-clock.js';
+import { after, type Core, hostTime, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { executionOf, hasEnded, stopExecution } from './executions.js';
 import { jobText } from './job-view.js';
 import { afterTimeout, brokerError, conclude } from './settlement.js';
@@ -49,17 +50,23 @@ function lastExecutionOf(core: Core, job: Job): Execution | null {
 
 /** Gives an execution `ms` from now on. */
 export function limitTime(core: Core, execution: Execution, ms: number): void {
-  execution.heldLeftMs = null;
   execution.timeLimit = after(core, ms, () => timeLimitOver(core, execution));
 }
 
 /** Stops the time limit while the work stands still, and lets it go on afterwards. */
 export function holdTimeLimit(core: Core, execution: Execution, isHeld: boolean): void {
-  const { phase, timeLimit, heldLeftMs } = execution;
-  if (phase !== 'running' || timeLimit === null || isHeld === (heldLeftMs !== null)) return;
-  if (heldLeftMs !== null) return limitTime(core, execution, heldLeftMs);
-  timeLimit.cancel();
-  execution.heldLeftMs = timeLimit.at - core.now.mono;
+  if (execution.phase === 'running' && isHeld !== (execution.clock.heldAt !== null))
+    renewTimeLimit(core, execution, isHeld);
+}
+
+/** Gives an execution the rest of its timeout, now or after a hold. The journal keeps what it has used. */
+export function renewTimeLimit(core: Core, execution: Execution, isHeld: boolean): void {
+  const { job, timeLimit } = execution;
+  const now = hostTime(core);
+  timeLimit?.cancel();
+  execution.clock = setHeld(execution.clock, isHeld, now);
+  core.records.jobs.add(job);
+  if (!isHeld) limitTime(core, execution, Math.max(0, job.definition.timeoutMs - usedMs(execution.clock, now)));
 }
 
 /** Asks the executor of an overdue run to stop. One with the extension may still report for a while. */

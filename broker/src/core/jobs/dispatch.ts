@@ -16,7 +16,7 @@ import type { Lane } from '../model/ready-lanes.js';
 import { Budget } from '../sharing/budget.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
-import type { Core } from '../state.js';
+import { type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
 import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
@@ -124,7 +124,9 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const session = core.sessions.get(sessionId ?? '') ?? null;
   if (session !== null && session.runtimeId === null && declaration.sessions === 'pinned') {
     session.runtimeId = peer.runtimeId;
+    session.runtimeIdentity = peer.identity;
     session.runtimePid = peer.pid;
+    session.runtimeMark = peer.mark;
     core.records.sessions.add(session);
   }
   const { runtimeId, pid, extension } = peer;
@@ -132,7 +134,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const idempotent = declaration.idempotent || (ops.length > 0 && ops.includes(opOf(core, job)));
   // The ids must be unguessable, because a resume needs nothing else.
   const id = `${core.identity.instance}.${core.entropy.token()}`;
-  const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, job, session, peer);
+  const clock = { since: hostTime(core), heldAt: null };
+  const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
   execution.terms = termsOf(core, job, peer, needs);
   beginExecution(core, execution);
   limitTime(core, execution, timeoutMs);

@@ -4,7 +4,7 @@ import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
 import { awaitEnd, keepLeftover, releaseHold, takeHold } from '../sharing/holds.js';
-import { type Core, push } from '../state.js';
+import { type Core, isDead, push } from '../state.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
 export function beginExecution(core: Core, execution: Execution): void {
@@ -36,7 +36,7 @@ export function executionOf(core: Core, job: Job): Execution | null {
 
 /** Whether an execution without a connection has certainly ended. An absent executor may still work. */
 export function hasEnded(core: Core, execution: Execution): boolean {
-  return !execution.extension || (execution.pid !== null && !core.world.isProcessAlive(execution.pid));
+  return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
 }
 
 /** Frees slot and session, and answers the requests that waited for the end. `stopped`: it runs no more. */
@@ -48,7 +48,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   core.coordinators.delete(execution);
   // With a connection, the executor itself has reported the end.
   if (connection !== null) releaseHold(core, execution.executionId);
-  else awaitEnd(core, keepLeftover(core, execution));
+  else awaitEnd(core, keepLeftover(core, execution), execution.awaySince ?? core.now.mono);
   execution.timeLimit?.cancel();
   execution.away?.cancel();
   core.dispatchWanted = true;

@@ -7,6 +7,7 @@
 
 import { BROKER_FAILURES, type BrokerFailure, wholeOfQueue } from '@reelhost/protocol';
 import { type Execution, isRepeatable } from '../model/execution.js';
+import { pinKey } from '../model/identity.js';
 import {
   hasFailed,
   isFinal,
@@ -18,7 +19,6 @@ import {
   TASK_FAILED,
   TAY_ERROR_CODES,
 } from '../model/job.js';
-import { pinKey } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
@@ -166,7 +166,9 @@ export function routeOf(core: Core, job: Job): Route {
 /** The runtime a job must run on, as {@link pinKey}, or null. */
 function pinOf(core: Core, job: Job): string | null {
   const session = job.definition.sessionId === null ? undefined : core.sessions.get(job.definition.sessionId);
-  return session === undefined || session.runtimeId === null ? null : pinKey(session.runtimeId, session.runtimePid);
+  return session === undefined || session.runtimeId === null
+    ? null
+    : pinKey(session.runtimeId, session.runtimeIdentity);
 }
 
 function tellSubscribers(core: Core, job: Job): void {

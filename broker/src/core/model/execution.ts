@@ -4,6 +4,7 @@
  */
 import { type ExecutionTerms, type Job, NO_TERMS, type StoredExecution } from './job.js';
 import type { Peer } from './peer.js';
+import type { RunClock } from './run-clock.js';
 import type { Session } from './session.js';
 import type { Timer } from './timers.js';
 
@@ -25,10 +26,11 @@ export class Execution implements StoredExecution {
   phase: 'running' | 'stopping' | 'detached' = 'running';
   /** Connections that ended because the broker could not read what is probably its report. */
   unreadable = 0;
+  /** Null from a restart of the broker until the executor is back. */
   timeLimit: Timer | null = null;
-  /** What is left of the time limit while the work is held; null while the limit runs. */
-  heldLeftMs: number | null = null;
   away: Timer | null = null;
+  /** Monotonic ms since which its executor is awaited, or null. */
+  awaySince: number | null = null;
   /** Answers the `cancel` requests that wait for the end of this execution. `stopped`: it runs no more. */
   readonly cancels = new Set<(stopped: boolean) => void>();
 
@@ -36,10 +38,11 @@ export class Execution implements StoredExecution {
   constructor(
     readonly executionId: string,
     readonly runtimeId: string,
-    readonly pid: number | null,
+    public pid: number | null,
     readonly extension: boolean,
     readonly idempotent: boolean,
     readonly startedAt: number,
+    public clock: RunClock,
     readonly job: Job,
     readonly session: Session | null,
     public connection: Peer | null,

@@ -5,6 +5,7 @@
 
 import type { EnqueueOptions, JobState } from '@reelhost/protocol';
 import { type Needs, needsOf } from './needs.js';
+import type { RunClock } from './run-clock.js';
 import type { Timer } from './timers.js';
 
 /** A JSON text exactly as a peer wrote it. Never parsed, never re-encoded. */
@@ -44,6 +45,8 @@ export interface ExecutionTerms {
   /** An interruption does not count, for example during an orderly stop. */
   readonly excused: boolean;
   readonly needs: Needs | null;
+  /** See identity.ts. Null in a journal of 0.2.0 or earlier. */
+  readonly identity: string | null;
   /** Tells the executor's process from a later one with the same id. */
   readonly mark: string | null;
   /** The work can survive its executor, as a container does. */
@@ -55,6 +58,7 @@ export const NO_TERMS: ExecutionTerms = {
   silenceMs: 0,
   excused: false,
   needs: null,
+  identity: null,
   mark: null,
   outlives: false,
 };
@@ -63,11 +67,14 @@ export const NO_TERMS: ExecutionTerms = {
 export interface StoredExecution {
   readonly executionId: string;
   readonly runtimeId: string;
+  /** The executor's pid on this host; null if the broker has not found its process. */
   readonly pid: number | null;
   /** The executor speaks `reelhost.1`: it receives timeouts and can resume. */
   readonly extension: boolean;
   readonly idempotent: boolean;
   readonly startedAt: number;
+  /** Null in a journal of 0.2.0 or earlier. */
+  readonly clock: RunClock | null;
   readonly terms: ExecutionTerms;
 }
 

@@ -1,6 +1,8 @@
 /** A connected process. Its registrations and capacity end with the connection. */
 
 import { RawJson, type TaskDeclaration } from '@reelhost/protocol';
+import { isSameProcess } from './identity.js';
+import type { StoredExecution } from './job.js';
 import { NO_RULES, type Rules } from './needs.js';
 import type { Timer } from './timers.js';
 
@@ -25,10 +27,10 @@ export interface Servers {
 export class Peer {
   mode: 'new' | 'client' | 'embedded' | 'worker' = 'new';
   runtimeId = '';
-  /** Identifies the process for pinned sessions, see {@link pinKey}. Empty if `hello` had no process id. */
-  pin = '';
+  /** See identity.ts. Empty for a client. */
+  identity = '';
+  /** An executor's pid on this host, and the mark of that process. Null if the broker has not found it. */
   pid: number | null = null;
-  /** When that process started. Null until it holds a resource. */
   mark: string | null = null;
   /** Its name in the policy. */
   name: string | null = null;
@@ -70,9 +72,10 @@ export class Peer {
   ) {}
 }
 
-/** The key that pins a session to a runtime, with its process id if known. Runtime ids cannot contain a NUL. */
-export function pinKey(runtimeId: string, pid: number | null): string {
-  return pid === null ? runtimeId : `${runtimeId}\0${pid}`;
+/** Whether a peer is the executor of this run, or has replaced it in its process. Either way it knows what still runs. */
+export function isExecutorOf(peer: Peer, { runtimeId, pid, terms }: StoredExecution): boolean {
+  const isInProcess = pid !== null && pid === peer.pid && terms.mark === peer.mark;
+  return runtimeId === peer.runtimeId && (isSameProcess(terms.identity, peer.identity) || isInProcess);
 }
 
 /** How long an executor may be silent in a job; 0 for the broker's default. */

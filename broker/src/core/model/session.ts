@@ -7,9 +7,11 @@ import type { Timer } from './timers.js';
 export class Session {
   state: SessionState = 'open';
   closedAt: number | null = null;
-  /** The runtime that serves a pinned session since its first job, and its process id if known. */
+  /** The executor that serves a pinned session since its first job, with the fields of its `Peer`. */
   runtimeId: string | null = null;
+  runtimeIdentity: string | null = null;
   runtimePid: number | null = null;
+  runtimeMark: string | null = null;
   /** UTC ms at which the broker gave up on the runtime. Null unless the session is lost. */
   lostAt: number | null = null;
   /** The current job. It stays here until its execution has ended too. */

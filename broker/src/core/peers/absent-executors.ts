@@ -5,12 +5,14 @@
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
+import { renewTimeLimit } from '../jobs/cancellation.js';
 import { hasEnded, stopExecution } from '../jobs/executions.js';
 import { conclude, endExecution, interrupt, interruptedFate } from '../jobs/settlement.js';
 import { forgetWatches } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
+import { isSameProcess } from '../model/identity.js';
 import { reservationOf } from '../model/job.js';
-import { loggedName, type Peer } from '../model/peer.js';
+import { isExecutorOf, loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
 import { awaitEnd, releaseHold } from '../sharing/holds.js';
 import { renewTerms } from '../sharing/policy.js';
@@ -62,6 +64,7 @@ function excusePrefetched(core: Core, peer: Peer): void {
 
 /** Opens the window for an absent executor. It is shorter if the process is gone. */
 export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): void {
+  execution.awaySince = core.now.mono;
   const earliest = core.now.mono + leastMs;
   const until = core.now.mono + Math.max(core.settings.resumeWindowMs, execution.terms.silenceMs);
   const look = (): void => {
@@ -98,13 +101,17 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   if (execution.runtimeId !== peer.runtimeId) return;
   if (execution.phase === 'detached' && execution.terms.needs === null) return;
   // Only its own process may take it from a connection that is still open.
-  if (execution.connection !== null && execution.pid !== peer.pid) return;
+  if (execution.connection !== null && execution.terms.identity !== peer.identity) return;
   if (execution.connection !== null) execution.connection.inFlight--;
   execution.away?.cancel();
   execution.connection = peer;
+  execution.awaySince = null;
+  execution.pid = peer.pid;
   execution.started = true;
   peer.inFlight++;
   renewTerms(core, execution);
+  // An executor whose work is still held says so again.
+  if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
 }
@@ -115,10 +122,8 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
  */
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of [...core.executions.values()]) {
-    if (execution.connection !== null || execution.runtimeId !== peer.runtimeId || execution.pid !== peer.pid) continue;
-    // After a reboot or a container's restart, a new process may have the old name and pid, and `started` is not stored.
-    const isSameProcess = peer.pid !== null && execution.terms.mark === peer.mark;
-    if (execution.phase === 'running' && !execution.started && isSameProcess) {
+    if (execution.connection !== null || !isExecutorOf(peer, execution)) continue;
+    if (execution.phase === 'running' && !execution.started && isSameProcess(execution.terms.identity, peer.identity)) {
       endExecution(core, execution, { to: 'available' });
     } else interrupt(core, execution);
   }

@@ -8,7 +8,8 @@
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
 import { stopExecution } from '../jobs/executions.js';
-import { loggedName, Peer, pinKey } from '../model/peer.js';
+import { identityOf, mayInherit } from '../model/identity.js';
+import { loggedName, Peer } from '../model/peer.js';
 import { resumableExecutions } from '../settings.js';
 import { reviewLeftovers } from '../sharing/holds.js';
 import { identify } from '../sharing/policy.js';
@@ -34,20 +35,17 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   const most = peer.extension ? resumableExecutions(core.settings) : request.max_concurrency;
   peer.maxConcurrency = Math.min(request.max_concurrency, most);
   peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.maxConcurrency);
-  peer.pid = request.pid ?? null;
-  peer.pin = peer.pid === null ? '' : pinKey(peer.runtimeId, peer.pid);
   peer.software = request.software ?? null;
   peer.silenceMs = request.max_silence_ms ?? 0;
   identify(core, peer);
   if (peer.mode !== 'client') {
-    if (peer.pid !== null) peer.mark = core.world.processMark(peer.pid);
+    recognise(core, peer, request);
     const { maxConnections } = core.settings;
     const executors = [...core.peers.values()].filter(({ mode }) => mode === 'worker' || mode === 'embedded');
     if (!makeRoom(core, peer, executors, maxConnections - Math.floor(maxConnections / CLIENT_SHARE))) return;
   }
   let fields = `,"mode":"${request.mode}","max_concurrency":${peer.maxConcurrency}`;
   if (peer.extension) fields += extensionFields(core, peer, request.resume ?? []);
-  else if (peer.mode !== 'client') reviewLeftovers(core, peer, []);
   reply(core, peer, 'hello_ok', request.request_id, fields);
   // The executor was away when it was asked to stop. Ask again.
   for (const { execution_id: id } of request.resume ?? []) {
@@ -56,9 +54,31 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
     else if (core.holds.get(id)?.isLeftover === true && isOwed(core, peer, id))
       stopExecution(core, { connection: peer, executionId: id }, 'cancel');
   }
-  const { id: connection, mode, runtimeId, extension, software, pid: peerPid } = peer;
+  const { id: connection, mode, runtimeId, extension, software } = peer;
+  const peerPid = mode === 'client' ? (request.pid ?? null) : peer.pid;
   const level = mode === 'client' ? 'debug' : 'info';
   log(core, level, 'peer.hello', { name: loggedName(peer), connection, mode, runtimeId, extension, software, peerPid });
+}
+
+/** Finds the process of an executor on this host, and its identity. */
+function recognise(core: Core, peer: Peer, request: Hello): void {
+  const { pid = null, pid_namespace: namespace = null, instance_id: instanceId = null, resume = [] } = request;
+  const found = pid === null ? null : core.world.processes.find(pid, namespace);
+  const { runtimeId, extension } = peer;
+  peer.pid = found?.pid ?? null;
+  peer.mark = found?.mark ?? null;
+  peer.identity = identityOf(
+    { runtimeId, pid, instanceId, extension },
+    found,
+    `${core.identity.generation}.${peer.id}`,
+  );
+  for (const { execution_id: id } of resume) {
+    const run = core.executions.get(id) ?? core.holds.get(id)?.run;
+    const earlier = run?.runtimeId === runtimeId ? run.terms.identity : null;
+    if (earlier === null || !mayInherit(peer.identity, earlier)) continue;
+    peer.identity = earlier;
+    return;
+  }
 }
 
 /** Whether the broker waits for this connection to report on an execution. */

@@ -49,12 +49,18 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
 function findEnding(core: Core, peer: Peer, ids: ReportIds): Execution | null {
   const execution = findExecution(core, peer, ids);
   if (execution !== null) learnPace(core, peer, execution);
-  else if (core.holds.get(ids.execution_id)?.connection === peer) releaseHold(core, ids.execution_id);
+  else if (endsLeftover(core, peer, ids.execution_id)) releaseHold(core, ids.execution_id);
   if (execution?.phase !== 'detached') return execution;
   core.counters.late++;
   freeExecution(core, execution, true);
   reply(core, peer, 'accepted', ids.request_id, '');
   return null;
+}
+
+/** Tay's Python client goes on with its work after a reconnect, and reports it on the new connection. */
+function endsLeftover(core: Core, peer: Peer, id: string): boolean {
+  const hold = core.holds.get(id);
+  return hold?.connection === peer || (hold?.run.extension === false && !core.executions.has(id));
 }
 
 /** Only jobs that may run again may wait at an executor, because the broker cannot know whether it had begun them. */

@@ -12,7 +12,7 @@ import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { isBusy, Session, sessionText, unusableSession } from '../model/session.js';
 import { refuseNewWork } from '../new-work.js';
-import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
+import { after, type Core, isDead, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 
 /** `open_session`. Opening an open session again is not an error. Its directory is there before it is durable. */
 export function openSession(core: Core, peer: Peer, request: RequestOf<'open_session'>): void {
@@ -114,10 +114,9 @@ function closedFields(core: Core, session: Session): string {
 const FIRST_LOOK_MS = 30;
 const LOOK_MS = 1000;
 
-/** Whether a connection belongs to the runtime of a pinned session. Without a process id, the runtime id decides. */
+/** Whether a connection belongs to the executor of a pinned session. */
 function holds(peer: Peer, session: Session): boolean {
-  if (peer.runtimeId !== session.runtimeId) return false;
-  return session.runtimePid === null || session.runtimePid === peer.pid;
+  return peer.runtimeId === session.runtimeId && peer.identity === session.runtimeIdentity;
 }
 
 /** A runtime went away: sessions that live in it are lost unless it comes back in time. */
@@ -138,8 +137,7 @@ function lookFor(core: Core, session: Session, until: number): void {
   for (const peer of core.peers.values()) {
     if (peer.silentSince === null && holds(peer, session) && peer.tasks.has(session.task)) return;
   }
-  const gone = session.runtimePid !== null && !core.world.isProcessAlive(session.runtimePid);
-  if (gone || core.now.mono >= until) return lose(core, session);
+  if (isDead(core, session.runtimePid, session.runtimeMark) || core.now.mono >= until) return lose(core, session);
   const wait = Math.min(until - core.now.mono, LOOK_MS);
   session.lossTimer = after(core, wait, () => lookFor(core, session, until));
 }

@@ -1,15 +1,17 @@
 /**
  * Decides when the resources of an execution are free: when its executor reports, comes back without the work, or is
- * dead. A cancel, a timeout, a lost connection and a restart of the broker prove none of these.
+ * dead and its programs are gone. A cancel, a timeout, a lost connection and a restart of the broker prove none of these.
  *
  * An execution without resources has a hold only as a leftover, because a whole-host job must wait for it too.
  */
 import type { ResumeEntry } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import { Hold } from '../model/hold.js';
+import { instanceIdOf } from '../model/identity.js';
 import { reservationOf } from '../model/job.js';
-import type { Peer } from '../model/peer.js';
-import { after, type Core, log } from '../state.js';
+import { isExecutorOf, type Peer } from '../model/peer.js';
+import { usedMs } from '../model/run-clock.js';
+import { after, type Core, hostTime, isDead, log } from '../state.js';
 
 const LOOK_MS = 200;
 
@@ -39,18 +41,19 @@ export function releaseHold(core: Core, executionId: string): void {
   core.dispatchWanted = true;
 }
 
-/** Watches a leftover whose executor is away. The wait is bounded, because a process id may mean another process. */
-export function awaitEnd(core: Core, hold: Hold): void {
-  const { executionId, runtimeId, pid, extension, startedAt, terms } = hold.run;
+/**
+ * Watches a leftover whose executor has been away since a monotonic ms. If the broker cannot see its process, the hold
+ * ends with the resume window.
+ */
+export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): void {
+  const { executionId, runtimeId, pid, extension, clock, terms } = hold.run;
   hold.connection = null;
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
-  const elapsedMs = Math.max(0, core.now.wall - startedAt);
-  const leftMs = terms.needs === null || pid === null ? 0 : Math.max(0, hold.timeoutMs - elapsedMs);
-  const until = core.now.mono + leftMs + core.settings.resumeWindowMs;
-  const isReplaced = pid !== null && terms.mark !== null && core.world.processMark(pid) !== terms.mark;
+  const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
+  const leftMs = terms.needs === null ? 0 : Math.max(0, hold.timeoutMs - elapsedMs);
+  const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
   const look = (): void => {
-    const isDead = isReplaced || (pid !== null && !core.world.isProcessAlive(pid));
-    if (isDead && (!terms.outlives || hasSuccessor(core, hold))) return releaseHold(core, executionId);
+    if (hasStopped(core, hold)) return releaseHold(core, executionId);
     if (core.now.mono < until) {
       hold.timer = after(core, LOOK_MS, look);
       return;
@@ -61,9 +64,17 @@ export function awaitEnd(core: Core, hold: Hold): void {
   look();
 }
 
+function hasStopped(core: Core, hold: Hold): boolean {
+  const { pid, terms } = hold.run;
+  const { mark, identity, outlives } = terms;
+  if (pid === null || mark === null || !isDead(core, pid, mark)) return false;
+  if (outlives && !hasSuccessor(core, hold)) return false;
+  return !core.world.processes.hasLeftPrograms({ pid, mark }, instanceIdOf(identity));
+}
+
 /** An executor whose work outlives it removes the remains of its predecessor before it registers the task. */
 function hasSuccessor(core: Core, { task, run }: Hold): boolean {
-  const since = core.now.mono - (core.now.wall - run.startedAt);
+  const since = (run.clock?.since ?? 0) - core.world.hostClockMs;
   return [...core.peers.values()].some((peer) => peer.tasks.has(task) && peer.connectedAt > since);
 }
 
@@ -73,12 +84,12 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
  */
 export function reviewLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {
-    const { runtimeId, pid, terms } = hold.run;
-    if (core.executions.has(id) || runtimeId !== peer.runtimeId || pid !== peer.pid) continue;
+    if (core.executions.has(id) || hold.run.runtimeId !== peer.runtimeId) continue;
     const entry = entries.find((each) => each.execution_id === id && each.reservation_id === reservationOf(id));
+    if (entry === undefined && !isExecutorOf(peer, hold.run)) continue;
     if (entry?.state !== 'running') {
       if (entry !== undefined || hold.connection === null) releaseHold(core, id);
-    } else if (terms.needs !== null) {
+    } else if (hold.run.terms.needs !== null) {
       hold.timer?.cancel();
       if (hold.connection !== null) hold.connection.inFlight--;
       hold.connection = peer;

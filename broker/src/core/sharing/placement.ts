@@ -5,6 +5,7 @@
  * while the disk has its last report.
  */
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
+import { pinKey } from '../model/identity.js';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
@@ -55,7 +56,7 @@ function candidates(core: Core, task: string, { pin, op }: Route): Iterable<Peer
     const listing = [...owners].filter((peer) => peer.tasks.get(task)?.ops?.includes(op) === true);
     if (listing.length > 0) return listing;
   }
-  return pin === null ? others : [...others].filter((peer) => pin === peer.pin || pin === peer.runtimeId);
+  return pin === null ? others : [...others].filter((peer) => pin === pinKey(peer.runtimeId, peer.identity));
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */

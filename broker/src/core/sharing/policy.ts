@@ -45,15 +45,15 @@ export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
 }
 
 export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): ExecutionTerms {
-  const { name, mark } = peer;
+  const { name, identity, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  if (needs === null) return { name, silenceMs, excused, needs, mark, outlives: false };
+  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, outlives: false };
   const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
     string,
     unknown
   >;
-  return { name, silenceMs, excused, needs, mark, outlives: attributes['outlivesExecutor'] === true };
+  return { name, silenceMs, excused, needs, identity, mark, outlives: attributes['outlivesExecutor'] === true };
 }
 
 /** Running work takes the resources that the policy now gives it, and keeps those that it had. */

@@ -1,0 +1,58 @@
+/**
+ * Tells executors apart. A name and a pid cannot: every container may have a `worker-1` with pid 1. Two connections are
+ * the same executor only if their runtime ids and their identities are equal. The first of these that an executor has
+ * is its identity:
+ *
+ *   i:INSTANCE_ID   the random id that its process sends
+ *   p:PID:MARK      its process on this host, if the broker has found it without doubt
+ *   n               its runtime id, if that has a random part, as the default of Tay's clients has. Also if it speaks
+ *                   the extension and sends no pid, because the extension has always asked for a unique one then
+ *   c:PID:NONCE     its connection. A later one takes it over by listing one of its executions, whose ids are secret
+ */
+
+/** A process as the broker's own PID namespace knows it. `mark` tells it from a later one with the same pid. */
+export interface HostProcess {
+  readonly pid: number;
+  readonly mark: string;
+}
+
+/** What an executor says about itself. Its `pid` may be that of another PID namespace. */
+export interface Claims {
+  readonly runtimeId: string;
+  readonly pid: number | null;
+  readonly instanceId: string | null;
+  readonly extension: boolean;
+}
+
+/** At least 64 bits in hex, or a UUID. */
+const RANDOM_PART = /[0-9a-f]{16}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}/i;
+
+/** `nonce` must never be used again with this journal. */
+export function identityOf(
+  { runtimeId, pid, instanceId, extension }: Claims,
+  found: HostProcess | null,
+  nonce: string,
+): string {
+  if (instanceId !== null) return `i:${instanceId}`;
+  if (found !== null) return `p:${found.pid}:${found.mark}`;
+  return RANDOM_PART.test(runtimeId) || (extension && pid === null) ? 'n' : `c:${pid}:${nonce}`;
+}
+
+export function instanceIdOf(identity: string | null): string | null {
+  return identity?.startsWith('i:') ? identity.slice(2) : null;
+}
+
+/** Whether two identities prove the same process. A runtime id is enough for a session, but not to end a job. */
+export function isSameProcess(a: string | null, b: string): boolean {
+  return a === b && b !== 'n';
+}
+
+/** Whether a connection may take over the identity of an earlier one, once it has shown the id of an execution. */
+export function mayInherit(identity: string, earlier: string): boolean {
+  return identity.startsWith('c:') && earlier.startsWith(identity.slice(0, identity.lastIndexOf(':') + 1));
+}
+
+/** The key that pins a session to an executor. Runtime ids cannot contain a NUL. */
+export function pinKey(runtimeId: string, identity: string | null): string {
+  return `${runtimeId}\0${identity}`;
+}

@@ -1,0 +1,90 @@
+/**
+ * What the core may know about the processes of executors. A pid in `hello` is that of the executor's own PID namespace,
+ * so it is translated here first. In doubt a process is not found: a wrong one would free a resource too early, or hold
+ * it for hours. Nothing here sends a signal.
+ */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { bootId } from '@reelhost/daemon/internal';
+import type { HostProcess, Processes } from './core/index.js';
+import { durableMark } from './durable-mark.js';
+
+/** How long an answer is reused. An executor that ends with a thousand jobs is asked about a thousand times. */
+const FRESH_MS = 20;
+
+export function hostProcesses(): Processes {
+  const boot = bootId() ?? '';
+  const namespaceOf = (pid: number | 'self'): string => `${boot}/${link(`/proc/${pid}/ns/pid`)}`;
+  // A /proc of an outer namespace, as under `unshare` without `--mount-proc`, has other pids.
+  const isProcOurs = link('/proc/self') === String(process.pid);
+
+  function hostPid(pid: number, namespace: string | null): number | null {
+    if (process.platform !== 'linux') return namespace === null && pid > 1 ? pid : null;
+    if (!isProcOurs) return null;
+    if (namespace === namespaceOf('self')) return pid;
+    // The executor is connected, so it is among these unless its namespace is out of sight.
+    const named = allPids().filter((each) => ownPidOf(each) === pid);
+    if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
+    const isCertain = named.length === 1 && named[0] === pid && pid > 1;
+    // A kernel thread has no command line.
+    return isCertain && read(`/proc/${pid}/cmdline`) !== '' ? pid : null;
+  }
+
+  return {
+    find(claimed, namespace) {
+      const pid = hostPid(claimed, namespace);
+      const mark = pid === null ? null : durableMark(pid);
+      return pid === null || mark === null ? null : { pid, mark };
+    },
+    isRunning: reusing(({ pid, mark }: HostProcess) => durableMark(pid) === mark),
+    hasLeftPrograms: reusing(({ pid, mark }: HostProcess, instanceId: string | null) => {
+      const [start, bootPrefix = ''] = mark.split('.');
+      if (!isProcOurs || !boot.startsWith(bootPrefix)) return false;
+      // The built-in executors mark their programs with their own pid and start time, also those of 0.2.0.
+      const marks = [`\0REELHOST_CHILD=${pid}:${start}:`];
+      if (instanceId !== null) marks.push(`\0REELHOST_OWNER=${instanceId}:`);
+      return allPids().some((each) => {
+        const environment = `\0${read(`/proc/${each}/environ`)}`;
+        return marks.some((text) => environment.includes(text));
+      });
+    }),
+  };
+}
+
+/** The pid that a living process has in its own namespace. */
+function ownPidOf(pid: number): number | null {
+  const status = read(`/proc/${pid}/status`);
+  if (status === '' || /^State:\s+[ZX]/m.test(status)) return null;
+  return Number(/^NSpid:(.*)$/m.exec(status)?.[1]?.split('\t').at(-1) ?? pid);
+}
+
+function reusing<Args extends unknown[]>(ask: (...args: Args) => boolean): (...args: Args) => boolean {
+  let last = { key: '', at: 0, answer: false };
+  return (...args) => {
+    const key = JSON.stringify(args);
+    if (key !== last.key || performance.now() - last.at > FRESH_MS) {
+      last = { key, answer: ask(...args), at: performance.now() };
+    }
+    return last.answer;
+  };
+}
+
+function allPids(): number[] {
+  return readdirSync('/proc').map(Number).filter(Number.isInteger);
+}
+
+/** Empty if the process has ended or belongs to another user. */
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+function link(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return '';
+  }
+}
