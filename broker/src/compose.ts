@@ -34,9 +34,17 @@ import { SpaceReserve } from './state/space-reserve.js';
 /** What must be free beside the reserve before new work is taken again. */
 const RESERVE_MARGIN_BYTES = 1_048_576;
 const GATE_POLL_MS = 500;
+const REPORTS_POLL_MS = 50;
 const SPACE_RETRY_MS = 3000;
 /** Connections beyond the limit that may be open while the broker ends others. The system refuses more than that. */
 const LEAVING_CONNECTIONS = 8;
+
+export interface Stops {
+  /** Resolves with the signal. */
+  readonly stopRequested: Promise<string>;
+  /** Resolves when the supervisor has died. */
+  readonly parentGone: Promise<void>;
+}
 
 /** Serves until a stop or a fatal error and returns the exit code. The caller holds the locks. */
 export async function serveLocked(
@@ -45,12 +53,12 @@ export async function serveLocked(
   place: SocketPlace,
   stateDirectory: string,
   locks: LifeLock[],
-  stopRequested: Promise<string>,
+  { stopRequested, parentGone }: Stops,
 ): Promise<number> {
   const policy = firstPolicy(options.policy, place.path);
   const { spaceReserveBytes } = options.settings;
   const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES);
-  const opened = await openWithSpace(stateDirectory, options, reserve, log, stopRequested);
+  const opened = await openWithSpace(stateDirectory, options, reserve, log, Promise.race([stopRequested, parentGone]));
   if (opened === null) return 0;
   const { journal } = opened;
   if (opened.setAside !== null) log.error({ event: 'journal.set_aside', path: opened.setAside });
@@ -170,7 +178,12 @@ export async function serveLocked(
       ...{ instance: opened.instance, generation: opened.generation },
       ...{ unfinishedJobs: opened.state.jobs.length, sessions: opened.state.sessions.length },
     });
-    const ended = await Promise.race([stopRequested, brokenDown]);
+    const orphaned = parentGone.then(async () => {
+      // The executors of the dead supervisor are stopping too, and a job that ends in their grace must be recorded.
+      if (!options.borrow) await outlastExecutors(engine, take, log);
+      return 'parent_gone';
+    });
+    const ended = await Promise.race([stopRequested, brokenDown, orphaned]);
     if (typeof ended === 'number') return ended;
     log.info({ event: 'broker.stopping', signal: ended });
     server.close();
@@ -188,6 +201,15 @@ export async function serveLocked(
   }
 }
 
+/** Starts no more jobs, and resolves when no executor that the policy names owes a report. */
+async function outlastExecutors({ view }: Engine, take: (input: Input) => void, log: Logger): Promise<void> {
+  const owed = (): number =>
+    [...view.executions.values()].filter(({ phase, terms }) => phase !== 'detached' && terms.name !== null).length;
+  take({ kind: 'drain' });
+  if (owed() > 0) log.warn({ event: 'broker.orphaned', jobs: owed() });
+  while (owed() > 0) await delay(REPORTS_POLL_MS, undefined, { ref: false });
+}
+
 /** Ignores errors, because the broker also serves with a full disk. */
 function noteAddress(stateDirectory: string, socket: string, log: Logger): void {
   try {
@@ -203,7 +225,7 @@ async function openWithSpace(
   options: BrokerOptions,
   reserve: SpaceReserve,
   log: Logger,
-  stopRequested: Promise<string>,
+  stopRequested: Promise<unknown>,
 ): Promise<OpenedJournal | null> {
   for (let said = false; ; said = true) {
     try {

@@ -21,8 +21,11 @@ import { type BrokerOptions, parseOptions } from './options.js';
 import { prepareSocketDirectory } from './socket/server.js';
 import { lockOverBorrowers, registerBorrower } from './state/borrowers.js';
 
-/** Runs the broker; resolves with the exit code when it has stopped. */
-export async function run(argv: string[]): Promise<number> {
+/**
+ * Runs the broker; resolves with the exit code when it has stopped. After `parentGone` it stops once the executors of
+ * that supervisor have reported.
+ */
+export async function run(argv: string[], parentGone = new Promise<void>(() => undefined)): Promise<number> {
   const options = parseOptions(argv);
   if (typeof options === 'number') return options;
   const log = boundedLog(createLog('broker', options.logLevel));
@@ -31,7 +34,7 @@ export async function run(argv: string[]): Promise<number> {
     return ExitCode.badConfig;
   }
   try {
-    return await serve(options, log);
+    return await serve(options, log, parentGone);
   } catch (error) {
     const { code, exit, advice } = troubleOf(error);
     log.fatal({ event: 'broker.refused', code, reason: (error as Error).message + advice });
@@ -68,7 +71,7 @@ function troubleOf(error: unknown): { readonly code: string; readonly exit: numb
   return { code, exit, advice: advice === '' ? '' : `: ${advice}` };
 }
 
-async function serve(options: BrokerOptions, log: Logger): Promise<number> {
+async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<void>): Promise<number> {
   tryNativeModule((path) => new SQLite(path));
   if (options.check) return checkPlaces(options);
   const place = resolveSocket(options.socket, process.env);
@@ -81,7 +84,7 @@ async function serve(options: BrokerOptions, log: Logger): Promise<number> {
   const lock = (): LifeLock[] => takeLocks(stateDirectory, place.path);
   const locks = options.borrow ? lock() : await lockOverBorrowers(stateDirectory, lock);
   try {
-    return await serveLocked(options, log, place, stateDirectory, locks, stopRequested);
+    return await serveLocked(options, log, place, stateDirectory, locks, { stopRequested, parentGone });
   } finally {
     for (const lock of locks) lock.release();
     endCrashWatch();

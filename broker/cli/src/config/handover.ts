@@ -7,11 +7,11 @@ import { type CheckResult, skip } from '@reelhost/daemon/host-check';
 import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/native-module';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { watchParentPipe } from './parent-pipe.js';
+import { parentGone, watchParentPipe } from './parent-pipe.js';
 
 /** The module of a daemon. `run` resolves with the exit code. */
 interface DaemonModule {
-  run(argv: string[]): Promise<number>;
+  run(argv: string[], parentGone?: Promise<void>): Promise<number>;
 }
 
 /** The built-in executors by name. */
@@ -91,10 +91,12 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
     makePrivateFolder(dirname(socket));
   }
   process.title = `reelhost ${what}`;
-  watchParentPipe();
+  // The broker must outlast the executors, to record their last reports.
+  const orphaned = what === 'broker' ? parentGone() : undefined;
+  if (orphaned === undefined) watchParentPipe();
   const daemon = (await load().catch(explain)) as Partial<DaemonModule>;
   if (typeof daemon.run !== 'function') throw new Error(`the module of reelhost ${what} exports no run()`);
-  const code = await daemon.run(argv);
+  const code = await daemon.run(argv, orphaned);
   // A handle that a library left open must not keep the process alive.
   return process.exit(code);
 }

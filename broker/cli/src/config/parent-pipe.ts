@@ -11,13 +11,20 @@ const STOP_WITHIN_MS = 15_000;
 
 /** Watches the pipe if the environment announces one. The watch does not keep the process alive. */
 export function watchParentPipe(env: NodeJS.ProcessEnv = process.env): void {
-  if (env[PARENT_PIPE_VARIABLE] !== '1') return;
-  delete env[PARENT_PIPE_VARIABLE];
-  const parentGone = (): void => {
+  void parentGone(env).then(() => {
     setTimeout(() => process.exit(1), STOP_WITHIN_MS).unref();
     process.kill(process.pid, 'SIGTERM');
-  };
-  process.stdin.once('end', parentGone).once('error', parentGone).resume();
-  // The type of stdin does not know that a pipe is a socket with unref().
-  (process.stdin as unknown as { unref?: () => void }).unref?.();
+  });
+}
+
+/** For a child that decides itself when to stop. Never resolves without such a pipe. */
+export function parentGone(env: NodeJS.ProcessEnv = process.env): Promise<void> {
+  return new Promise((resolve) => {
+    if (env[PARENT_PIPE_VARIABLE] !== '1') return;
+    delete env[PARENT_PIPE_VARIABLE];
+    const gone = (): void => resolve();
+    process.stdin.once('end', gone).once('error', gone).resume();
+    // The type of stdin does not know that a pipe is a socket with unref().
+    (process.stdin as unknown as { unref?: () => void }).unref?.();
+  });
 }

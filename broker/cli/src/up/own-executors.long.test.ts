@@ -1,5 +1,6 @@
 /** Living with executors of your own: stops, pauses, silence and crashes, with real processes. */
 import { getPriority } from 'node:os';
+import { isProcessAlive } from '@reelhost/daemon/processes';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, python, test } from '../../tests/owner.js';
@@ -31,6 +32,18 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
     owner.write('end');
     await owner.run('stop', '--wait');
     expect(await owner.job(id)).toMatchObject({ state: 'done' });
+  });
+
+  test('and a command task finish their jobs after kill -9 of up, and both are done', async ({ owner }) => {
+    const script = 'echo sh >> ../../runs; until [ -e ../../end ]; do sleep 0.1; done; sleep 1';
+    await owner.up(`${python('stt')}[[task]]\nname = "sh"\ncommand = ${JSON.stringify(['sh', '-c', script])}`);
+    const ids = [await owner.enqueue('stt', { name: 'long', until: 'end', sleep: 1 }), await owner.enqueue('sh', {})];
+    await eventually(() => expect(owner.runs()).toHaveLength(2));
+    const { pid, parts } = (await owner.status()).up;
+    process.kill(pid, 'SIGKILL');
+    owner.write('end');
+    await eventually(() => expect(parts.filter((part) => isProcessAlive(part.pid))).toEqual([]));
+    for (const id of ids) expect(await owner.job(id)).toMatchObject({ state: 'done' });
   });
 
   test.for([

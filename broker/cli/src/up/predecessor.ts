@@ -91,7 +91,19 @@ async function endLeftParts(before: UpStatus, log: UpLog): Promise<void> {
   const parts = left.filter(lives);
   if (parts.length === 0) return;
   log('warn', 'up.ends_predecessor', { parts: parts.map(({ name }) => name) });
-  for (const part of parts) signal(part.pid, 'SIGTERM');
+  // The broker goes last, to record what the executors report as they stop.
+  for (const isBroker of [false, true])
+    await endParts(
+      parts.filter(({ name }) => (name === 'broker') === isBroker),
+      lives,
+    );
+}
+
+async function endParts<Part extends { readonly pid: number }>(
+  parts: readonly Part[],
+  lives: (part: Part) => boolean,
+): Promise<void> {
+  for (const part of parts.filter(lives)) signal(part.pid, 'SIGTERM');
   const until = Date.now() + HURRY_MS;
   while (parts.some(lives) && Date.now() < until) await wait(LOOK_EVERY_MS);
   for (const part of parts.filter(lives)) signal(-part.pid, 'SIGKILL');
