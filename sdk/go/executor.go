@@ -157,12 +157,14 @@ func newRunner(ctx context.Context, e *Executor, tasks map[string]json.RawMessag
 	}
 	run := &runner{
 		core: core.NewExecutor(core.Config{
-			RuntimeID:   cmp.Or(e.Name, name),
-			Concurrency: cmp.Or(e.Concurrency, 1),
-			Software:    e.Software,
-			PID:         os.Getpid(),
-			MaxSilence:  e.MaxSilence,
-			Random:      rand.Float64,
+			RuntimeID:    cmp.Or(e.Name, name),
+			Concurrency:  cmp.Or(e.Concurrency, 1),
+			Software:     e.Software,
+			PID:          os.Getpid(),
+			PIDNamespace: pidNamespace(),
+			InstanceID:   instanceID,
+			MaxSilence:   e.MaxSilence,
+			Random:       rand.Float64,
 		}, tasks),
 		tasks:    e.tasks,
 		log:      cmp.Or(e.Log, slog.Default()),

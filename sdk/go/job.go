@@ -93,6 +93,8 @@ func (j *Job) close() {
 
 // Command is exec.CommandContext in the directory of the session. When the context ends, the program and all that it
 // started get SIGTERM, and SIGKILL after five seconds. What is left ends with the job, or when this process is killed.
+//
+// To change its environment, append to Env: REELHOST_OWNER there finds the children that leave the process group.
 func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(ctx, name, args...)
 	command.Dir = j.directory

@@ -3,21 +3,23 @@
  * everything that it has started there. program-guard.ts ends it when this process is killed.
  *
  * At an abort the group gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. When the program has ended, SIGKILL ends
- * the rest of its group. A process that left the group may hold the output open, so the output is awaited for
- * {@link DRAIN_MS} only.
+ * the rest of its group and all that carries its marker. A process that has shed both may hold the output open, so the
+ * output is awaited for {@link DRAIN_MS} only.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { TaskError } from './errors.js';
+import { nextProgramMarker } from './own-process.js';
 import { guardGroup, releaseGroup } from './program-guard.js';
+import { sweepProgram } from './program-sweep.js';
 
 /** How a program is run. */
 export interface CommandOptions {
   /** Default: the directory of the session, or that of this process. */
   readonly cwd?: string | undefined;
-  /** The whole environment. Default: that of this process. */
+  /** The whole environment, to which `REELHOST_OWNER` is added. Default: that of this process. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** What the program reads from its standard input; default: nothing. */
   readonly input?: string | Uint8Array | undefined;
@@ -67,7 +69,9 @@ export async function runCommand(
   const name = basename(program);
   const { cwd, env, input, check = true, maxOutputBytes = MAX_OUTPUT_BYTES } = options;
   const stdio: SpawnOptions['stdio'] = [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'];
-  const child = guardGroup(() => spawn(program, args, { cwd, env: env ?? process.env, stdio, detached: true }));
+  const marker = nextProgramMarker();
+  const marked = { ...(env ?? process.env), REELHOST_OWNER: marker };
+  const child = guardGroup(() => spawn(program, args, { cwd, env: marked, stdio, detached: true }));
   const group = child.pid;
   if (group === undefined) {
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
@@ -86,6 +90,8 @@ export async function runCommand(
   try {
     const closed = once(child, 'close');
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+    // The sweep comes first, because it cannot find and await a process that is already dying.
+    await sweepProgram(marker);
     signalGroup(group, 'SIGKILL');
     await withinDrain(closed);
     signal.throwIfAborted();

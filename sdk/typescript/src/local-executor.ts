@@ -25,6 +25,7 @@ import { ExecutorRuns } from './executor-runs.js';
 import { type ConnectionTerms, readHelloOk } from './hello-reply.js';
 import { hostSettings, MAX_GRACE_MS } from './host-settings.js';
 import { Link, type LinkOwner } from './link.js';
+import { processFields } from './own-process.js';
 import { runWithProcess } from './process-end.js';
 import { STOPPING_GRACE_MS } from './run.js';
 import { sessionTask } from './session-task.js';
@@ -183,7 +184,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       max_concurrency: maxConcurrency ?? 1,
       prefetch: PREFETCH,
       extensions: [EXTENSION],
-      pid: process.pid,
+      ...processFields(),
       software,
       max_silence_ms: maxSilenceMs,
       resume: entries as unknown as JsonObject[],

@@ -3,28 +3,38 @@
  * run the same jobs again.
  *
  * The guard is a small process in a session of its own. It learns of each process group through its standard input, and
- * kills the groups that are left when that input ends. Programs run without it if it cannot be started.
+ * kills the groups that are left when that input ends. If this process has died, it first kills all that carries the
+ * marker of one of its programs. Programs run without it if it cannot be started.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import { guardEnvironment } from './own-process.js';
+import { SWEEP_SCRIPT } from './program-sweep.js';
 
 const LINGER_MS = 1_000;
 
-/** Reads lines: `+GROUP MARKER` and `-GROUP`. It stands here as text, so that it also works in a bundle. */
+/**
+ * Reads lines: `+GROUP MARKER`, `-GROUP`, and `stop` before an orderly end.
+ * It stands here as text, so that it also works in a bundle.
+ */
 const PROGRAM = `
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
 const [url, ...args] = process.argv.slice(1);
 const sweeper = url && import(url).catch(() => {});
 const groups = new Map();
 let rest = '';
+let isStopped = false;
 process.stdin.on('error', () => {}).on('data', (chunk) => {
   const lines = (rest + chunk).split('\\n');
   rest = lines.pop();
+  isStopped ||= lines.includes('stop');
   for (const [id, marker] of lines.map((line) => line.split(' '))) id > 1 ? groups.set(+id, marker) : groups.delete(-id);
 }).on('close', async () => {
   const sweep = (await sweeper)?.sweep;
   if (sweep) return sweep(groups, ...args);
+  const script = ['-c', ${JSON.stringify(SWEEP_SCRIPT)}, 'sweep', process.env.REELHOST_OWNER + 'p'];
+  if (!isStopped) require('node:child_process').spawnSync('/bin/sh', script, { stdio: 'ignore' });
   for (const group of groups.keys()) try { process.kill(-group, 'SIGKILL'); } catch {}
 });`;
 
@@ -50,7 +60,7 @@ export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard 
     const argv = ['--max-old-space-size=16', '-e', PROGRAM, ...sweeper];
     const started = spawn(process.execPath, argv, {
       cwd: '/',
-      env: {},
+      env: guardEnvironment(),
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
     });
@@ -81,7 +91,7 @@ export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard 
       isStopped = true;
       if (child === undefined) return;
       child.ref();
-      child.stdin?.end();
+      child.stdin?.end('stop\n');
       await once(child, 'exit');
     },
     get alive(): boolean {
@@ -96,7 +106,7 @@ let idle: NodeJS.Timeout | undefined;
 
 /**
  * Calls `launch`, which spawns the leader of a process group, and guards that group. The shared guard starts first, so
- * only a kill between the spawn and one write to a pipe leaves the program running.
+ * only a kill between the spawn and one write to a pipe leaves a program without a marker running.
  */
 export function guardGroup(launch: () => ChildProcess): ChildProcess {
   shared ??= createProgramGuard();

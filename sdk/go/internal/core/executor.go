@@ -32,7 +32,9 @@ type Config struct {
 	Concurrency int
 	Software    string
 	PID         int
-	MaxSilence  time.Duration
+	// PIDNamespace and InstanceID are left out of hello if they are empty.
+	PIDNamespace, InstanceID string
+	MaxSilence               time.Duration
 	// Random returns a number from 0 to 1, for the pauses between dials.
 	Random func() float64
 }

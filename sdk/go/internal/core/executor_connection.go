@@ -38,6 +38,12 @@ func (e *Executor) hello() []field {
 		{"software", e.config.Software},
 		{"resume", resume},
 	}
+	if e.config.PIDNamespace != "" {
+		fields = append(fields, field{"pid_namespace", e.config.PIDNamespace})
+	}
+	if e.config.InstanceID != "" {
+		fields = append(fields, field{"instance_id", e.config.InstanceID})
+	}
 	if e.config.MaxSilence > 0 {
 		fields = append(fields, field{"max_silence_ms", max(1, e.config.MaxSilence.Milliseconds())})
 	}

@@ -1,7 +1,8 @@
 """Runs a program for a job. It ends with the job, and so does everything that it has started.
 
 The program leads a process group of its own. At a cancel the group gets SIGTERM, and SIGKILL 5 s later. When the
-program has ended, SIGKILL ends the rest of its group. When this process is killed, a small shell does that.
+program has ended, a small shell kills the rest of its group, and on Linux all that carries its marker in the
+environment. The shell does the same when this process is killed.
 """
 
 from __future__ import annotations
@@ -12,14 +13,13 @@ import os
 import signal
 import subprocess
 import threading
-from collections.abc import Mapping, Sequence
+import uuid
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import IO, TYPE_CHECKING, ClassVar
+from typing import IO, ClassVar, Protocol
 
 from .errors import TaskError
-
-if TYPE_CHECKING:
-    from .job import Job
+from .own_process import instance_id
 
 KILL_AFTER = 5.0
 KILL_AFTER_STOPPING = 2.0
@@ -28,8 +28,34 @@ MAX_OUTPUT_BYTES = 64 * 1024**2
 """Bytes of standard output, where the caller names no limit."""
 _MAX_STDERR_BYTES = 256 * 1024
 _DRAIN_WITHIN = 1.0
-_GUARD = 'trap "" HUP INT TERM; read -r group && ! read -r end && kill -s KILL -- "-$group"'
-"""A shell script. It reads the number of the group, and kills the group if no second line comes before the end."""
+_GUARD = """
+trap "" HUP INT TERM; read -r group; read -r end
+read -r pid _ </proc/self/stat && [ "$pid" = $$ ] && looks=200 || looks=0
+while [ $((looks -= 1)) -ge 0 ]; do
+  found=$(grep -lsF "REELHOST_OWNER=$1" /proc/[0-9]*/environ)
+  for file in $found; do pid=${file#/proc/}; kill -s KILL "${pid%/*}"; dying="$dying ${file%/*}/status"; done
+  dying=$(grep -ls '^State:.[^ZX]' /dev/null $dying)
+  [ -z "$found$dying" ] && break
+  sleep 0.02
+done
+[ -z "$end" ] && [ -n "$group" ] && kill -s KILL -- "-$group"
+"""
+"""A shell script. It reads the number of the group, and waits for a second line or the end of its input.
+
+Then it kills every process with the marker `$1`, and waits some seconds at most until they are gone. It skips that if
+/proc shows the pids of another namespace. Without the second line, this process is dead, so it kills the group too.
+"""
+
+
+class _Cancellable(Protocol):
+    """What a program needs of its job."""
+
+    @property
+    def reason(self) -> str | None: ...
+
+    def check(self) -> None: ...
+
+    def on_cancel(self, hook: Callable[[], object]) -> contextlib.AbstractContextManager[None]: ...
 
 
 @dataclass(frozen=True)
@@ -44,11 +70,13 @@ class Completed:
     stderr: str
 
 
-def _start_guard() -> subprocess.Popen[bytes]:
+def _start_guard(marker: str) -> subprocess.Popen[bytes]:
     quiet = subprocess.DEVNULL
-    script = ["/bin/sh", "-c", _GUARD]
+    script = ["/bin/sh", "-c", _GUARD, "guard", marker]
+    # With this, the broker keeps the resources of a killed executor until the shell has ended.
+    env = {"REELHOST_OWNER": f"{instance_id()}:"}
     return subprocess.Popen(
-        script, bufsize=0, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, cwd="/", env={}, start_new_session=True
+        script, bufsize=0, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, cwd="/", env=env, start_new_session=True
     )
 
 
@@ -84,8 +112,9 @@ class _Group:
         if hasattr(os, "waitid"):
             # The program stays a zombie, so its number still means this group.
             os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
-            self.signal(signal.SIGKILL)
+            # The guard comes first, because it cannot find and await a process that is already dying.
             self._guard.communicate(b"end\n")
+            self.signal(signal.SIGKILL)
             with self._lock:
                 code = self._process.wait()
         else:
@@ -106,7 +135,7 @@ def _end_all() -> None:
 
 
 def run(
-    job: Job,
+    job: _Cancellable,
     argv: Sequence[str | os.PathLike[str]],
     *,
     input: bytes | None,
@@ -118,7 +147,8 @@ def run(
     """See `Job.run`."""
     job.check()
     name = os.path.basename(argv[0])
-    guard = _start_guard()
+    marker = f"{instance_id()}:{uuid.uuid4().hex}:"
+    guard = _start_guard(marker)
     try:
         process = subprocess.Popen(
             argv,
@@ -126,7 +156,7 @@ def run(
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             cwd=cwd,
-            env=env,
+            env={**(os.environ if env is None else env), "REELHOST_OWNER": marker},
             start_new_session=True,
         )
     except OSError as error:

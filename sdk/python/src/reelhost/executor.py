@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypeVar
 
-from . import host_settings, job_log
+from . import host_settings, job_log, own_process
 from .arguments import reader_of
 from .connection import LOG, Connection, chance, check_names
 from .errors import TaskError
@@ -48,7 +48,7 @@ class Executor:
     """Runs tasks for the broker of this host. Nothing happens before `run` or `start`.
 
     `socket` is the path of the broker's socket; without it, it is found as docs/reference/local-protocol.md says. `name` is that
-    of this process at the broker. Two processes need two names. `software` is shown by `reelhost status`.
+    of this process at the broker. `software` is shown by `reelhost status`.
 
     `max_silence` is how many seconds a job may hold the interpreter lock before the executor counts as hung.
     `on_stuck` applies to a handler that still runs 10 s after its cancel. With `wait` the job keeps its slot and
@@ -174,6 +174,8 @@ class Executor:
                 runtime_id=self._name or name,
                 max_concurrency=self._max_concurrency,
                 pid=os.getpid(),
+                pid_namespace=own_process.pid_namespace(),
+                instance_id=own_process.instance_id(),
                 software=self._software,
                 chance=chance,
                 on_stuck=self._on_stuck,

@@ -27,6 +27,15 @@ function pidNamespace(): string {
   }
 }
 
+/** False under `unshare -p` without a /proc of its own: a signal to a pid from there would hit another process. */
+export function isProcOurs(): boolean {
+  try {
+    return readlinkSync('/proc/self') === String(process.pid);
+  } catch {
+    return true; // Without /proc, `ps` lists the processes.
+  }
+}
+
 /** Makes the markers of an owner's runs. Each ends with a colon, so that none is the beginning of another. */
 export function markerSequence(owner: string): () => string {
   let runs = 0;
@@ -78,6 +87,7 @@ export function markedProcesses(prefix: string, among?: readonly number[]): Mark
  * @returns how many processes were killed.
  */
 export function sweepOrphans(): number {
+  if (!isProcOurs()) return 0;
   let killed = 0;
   const here = pidNamespace();
   for (const { pid, marker } of markedProcesses('')) {

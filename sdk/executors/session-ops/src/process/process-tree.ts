@@ -8,7 +8,7 @@
  * passed. A process in an uninterruptible wait cannot be helped.
  */
 import { type ProcessFacts, processTable } from '@reelhost/daemon/platform';
-import { kill, markedProcesses } from './marker.js';
+import { isProcOurs, kill, markedProcesses } from './marker.js';
 
 /**
  * Time between SIGTERM and SIGKILL; leaves three seconds to clean up within the ten seconds of the remote protocol's
@@ -36,6 +36,7 @@ export function treeMembers(
   table: ReadonlyMap<number, ProcessFacts> = processTable(),
   marked = tree.marker === '' ? [] : markedProcesses(tree.marker),
 ): number[] {
+  if (!isProcOurs()) return [];
   tree.seen ??= new Map();
   const { seen, leader } = tree;
   const members = new Set(marked.filter(({ marker }) => marker.startsWith(tree.marker)).map(({ pid }) => pid));

@@ -125,6 +125,8 @@ class ExecutorCore(Link):
         runtime_id: str,
         max_concurrency: int = 1,
         pid: int | None = None,
+        pid_namespace: str | None = None,
+        instance_id: str | None = None,
         software: str | None = None,
         chance: Callable[[], float] = lambda: 0.5,
         on_stuck: StuckPolicy = "abandon",
@@ -138,6 +140,8 @@ class ExecutorCore(Link):
             "max_concurrency": max_concurrency,
             "prefetch": PREFETCH,
             "pid": pid,
+            "pid_namespace": pid_namespace,
+            "instance_id": instance_id,
             "software": software,
             "max_silence_ms": None if max_silence is None else math.ceil(max_silence * 1000),
         }

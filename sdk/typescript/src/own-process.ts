@@ -1,0 +1,40 @@
+/**
+ * What tells this process, and the programs that it starts, from all others. A name and a pid do not: every container
+ * may have a `worker-1` with pid 1. See docs/reference/local-protocol.md, Identity.
+ */
+import { readFileSync, readlinkSync } from 'node:fs';
+
+let instanceId: string | undefined;
+let programs = 0;
+
+function ownInstanceId(): string {
+  instanceId ??= crypto.randomUUID().replaceAll('-', '');
+  return instanceId;
+}
+
+/** The fields of `hello` that identify this process. */
+export function processFields(): { pid: number; pid_namespace: string | undefined; instance_id: string } {
+  return { pid: process.pid, pid_namespace: pidNamespace(), instance_id: ownInstanceId() };
+}
+
+function pidNamespace(): string | undefined {
+  try {
+    return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}/${readlinkSync('/proc/self/ns/pid')}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The environment of a guard. After the death of this process, the broker keeps its resources until the guard ends. */
+export function guardEnvironment(): { REELHOST_OWNER: string } {
+  return { REELHOST_OWNER: `${ownInstanceId()}:` };
+}
+
+/**
+ * A value of `REELHOST_OWNER` for one program. Its descendants inherit it, also when they leave its group. The `p` tells
+ * programs from guards.
+ */
+export function nextProgramMarker(): string {
+  programs += 1;
+  return `${ownInstanceId()}:p${programs}:`;
+}
