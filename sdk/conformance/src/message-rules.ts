@@ -11,15 +11,24 @@ function keysIn(value: unknown): number {
   return Array.isArray(value) ? inner : inner + Object.keys(value).length;
 }
 
+function isId(text: unknown): boolean {
+  return typeof text === 'string' && text !== '' && !text.includes('\0') && Buffer.byteLength(text) <= MAX_ID_BYTES;
+}
+
 /** What a broker refuses in the extension's part of a `hello`, or undefined. */
 export function helloFaultOf({
   pid,
+  pid_namespace,
+  instance_id,
   resume,
   max_silence_ms,
 }: {
   readonly [field: string]: unknown;
 }): string | undefined {
   if (pid !== undefined && pid !== null && !Number.isInteger(pid)) return 'pid must be a whole number';
+  for (const [name, text] of Object.entries({ pid_namespace, instance_id })) {
+    if (!isId(text ?? 'absent')) return `${name} must be a text of 1 to 128 bytes without NUL`;
+  }
   const silenceMs = max_silence_ms ?? 1;
   if (!Number.isInteger(silenceMs) || Number(silenceMs) < 1 || Number(silenceMs) > 86_400_000) {
     return 'max_silence_ms must be a whole number from 1 to 86,400,000';
@@ -47,6 +56,5 @@ export function faultOf(message: { readonly [field: string]: unknown }, text: st
   if (typeof type !== 'string') return 'a message without a type';
   // The last words of a broker have no request id.
   if (type === 'error' && id === undefined) return undefined;
-  const fits = typeof id === 'string' && id !== '' && !id.includes('\0') && Buffer.byteLength(id) <= MAX_ID_BYTES;
-  return fits ? undefined : `${type} without a correct request_id; send a text of 1 to 128 bytes without NUL`;
+  return isId(id) ? undefined : `${type} without a correct request_id; send a text of 1 to 128 bytes without NUL`;
 }

@@ -3,11 +3,25 @@
  * suite has the table of mistakes, and which check finds each.
  */
 import { spawn } from 'node:child_process';
-import { fstatSync } from 'node:fs';
+import { fstatSync, readFileSync, readlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 
 const mistake = process.argv[2] ?? '';
 const is = (name) => mistake === name;
+const NAMESPACE =
+  process.platform === 'linux'
+    ? `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}/${readlinkSync('/proc/self/ns/pid')}`
+    : undefined;
+const INSTANCE = crypto.randomUUID();
+
+function instanceId() {
+  if (is('only a name and a pid')) return undefined;
+  if (is('one instance id for all')) return '9b120abf30861b8423b982580ee5216b';
+  if (is('pid as instance id')) return `${process.pid}`;
+  if (is('number as instance id')) return 7;
+  return is('instance id per connection') ? crypto.randomUUID() : INSTANCE;
+}
+
 const SLOTS = 2;
 
 if (is('ends at once')) process.exit(2);
@@ -251,6 +265,8 @@ function dial() {
       prefetch: 2,
       extensions: ['reelhost.1'],
       pid: is('pid as text') ? `${process.pid}` : process.pid,
+      pid_namespace: is('no PID namespace') ? undefined : is('namespace without boot id') ? 'pid:[1]' : NAMESPACE,
+      instance_id: instanceId(),
       max_silence_ms: is('no silence at all') ? 0 : 60_000,
       resume: is('lists nothing') ? [] : resume,
     });
