@@ -10,6 +10,7 @@ from corpus import CHECKOUT, need
 from real_broker import BrokerCase
 
 README = Path(__file__).resolve().parents[1] / "README.md"
+WITHOUT_SDK = README.parent / "examples/without_sdk.py"
 CONFORMANCE_TASKS = """
 def fail(args, cancelled):
     raise RuntimeError(args["message"])
@@ -50,10 +51,16 @@ class Readme(BrokerCase):
         self.assertEqual(job.outcome(30).result, {"lines": 2})
 
 
+class Guide(BrokerCase):
+    def test_its_first_executor_runs_a_job(self) -> None:
+        self.start(sys.executable, "-c", blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["upper.py"])
+        job = self.client().enqueue("upper", {"text": "hello"}, timeout=30)
+        self.assertEqual(job.outcome(30).result, {"text": "HELLO"})
+
+
 class WithoutAnSdk(BrokerCase):
-    def test_its_60_lines_run_a_job_and_come_back_to_a_new_broker(self) -> None:
-        code = blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["plain_executor.py"]
-        self.assertLessEqual(len([line for line in code.splitlines() if line]), 60)
+    def test_it_runs_a_job_and_comes_back_to_a_new_broker(self) -> None:
+        code = WITHOUT_SDK.read_text()
         self.start(sys.executable, "-c", code, stdout=subprocess.DEVNULL)
         client = self.client()
         for _ in range(2):
@@ -67,7 +74,7 @@ class Conformance(BrokerCase):
     def test_the_sdk_passes_both_levels_and_the_executor_without_an_sdk_the_first(self) -> None:
         suite = str(need(CHECKOUT / "sdk/conformance/dist/main.js"))
         sdk = [sys.executable, str(README.parent / "examples/conformance.py")]
-        code = blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["plain_executor.py"]
+        code = WITHOUT_SDK.read_text()
         code = code.replace('if __name__ == "__main__":', CONFORMANCE_TASKS + 'if __name__ == "__main__":')
         # The checks mostly wait, so they run beside each other.
         runs = {"the SDK": sdk, "without an SDK": [sys.executable, "-c", code]}
