@@ -8,7 +8,14 @@ import { deviceKey, gatewayEntry } from '../setup/setup.js';
 import { remark } from '../terminal/terminal.js';
 import { obtainApproval } from './approval.js';
 import { namesGateway, trustOf } from './gateway-trust.js';
-import { configuredBridge, type Joined, type JoinRequest, readAuthority } from './joining.js';
+import {
+  configuredBridge,
+  type Joined,
+  type JoinRequest,
+  type PlatformDevice,
+  platformDeviceOf,
+  readAuthority,
+} from './joining.js';
 import { readRecords } from './pairing-record.js';
 import type { Approval } from './platform-api.js';
 
@@ -55,17 +62,12 @@ export async function joinByApproval(request: JoinRequest): Promise<Joined> {
 }
 
 /** The device that the configuration has at this platform. `--replace` also works with a broken file. */
-async function deviceOf(
-  places: HostPaths,
-  url: URL,
-  replace: boolean,
-): Promise<{ deviceId: string; gatewayUrl: string; keyFile: string; caFile: string | undefined } | undefined> {
+async function deviceOf(places: HostPaths, url: URL, replace: boolean): Promise<PlatformDevice | undefined> {
   const bridge = await configuredBridge(places).catch((error: unknown) =>
     replace ? undefined : Promise.reject(error),
   );
-  if (bridge?.platform_url === undefined || new URL(bridge.platform_url).origin !== url.origin) return undefined;
-  const { device_id: deviceId, gateway: gatewayUrl, device_key: keyFile, ca_file: caFile } = bridge;
-  return deviceId && gatewayUrl && keyFile ? { deviceId, gatewayUrl, keyFile, caFile } : undefined;
+  const device = bridge && platformDeviceOf(bridge);
+  return device?.platform === url.origin ? device : undefined;
 }
 
 /** @param allowed the gateways to which the owner has consented */

@@ -39,6 +39,23 @@ export async function configuredBridge(places: HostPaths): Promise<Bridge | unde
   return existsSync(places.config) ? (await readConfig(places)).bridge : undefined;
 }
 
+/** A device at a ReelBolt platform, whose origin is `platform`. */
+export interface PlatformDevice {
+  readonly platform: string;
+  readonly deviceId: string;
+  readonly gatewayUrl: string;
+  readonly keyFile: string;
+  readonly caFile: string | undefined;
+}
+
+/** Undefined unless a platform has paired this bridge. */
+export function platformDeviceOf(bridge: Bridge): PlatformDevice | undefined {
+  const { platform_url: url, device_id: deviceId, gateway: gatewayUrl, device_key: keyFile, ca_file: caFile } = bridge;
+  if (url === undefined || deviceId === undefined || gatewayUrl === undefined || keyFile === undefined)
+    return undefined;
+  return { platform: new URL(url).origin, deviceId, gatewayUrl, keyFile, caFile };
+}
+
 /** The PEM text of `--ca-file`. @throws CommandError badConfig */
 export function readAuthority(file: string | undefined): string | undefined {
   try {

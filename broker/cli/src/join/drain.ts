@@ -1,0 +1,74 @@
+/** What `leave` asks of a running host: to finish the gateway's jobs, and later to stop its bridge. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { type BridgeControlFile, writeHostFile } from '@reelhost/daemon/host-files';
+import { readGate } from '@reelhost/daemon/work-gate';
+import { readBridgeStatus } from '../client/bridge-status.js';
+import { askUp } from '../client/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
+import type { UpConfig } from '../config/config.js';
+import { CommandError } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { remark } from '../terminal/terminal.js';
+
+const LOOK_EVERY_MS = 100;
+const NOTE = 'reelhost leave';
+/** How long the pause outlasts the wait if the command is killed. */
+const PAUSE_MARGIN_MS = 30_000;
+
+/**
+ * Pauses the host, waits up to `limitSec` for the gateway's jobs, runs `work` and resumes. A reload cannot do the
+ * draining: it would restart the executors without the gateway's stores and authority.
+ */
+export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
+  if (!(await readBridgeStatus(stateDir)).alive) return await work();
+  const deadline = Date.now() + limitSec * 1_000;
+  const resume = readGate(stateDir).code === 'owner' ? () => undefined : pause(stateDir, deadline + PAUSE_MARGIN_MS);
+  const interrupt = (): void => {
+    resume();
+    process.kill(process.pid, 'SIGINT');
+  };
+  process.once('SIGINT', interrupt);
+  try {
+    for (let isTold = false; Date.now() < deadline; await wait(LOOK_EVERY_MS)) {
+      const { alive, stuck, paused, jobs } = await readBridgeStatus(stateDir);
+      if (!alive || stuck || (paused && jobs.length === 0)) break;
+      if (isTold || jobs.length === 0) continue;
+      remark(`Waiting up to ${limitSec} s for ${count(jobs.length, 'job')} of the gateway to finish.`);
+      isTold = true;
+    }
+    return await work();
+  } finally {
+    process.off('SIGINT', interrupt);
+    resume();
+  }
+}
+
+/** @returns a function that ends the pause, unless the owner has set another one since */
+function pause(stateDir: string, until: number): () => void {
+  const write = (wish: Pick<BridgeControlFile, 'paused' | 'note' | 'until'>): void =>
+    writeHostFile(stateDir, 'bridgeControl', {
+      schema: 'reelhost.bridge-control/1',
+      ...wish,
+      requestedAt: new Date().toISOString(),
+    });
+  write({ paused: true, note: NOTE, until: new Date(until).toISOString() });
+  return () => {
+    if (readGate(stateDir).note === NOTE) write({ paused: false });
+  };
+}
+
+/** Reloads the host that runs this file, whose `[bridge]` is gone. @returns whether one runs on without its bridge */
+export async function stopBridge({ stateDir, file }: UpConfig): Promise<boolean> {
+  const up = readUpStatus(stateDir);
+  if (up === null || up.config !== file || !isUpAlive(up) || isUpStopping(up)) return false;
+  try {
+    await askUp(stateDir, up, { type: 'reload' });
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    remark(`! The running host keeps its bridge (${error.message}). Stop it: reelhost stop`);
+    return false;
+  }
+  const hasBridge = (): boolean => readUpStatus(stateDir)?.parts.some(({ name }) => name === 'bridge') === true;
+  while (isUpAlive(up) && hasBridge()) await wait(LOOK_EVERY_MS);
+  return true;
+}
