@@ -54,6 +54,7 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
   const wake = new WakeHold();
   let written = '';
   let code: string | null = null;
+  let refusal: string | null = null;
   let hasEnded = false;
   let timer: NodeJS.Timeout | undefined;
 
@@ -73,7 +74,10 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
       closed,
       rules,
       keepsAwake: wake.set(keepsAwake(rules, { onBattery }, closed !== null, isBusy)),
+      awakeRefusal: wake.refusal,
     };
+    if (wake.refusal !== null && wake.refusal !== refusal) log('warn', 'guest.awake_refused', { reason: wake.refusal });
+    refusal = wake.refusal;
     const text = JSON.stringify(status);
     if (text !== written) {
       // A full disk must not end the host. The next look tries again.

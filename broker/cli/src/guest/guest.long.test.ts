@@ -127,6 +127,17 @@ describe.runIf(requires('linux'))('power', () => {
     expect(hold.set(false)).toBe(false);
     await vi.waitFor(() => expect(isGone(Number(readFileSync(noted, 'utf8')))).toBe(true), 5_000);
   });
+
+  it('names the refusal of logind, until a later request is granted', async () => {
+    program('gnome-session-inhibit', 'echo "no session bus" >&2; exit 1');
+    program('systemd-inhibit', 'echo "Failed to inhibit: Access denied" >&2; exit 1');
+    const hold = new WakeHold();
+    hold.set(true);
+    await expect.poll(() => hold.refusal).toBe('systemd-inhibit: Failed to inhibit: Access denied');
+    expect([hold.set(true), hold.set(false), hold.refusal]).toEqual([false, false, expect.stringContaining('denied')]);
+    program('gnome-session-inhibit', 'exec cat');
+    expect([hold.set(true), hold.set(true), hold.refusal, hold.set(false)]).toEqual([true, true, null, false]);
+  });
 });
 
 /** The state letters of all processes that run this output's ffmpeg. */

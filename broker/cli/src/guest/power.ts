@@ -32,6 +32,7 @@ export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean 
   return batteries.length === 0 ? null : batteries.some((name) => read(name, 'status') === 'Discharging');
 }
 
+const MAX_REFUSAL_CHARS = 200;
 const WHY = 'video work is running';
 /**
  * `cat` ends with its standard input, so the host may sleep again as soon as this process is gone. Never inhibit `idle`:
@@ -46,30 +47,46 @@ const LINUX = [
 export class WakeHold {
   #holder: ChildProcess | undefined;
   #isWanted = false;
+  #refusal: string | null = null;
+
+  /** Why the last attempt failed, such as polkit's refusal of a user without a local seat. Null after a success. */
+  get refusal(): string | null {
+    return this.#refusal;
+  }
 
   /** @returns whether it is kept awake now */
   set(isWanted: boolean): boolean {
-    if (isWanted !== this.#isWanted) {
+    const isNew = isWanted !== this.#isWanted;
+    if (isNew) {
       this.#isWanted = isWanted;
       this.#holder?.kill();
       this.#holder = undefined;
       if (isWanted) this.#hold(process.platform === 'darwin' ? [['caffeinate', '-i', '-w', `${process.pid}`]] : LINUX);
     }
+    if (this.#holder !== undefined && !isNew) this.#refusal = null;
     return this.#holder !== undefined;
   }
 
   /** Starts the first command that stays. */
-  #hold([command, ...others]: readonly (readonly string[])[]): void {
+  #hold([command, ...others]: readonly (readonly string[])[], refusal?: string): void {
     const [program, ...args] = command ?? [];
-    if (program === undefined) return;
-    const holder = spawn(program, args, { stdio: ['pipe', 'ignore', 'ignore'] });
+    if (program === undefined) {
+      this.#refusal = refusal ?? 'no program to inhibit suspend is installed';
+      return;
+    }
+    const holder = spawn(program, args, { stdio: ['pipe', 'ignore', 'pipe'] });
+    let said = '';
+    holder.stderr.setEncoding('utf8').on('data', (text: string) => {
+      said = (said + text).slice(0, MAX_REFUSAL_CHARS);
+    });
     this.#holder = holder;
     holder.stdin.on('error', () => undefined);
     holder.on('error', () => undefined);
     holder.on('close', () => {
       if (this.#holder !== holder) return;
       this.#holder = undefined;
-      if (this.#isWanted) this.#hold(others);
+      const own = `${program}: ${said.trim().split('\n')[0] || 'it ended without a reason'}`;
+      if (this.#isWanted) this.#hold(others, holder.pid === undefined ? refusal : own);
     });
   }
 }

@@ -33,7 +33,7 @@ export interface HostStatus extends Sharing {
   /** Whether the host may work now, and why not. */
   readonly work: WorkGate;
   /** The rules of `[guest]`; null without any. */
-  readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake'> | null;
+  readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake' | 'awakeRefusal'> | null;
   readonly broker: BrokerStatus;
   readonly bridge: BridgeStatus;
   readonly bencher: BridgeStatus;
@@ -73,7 +73,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...sandboxWarnings(broker),
   ];
   const rules = readGuest(stateDir);
-  const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake };
+  const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake, awakeRefusal: rules.awakeRefusal ?? null };
   const work = readGate(stateDir);
   return {
     schema: 'reelhost.status/1',

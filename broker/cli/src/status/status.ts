@@ -143,13 +143,16 @@ function workLines({ work, guest }: HostStatus, colors: Colors): string[] {
   const lines = ['', `${colors.bold('work')}      ${describeGate(work)}`];
   if (guest === null) return lines;
   const { hours, away_min, on_battery, running_work, priority, stay_awake } = guest.rules;
+  const awake = guest.awakeRefusal
+    ? `cannot keep the host awake (${guest.awakeRefusal}); logind allows it with a local login, or by a polkit rule`
+    : `keeps the computer awake while it works (${guest.keepsAwake ? 'now' : 'not now'})`;
   const rules = [
     ...(hours.length === 0 ? [] : [`hours ${hours.join(', ')}`]),
     ...(away_min === 0 ? [] : [`only after ${away_min} min without input`]),
     ...(on_battery === 'pause' ? ['not on battery'] : []),
     ...(running_work === 'finish' ? ['running work finishes'] : []),
     ...(priority === 'lowest' ? ['lowest priority'] : []),
-    ...(stay_awake ? [`keeps the computer awake while it works (${guest.keepsAwake ? 'now' : 'not now'})`] : []),
+    ...(stay_awake ? [awake] : []),
   ];
   return [...lines, ...rules.map((rule) => `          ${rule}`)];
 }

@@ -96,6 +96,8 @@ export interface GuestStatusFile {
   readonly closed: { readonly code: GuestCode; readonly reason: string; readonly until: string | null } | null;
   readonly rules: GuestRules;
   readonly keepsAwake: boolean;
+  /** Why the system did not grant the last request to stay awake. */
+  readonly awakeRefusal?: string | null;
 }
 
 /** Why a guest may not work. */
