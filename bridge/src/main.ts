@@ -21,7 +21,8 @@ import { type BridgeOptions, definitionOf, readOptions } from './options.js';
 /** Runs the daemon with arguments as after `reelhost bridge`. Resolves with the exit code once it has ended. */
 export async function run(argv: string[]): Promise<number> {
   try {
-    if (process.platform === 'win32') throw new ConfigError('Windows is not supported; use WSL2');
+    if (process.platform === 'win32')
+      throw new ConfigError('Windows is not supported; use Linux, or WSL 2, which is untested');
     const options = readOptions(argv);
     if (typeof options === 'number') return options;
     tryNativeModule((path) => new Database(path));

@@ -30,7 +30,11 @@ export async function run(argv: string[], parentGone = new Promise<void>(() => u
   if (typeof options === 'number') return options;
   const log = boundedLog(createLog('broker', options.logLevel));
   if (process.platform === 'win32') {
-    log.fatal({ event: 'broker.refused', code: 'unsupported_platform', reason: 'Windows is not supported; use WSL 2' });
+    log.fatal({
+      event: 'broker.refused',
+      code: 'unsupported_platform',
+      reason: 'Windows is not supported; use Linux, or WSL 2, which is untested',
+    });
     return ExitCode.badConfig;
   }
   try {

@@ -81,7 +81,7 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
   if (process.platform === 'win32') {
     throw new CommandError(
       ExitCode.badConfig,
-      `reelhost ${what} does not run on Windows yet; use Linux or macOS (WSL works)`,
+      `reelhost ${what} does not run on Windows; use Linux, or WSL 2, which is untested`,
     );
   }
   const { socketInHome } = await import('./paths.js');

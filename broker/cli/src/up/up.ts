@@ -67,7 +67,10 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
 
 function refuseWindows(): void {
   if (process.platform !== 'win32') return;
-  throw new CommandError(ExitCode.badConfig, 'reelhost up does not run on Windows yet; use Linux or macOS (WSL works)');
+  throw new CommandError(
+    ExitCode.badConfig,
+    'reelhost up does not run on Windows; use Linux, or WSL 2, which is untested',
+  );
 }
 
 function makeFolder(setting: string, path: string, make: (path: string) => unknown): void {
