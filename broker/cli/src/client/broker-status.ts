@@ -63,15 +63,16 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       Object.keys(fieldsOf(runtime['tasks'])).length > 0 || runtime['tasks_omitted'] !== undefined;
     const all = listOf(runtimes.data).filter(isFields);
     const offering = all.filter(offers).map(readExecutor);
+    const executors = offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks));
     return {
       answers: true,
       code: null,
       reason: null,
       socketExists: true,
       stats,
-      executors: offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks)),
+      executors,
       connected: all.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
-      faults: offering.flatMap(faultsOf),
+      faults: [...offering.flatMap(faultsOf), ...containerFaults(executors)],
       activity,
     };
   } catch (error) {
@@ -131,6 +132,17 @@ function failureOf(error: unknown, socket: string): [BrokerStatus['code'], strin
 function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
   const { code, message, fix } = fieldsOf(fieldsOf(tasks[EXECUTOR_FAULT_TASK])['attributes']);
   return typeof code === 'string' ? [{ code, message: textOf(message) ?? code, fix: textOf(fix) }] : [];
+}
+
+/** Without a usable engine the Remotion executor stays registered. That is a fault if no other executor can work. */
+function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] {
+  const reasons = executors.map(({ tasks }) =>
+    Object.values(tasks)
+      .map((task) => textOf(fieldsOf(fieldsOf(task)['attributes'])['containerReason']))
+      .find((reason) => reason !== null),
+  );
+  const [message] = reasons;
+  return message && !reasons.includes(undefined) ? [{ code: 'container_unavailable', message, fix: null }] : [];
 }
 
 function readExecutor(runtime: Fields): ExecutorStatus {

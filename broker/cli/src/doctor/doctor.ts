@@ -1,7 +1,7 @@
 /**
  * `reelhost doctor`: shows whether this computer is ready, and what repairs it. Ends with exit code 10 when a check
  * failed. The only credential that it sends is the key of a Bencher runner. Changes nothing, but starts short-lived
- * containers for a configured Remotion executor.
+ * containers for a configured Remotion executor or Bencher runner.
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';

@@ -10,6 +10,7 @@ import { containerName, runAndKeep } from '@reelhost/containers/container-run';
 import { DELEGATION_FIX } from '@reelhost/containers/enforcement';
 import { refused } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
+import { namesCgroup } from '@reelhost/containers/internal';
 import type { Removals } from '@reelhost/containers/removals';
 import type { ContainerHost } from './container-host.js';
 import { containerPlan, type Extras } from './container-plan.js';
@@ -24,7 +25,6 @@ const SPEC = { cpu: 1, memoryBytes: 64 * 1024 ** 2, diskBytes: 1024 ** 2, env: {
 /** The engines give no error codes. These words tell which setting they refuse. */
 const NO_INIT = /docker-init|podman-init|catatonit|init binary/;
 const NO_PROFILE = /seccomp/i;
-const NO_CGROUP = /cgroup|cpuset/i;
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
 export interface Finding {
@@ -126,9 +126,10 @@ function failure({ containerMode }: ContainerHost, problem: string): Finding {
   const reason = problem
     .replace(UUID, '…')
     .replace(/[0-9a-f]{64}/g, '…')
-    .slice(0, 600);
+    .slice(0, 600)
+    .trim();
   const cgroupFix =
     containerMode === 'rootless' ? DELEGATION_FIX : 'check --cpus, and the cgroup controllers of the engine';
-  const fix = NO_CGROUP.test(problem) ? cgroupFix : "see the container engine's log";
+  const fix = namesCgroup(problem) ? cgroupFix : "see the container engine's log";
   return { message: `a trial container failed: ${reason}`, fix };
 }

@@ -1,9 +1,9 @@
 /**
  * What `reelhost doctor` says about this executor: whether there is an engine that passes the same probe as for the
- * executor. A computer without one is fine, because the other executors need none.
+ * executor. It is asked only if the configuration names this executor.
  */
 import { createLog } from '@reelhost/daemon';
-import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import type { Containment } from './box/box.js';
 import { Proof } from './box/proof.js';
@@ -33,7 +33,7 @@ export async function checkHost(
   await proof.close();
   if (found === undefined || found.container === 'none') {
     const message = `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`;
-    if (options['platform-url'] === undefined) return [skip('containers', message)];
+    if (options['platform-url'] === undefined) return [fail('containers', message, null)];
     return [warn('containers', message, 'until then, ReelBolt sends this host only media jobs')];
   }
   const { container, containerMode, runtimeImageDigest, containerCaveat } = found;

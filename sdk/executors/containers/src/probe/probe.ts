@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { TaskError } from '@reelhost/sdk';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { runContainer } from '../container-run.js';
+import { namesCgroup } from '../core/cgroup-refusal.js';
 import { DELEGATION_FIX } from '../core/enforcement.js';
 import { type ProbeFacts, probeProblem } from '../core/probe-verdict.js';
 import type { Engine } from '../engine/engine.js';
@@ -57,7 +58,7 @@ export async function probe(
   } catch (error) {
     if (signal.aborted || !(error instanceof TaskError)) throw error;
     // Podman's report does not show a missing controller. Its runtime refuses the container.
-    const fix = /cgroup/i.test(error.message) ? `; ${DELEGATION_FIX}` : '';
+    const fix = namesCgroup(error.message) ? `; ${DELEGATION_FIX}` : '';
     return `the probe could not run: ${error.message}${fix}`;
   } finally {
     void removals.volume(Name);
