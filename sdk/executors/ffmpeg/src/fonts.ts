@@ -34,6 +34,7 @@ export async function openFontSet(scratch: string): Promise<FontSet> {
   return { version: FONTSET_VERSION, folder, fontconfigFile, home };
 }
 
+/** The cache is the home folder itself: the sandbox lets fontconfig create no folder, and it would log an error. */
 function fontconfig(folder: string): string {
   const alias = (name: string, font: string): string =>
     `  <alias><family>${name}</family><prefer><family>${font}</family></prefer></alias>\n`;
@@ -42,6 +43,7 @@ function fontconfig(folder: string): string {
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">
 <fontconfig>
   <dir>${path}</dir>
+  <cachedir>~</cachedir>
 ${['sans-serif', 'sans', 'Sans', 'Arial', 'Helvetica', 'Verdana', 'serif'].map((name) => alias(name, 'DejaVu Sans')).join('')}${alias('monospace', 'DejaVu Sans Mono')}</fontconfig>
 `;
 }

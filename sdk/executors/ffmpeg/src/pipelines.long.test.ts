@@ -41,6 +41,16 @@ function describePipelines(variables: Record<string, string | undefined>) {
       expect(counted.streams[0]?.nb_read_frames).toBe('100');
     });
 
+    it.each([
+      ['Devanagari', 'नमस्ते'],
+      ['Thai', 'สวัสดี'],
+    ])('has a fallback font for subtitles in %s', async (script, text) => {
+      await writeFile(join(s.dir, 'line.srt'), `1\n00:00:00,000 --> 00:00:01,000\n${text}\n`);
+      const log = await s.encode('-v verbose -i in.mp4 -vf subtitles=line.srt -frames:v 1 -an -f null -');
+      expect(log).toContain(`NotoSans${script}`);
+      expect(log).not.toContain('failed to find any fallback');
+    });
+
     it('finds silence and shots from the log', async () => {
       const silence = await s.encode('-i in.mp4 -vn -af silencedetect=noise=-30dB:d=0.5 -f null -');
       expect(silence).toMatch(/silence_start: 1\.?\d*/);
