@@ -58,6 +58,15 @@ for (const [build, ffmpeg, hasBuild] of BUILDS) {
         expect(await levels([...inputs, '-filter_complex', mix])).toEqual(Array(SAMPLES).fill(25 * count));
       });
 
+      it('stays below the thread limit with 100 scaled cuts on 32 CPUs', async () => {
+        await session.encode('-y -f lavfi -i testsrc2=size=32x32:rate=25:duration=0.08 -c:v libx264 clip.mp4');
+        const cuts = times(100, (at) => `[0:v]scale=16:16,setsar=1[v${at}];`).join('');
+        const graph = `${cuts}${times(100, (at) => `[v${at}]`).join('')}concat=n=100,realtime=speed=15`;
+        const argv = ['-y', '-cpucount', '32', '-i', 'clip.mp4', '-filter_complex', graph, '-f', 'rawvideo', 'out.yuv'];
+        expect(await session.ffmpeg(argv, { services: { sandbox } })).toMatchObject({ exitCode: 0 });
+        expect(await session.file('out.yuv')).toHaveLength(200 * 16 * 16 * 1.5);
+      });
+
       it('joins a concat list of 1 MiB', async () => {
         put('list.txt', "file 'in.wav'".padEnd(1_023).concat('\n').repeat(1_024));
         expect(await levels(['-f', 'concat', '-i', 'list.txt'])).toHaveLength(SAMPLES * 1_024);

@@ -18,8 +18,8 @@ import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import { devicesFor } from '../ops/gpu-access.js';
-import { withGraphFiles } from '../ops/graph-files.js';
 import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
+import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
 import type { PresetEnd as CommandEnd } from '../preset/preset-run.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
@@ -88,7 +88,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     progressFile,
     notices,
     start: (sinks) =>
-      withGraphFiles(verdict, additions, services, (argv, scripts) => {
+      withRebuiltArgv(verdict, additions, services, (argv, scripts) => {
         const parts = { files: shown, devices, reads: [...reads, ...scripts], variables };
         return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
       }),

@@ -22,7 +22,7 @@ import { ProgressMeter, ProgressParser } from '../core/progress.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { devicesFor } from './gpu-access.js';
-import { withGraphFiles } from './graph-files.js';
+import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
 
 /** How much of the log's end the answer of `ffprobe` or of a local job carries, bytes. */
@@ -56,7 +56,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const log = followFfmpeg(argv, checked.expectedDurationUs, run, ANALYSIS_TAIL_BYTES);
   const devices = devicesFor(checked.model, run.services.gpu, false);
   const additions = { progress: true, vaapiDevice: devices?.vaapiDevice };
-  const outcome = await withGraphFiles(checked, additions, run.services, (rebuilt, reads) =>
+  const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
     execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads }),
   );
   const stderrTail = fitJson(log.end(outcome.exitCode), TAIL_JSON_BYTES, 'end');

@@ -1,29 +1,31 @@
 /**
- * Filtergraphs that are too long for the command line. ffmpeg reads the checked text from a private file outside the
- * session, which the sandbox shows read-only. So the job cannot change it.
+ * Fits an accepted argv to this host: to its thread limit, and to the length of a command line. ffmpeg reads a graph that
+ * is too long from a private file outside the session. The sandbox shows it read-only, so the job cannot change it.
  */
 import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { scriptOption } from '../core/argv/graph-options.js';
-import type { RebuildOptions } from '../core/argv/model.js';
-import type { MediaOwnServices } from './services.js';
+import { type RebuildOptions, rebuildArgv } from '../core/argv/model.js';
+import { withThreadShares } from '../core/argv/thread-share.js';
+import type { MediaServices } from './services.js';
 
 /**
  * Rebuilds the argv and calls `work` with it. `scripts` must be readable in the sandbox, and exist until `work` ends.
  * @throws TaskError disk_full
  */
-export async function withGraphFiles<T>(
+export async function withRebuiltArgv<T>(
   checked: ArgvAllowance,
   options: RebuildOptions,
-  { environment, programs }: MediaOwnServices,
+  { environment, programs, resources }: MediaServices,
   work: (argv: string[], scripts: string[]) => Promise<T>,
 ): Promise<T> {
   const scripts = new Map<string, string>();
-  const argv = checked.rebuild({
+  const model = withThreadShares(checked.model, { cpus: availableParallelism(), threads: resources.bounds.tasks });
+  const argv = rebuildArgv(model, {
     ...options,
     inFile(option, graph) {
       const path = join(environment['HOME'] ?? tmpdir(), `graph-${randomUUID()}`);

@@ -73,6 +73,7 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
     demand: new Demand(),
     columns: columnsFor(question.version),
     filters: new Map(),
+    scalers: 0,
     stdout: false,
   };
   const checked = checkLine(question.tool, split.line, context);
@@ -134,7 +135,7 @@ function checkLine(tool: 'ffmpeg' | 'ffprobe', line: CommandLine, context: Optio
     if ('verdict' in checked) return checked;
     trailing.push(checked);
   }
-  return { tool, global, files, trailing, stdout: context.stdout ? 'used' : 'free' };
+  return { tool, global, files, trailing, stdout: context.stdout ? 'used' : 'free', scalers: context.scalers };
 }
 
 /** An option of a file; ffmpeg uses the last one of that name. */

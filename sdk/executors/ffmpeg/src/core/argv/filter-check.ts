@@ -19,6 +19,7 @@ import { type FilterTable, filterTable, GENERIC_OPTIONS, hasOptionIn, isTextType
 import { demuxerProblem } from './format-policy.js';
 import { localFileOptions } from './local-policy.js';
 import type { SessionPaths } from './session-paths.js';
+import { SCALERS } from './thread-share.js';
 import { typedValueProblem } from './value-types.js';
 import type { Problem } from './verdict.js';
 
@@ -28,6 +29,7 @@ export type GraphContext = {
   demand: Demand;
   columns: readonly number[];
   filters: Map<string, FilterTable>;
+  scalers: number;
 };
 
 /** An allowed graph: the text to run, and whether it prints to standard output. */
@@ -79,6 +81,7 @@ function checkFilter(
   if (table === undefined)
     return { rule: 'filter.unknown', message: `the filter "${name}" is not known; leave it out` };
   context.filters.set(name, table);
+  if (SCALERS.has(name)) context.scalers++;
   const opened = WHITELISTED.has(name) ? context.demand.input() : undefined;
   if (opened !== undefined) return opened;
   let place = 0;

@@ -35,6 +35,8 @@ export type CommandModel = {
   /** Options after the last output, which ffmpeg ignores with a warning. Local jobs only. */
   trailing?: readonly ModelOption[];
   stdout: 'free' | 'used';
+  /** How many filters of all graphs may start threads of their own; see thread-share.ts. */
+  scalers: number;
 };
 
 /**
