@@ -3,9 +3,12 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { IRREGULAR } from './irregular-media-cases.js';
 import { audioSeconds, colours, combing, inspect } from './media-tools.js';
+import { RECORDINGS } from './recording-cases.js';
 
 /** A failure's reason, or facts about the output. Without `notices` there must be none. */
-export type Outcome = RegExp | { notices?: string; streams?: object[]; tags?: object; check?(file: string): void };
+export type Outcome =
+  | RegExp
+  | { notices?: string; streams?: object[]; tags?: object; check?(file: string, notices: string, input: string): void };
 type Outcomes = Partial<Record<'web' | 'small' | 'archive' | 'edit' | 'audio', Outcome>>;
 /**
  * `make`: ffmpeg's arguments, and `append` those of a second part.
@@ -55,7 +58,7 @@ const BROKEN: Record<string, MediaCase> = {
   },
   'no-moov.mp4': { from: 'late-index.mp4', change: cut, web: /is incomplete: it has no index/ },
   'cut-mkv.mkv': { from: 'in.mkv', change: cut, archive: /is incomplete: it ends after/ },
-  'cut-live.webm': { make: '-i in.webm -c copy -live 1', change: cut, web: /is incomplete/ },
+  'cut-live.webm': { make: '-i in.webm -c copy -live 1', change: cut, web: { notices: 'partial_end' } },
   'cut-ts.ts': { from: 'in.ts', change: cut, edit: /is incomplete/ },
   'cut-avi.avi': { from: 'in.avi', change: cut, audio: /is incomplete: it ends after/ },
   'cut-mp3.mp3': { from: 'in.mp3', change: cut, audio: /is incomplete: it ends after 1.2 of 2/ },
@@ -76,7 +79,11 @@ const ODD_BUT_HEALTHY: Record<string, MediaCase> = {
     web: {},
   },
   'live.webm': { make: '-i in.webm -c copy -live 1', web: { streams: [frames(50), {}] } },
-  'mid-gop.ts': { from: 'in.ts', change: (bytes) => bytes.subarray(188 * 30), web: { notices: 'ffmpeg_error' } },
+  'mid-gop.ts': {
+    from: 'in.ts',
+    change: (bytes) => bytes.subarray(188 * 30),
+    web: { notices: 'lead_in_dropped ffmpeg_error' },
+  },
   'joined.mp3': { from: 'in.mp3', change: twice, audio: { notices: 'ffmpeg_error' } },
   'tagged.flac': {
     make: A,
@@ -259,4 +266,4 @@ const TRACKS: Record<string, MediaCase> = {
 };
 
 /** By file name. */
-export const CASES = { ...BROKEN, ...ODD_BUT_HEALTHY, ...VIDEO, ...TRACKS, ...IRREGULAR };
+export const CASES = { ...BROKEN, ...ODD_BUT_HEALTHY, ...VIDEO, ...TRACKS, ...IRREGULAR, ...RECORDINGS };

@@ -8,6 +8,7 @@ export type MediaErrorCode =
   | 'no_audio'
   | 'encoder_missing'
   | 'unknown_preset'
+  | 'output_unsupported'
   | 'output_mismatch';
 
 /** Never retryable: the same file and the same ffmpeg give the same error. */

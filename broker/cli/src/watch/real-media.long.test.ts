@@ -28,6 +28,10 @@ describe.runIf(requires('system-ffmpeg'))('real media', () => {
     root = mkdtempSync(join(tmpdir(), 'rh-media-'));
     writeFileSync(join(root, 's.srt'), '1\n00:00:00,100 --> 00:00:01,900\nHello\n');
     writeFileSync(join(root, 'chapters.txt'), ';FFMETADATA1\n[CHAPTER]\nTIMEBASE=1/10\nSTART=0\nEND=2\ntitle=One\n');
+    writeFileSync(
+      join(root, 'c.scc'),
+      'Scenarist_SCC V1.0\n\n00:00:00:05\t9420 9470 c8e9 942f\n\n00:00:01:00\t942c\n\n',
+    );
     ffmpeg(root, SOURCES);
     for (const [name, { make, append, from = name, change }] of cases) {
       if (make) ffmpeg(root, make, join(root, name));
@@ -73,7 +77,7 @@ describe.runIf(requires('system-ffmpeg'))('real media', () => {
           const { streams, tags = {}, check } = outcome;
           if (streams || outcome.tags)
             expect(inspect(outputs[0].path)).toMatchObject({ ...(streams && { streams }), format: { tags } });
-          check?.(outputs[0].path);
+          check?.(outputs[0].path, notices.map(({ message }) => message).join('\n'), join(folder, name));
         });
 
         it('leaves only verified outputs, and exits with 1 if a file failed', () => {

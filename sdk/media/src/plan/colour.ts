@@ -35,11 +35,11 @@ const TRANSFERS = /^(?:bt709|smpte170m|smpte240m|linear|iec61966-2-[14]|bt2020-1
 const RGB = /rgb|bgr|gbr|pal8|bayer|xyz/;
 const ALPHA = /^(?:yuva|gbrap|ya\d|rgba|bgra|argb|abgr|pal8)/;
 
-/** `keepsFields`: the frames are still interlaced. */
+/** `keepsFields`: the frames are still interlaced. `peakNits`: the brightest light that the video states, or zero. */
 export function planColour(
   stream: Stream,
   size: Size,
-  target: ColourTarget & { keepsFields: boolean },
+  target: ColourTarget & { keepsFields: boolean; peakNits: number },
   { filters: known }: Capabilities,
 ): Step {
   const pixels = stream.pix_fmt ?? '';
@@ -63,11 +63,14 @@ export function planColour(
 
   const inRgb = [
     ...(flattens ? ['format=gbrap16le', 'premultiply=inplace=1'] : []),
-    ...(converts ? ['format=gbrp16le', ...toBt709(source.color_trc, source.color_primaries)] : []),
+    // Newer releases would undo the first multiplication before a second one.
+    ...(flattens && converts ? ['format=gbrp16le'] : []),
+    ...(converts ? toBt709(source.color_trc, source.color_primaries, target.peakNits) : []),
   ];
   const tags = Object.entries(colours).filter(([, value]) => value !== undefined);
   const filters: string[] = [];
-  if (inRgb.length > 0) filters.push(scale(...reading), ...inRgb, scale(...writing));
+  // Old releases label RGB as limited in range unless told, and `premultiply` believes them.
+  if (inRgb.length > 0) filters.push(scale(...reading, 'out_range=pc'), ...inRgb, scale(...writing));
   else if (colours.colorspace === undefined) filters.push(scale(...size.scale, ...range, 'out_range=tv'));
   else filters.push(scale(...reading, ...writing));
   filters.push(`format=${target.pixelFormat}`);
@@ -106,7 +109,7 @@ function gamutNotice({ color_trc, color_primaries }: Colours, converts: boolean)
     ? ['hdr', `HDR (${color_trc === 'smpte2084' ? 'PQ' : 'HLG'})`]
     : ['gamut', `wide gamut (${color_primaries})`];
   if (converts) return { code: `${kind}_converted`, message: `${what} is converted to SDR (BT.709)` };
-  const cause = `this ffmpeg lacks ${TONE_MAP_FILTERS.join(' or ')}`;
+  const cause = `this ffmpeg lacks one of ${TONE_MAP_FILTERS.join(', ')}`;
   return {
     code: `${kind}_not_converted`,
     message: `the video is ${what} and is not converted, so it may look pale: ${cause}`,

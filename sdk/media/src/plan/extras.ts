@@ -1,12 +1,14 @@
 /** Plans subtitles, attachments and cover art, and names every stream that is left out. */
-import type { Capabilities } from '../capabilities.js';
+import { type Capabilities, offers } from '../capabilities.js';
 import type { Notice } from '../notice.js';
 import type { Preset } from '../presets.js';
-import { describe, isCover, isDecodable, printable, type Stream, tagOf, tracksOf } from '../probe/streams.js';
+import { codecOf, describe, isCover, isDecodable, printable, type Stream, tagOf, tracksOf } from '../probe/streams.js';
 import { type Container, converted, copied, type Track } from './step.js';
 
 const MATROSKA_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|hdmv_pgs_subtitle|dvd_subtitle|dvb_subtitle)$/;
-export const TEXT_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|mov_text|text|microdvd|sami|subviewer)$/;
+export const TEXT_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|mov_text|eia_608|text|microdvd|sami|subviewer)$/;
+/** Subtitles in MP4 that ffmpeg takes for data. */
+const SUBTITLES_AS_DATA = /^(?:stpp|wvtt|dfxp)$/;
 const IMAGES: ReadonlyMap<string | undefined, { extension: string; type: string }> = new Map([
   ['mjpeg', { extension: 'jpg', type: 'image/jpeg' }],
   ['png', { extension: 'png', type: 'image/png' }],
@@ -35,15 +37,25 @@ export function attachCover(cover: Stream, file: string, at: number): string[] {
   return ['-attach', file, `-metadata:s:${at}`, `mimetype=${image?.type}`, `-metadata:s:${at}`, `filename=${name}`];
 }
 
-/** One notice for each stream. ffmpeg rebuilds the timecode and chapter tracks of MP4, so they are not lost. */
+/** One notice for each stream, and one for all timed metadata. ffmpeg rebuilds the timecode and chapter tracks of MP4, so they are not lost. */
 export function droppedNotices(dropped: readonly Stream[], preset: Preset, capabilities: Capabilities): Notice[] {
-  return dropped
+  const named = dropped
     .filter(({ codec_type, codec_tag_string: tag }) => codec_type !== 'data' || (tag !== 'tmcd' && tag !== 'text'))
-    .filter((stream) => preset.video !== undefined || stream.codec_type !== 'video' || isCover(stream))
-    .map((stream) => ({
-      code: 'track_dropped',
-      message: `${describe(stream)} is left out: ${whyDropped(stream, preset, capabilities)}`,
-    }));
+    .filter((stream) => preset.video !== undefined || stream.codec_type !== 'video' || isCover(stream));
+  const data = tracksOf(named, 'data').filter(({ codec_tag_string = '' }) => !SUBTITLES_AS_DATA.test(codec_tag_string));
+  return [
+    ...named
+      .filter((stream) => !data.includes(stream))
+      .map((stream) => `${describe(stream)} is left out: ${whyDropped(stream, preset, capabilities)}`),
+    ...(data.length === 0 ? [] : [`${describeData(data)} left out: no preset keeps timed metadata`]),
+  ].map((message) => ({ code: 'track_dropped', message }));
+}
+
+function describeData(tracks: readonly Stream[]): string {
+  const codecs = [...new Set(tracks.flatMap((track) => codecOf(track) ?? []))];
+  const kinds = codecs.length === 0 ? '' : ` (${printable(codecs.join(', '))})`;
+  const numbers = tracks.map(({ index }) => index).join(', ');
+  return tracks.length === 1 ? `data track ${numbers}${kinds} is` : `data tracks ${numbers}${kinds} are`;
 }
 
 function subtitle(source: Stream, container: Container): Track | undefined {
@@ -56,12 +68,17 @@ function subtitle(source: Stream, container: Container): Track | undefined {
 }
 
 function whyDropped(stream: Stream, { name, keeps }: Preset, capabilities: Capabilities): string {
-  const type = stream.codec_type;
+  const { codec_type: type, codec_name: codec } = stream;
   if (stream.isEmpty) return 'it is empty';
   if (isCover(stream)) return keeps.includes('cover') ? 'this job cannot attach it' : `${name} keeps no cover art`;
   if (type === 'audio' || type === 'video') {
-    return isDecodable(stream, capabilities) ? `${name} keeps one ${type} track` : 'this ffmpeg cannot decode it';
+    if (isDecodable(stream, capabilities)) return `${name} keeps one ${type} track`;
+    // A broadcast announces tracks that it does not send. Only their packets would describe them.
+    const isSilent =
+      codec !== undefined && offers(capabilities.decoders, codec) && (stream.width ?? stream.channels) === 0;
+    return isSilent ? 'it has no data at the start of the file' : 'this ffmpeg cannot decode it';
   }
-  if (type !== 'subtitle' && type !== 'attachment') return 'no preset keeps data tracks';
-  return keeps.includes(`${type}s`) ? 'the container cannot hold it' : `${name} keeps no ${type}s`;
+  if (type !== 'subtitle' && type !== 'attachment') return 'this ffmpeg cannot read it';
+  if (!keeps.includes(`${type}s`)) return `${name} keeps no ${type}s`;
+  return type === 'subtitle' && codec === undefined ? 'this ffmpeg cannot read it' : 'the container cannot hold it';
 }

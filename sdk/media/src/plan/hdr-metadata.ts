@@ -1,10 +1,14 @@
-/** Decides what becomes of the metadata beside the frames: light levels, Dolby Vision, HDR10+ and projections. */
+/** Decides what becomes of the metadata beside the frames: light levels, Dolby Vision and HDR10+. */
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
-import { type Probe, sideDataOf } from '../probe/probe.js';
+import { hasCaptions, type Probe, sideDataOf } from '../probe/probe.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 import { isHdr } from './tone-map.js';
+
+/** Removes all side data, captions included. Releases differ in their names for the dynamic kinds. */
+export const DELETE_SIDE_DATA = 'sidedata=mode=delete';
+const LIGHT_LEVELS: readonly string[] = ['MASTERING_DISPLAY_METADATA', 'CONTENT_LIGHT_LEVEL'];
 
 /** @throws MediaError input_unsupported for Dolby Vision without a standard base layer */
 export function planSideData(probe: Probe, stream: Stream, toSdr: boolean, { filters }: Capabilities): Step {
@@ -22,13 +26,24 @@ export function planSideData(probe: Probe, stream: Stream, toSdr: boolean, { fil
     ...(has('HDR10+') ? ['HDR10+'] : []),
   ];
   const messages = dynamic.map((name) => `${name} metadata is dropped; the base layer is encoded`);
-  if (has('Spherical')) messages.push('the 360° projection tag may be lost');
   // Since ffmpeg 7 encoders copy it, and a TV would take SDR for HDR.
   const isStale = dynamic.length > 0 || (toSdr && isHdr(stream.color_transfer));
+  const sparesCaptions = dynamic.length === 0 && hasCaptions(probe, stream);
+  const deletions = sparesCaptions
+    ? LIGHT_LEVELS.map((type) => `${DELETE_SIDE_DATA}:type=${type}`)
+    : [DELETE_SIDE_DATA];
   return {
-    filters: isStale && offers(filters, 'sidedata') ? ['sidedata=mode=delete'] : [],
+    filters: isStale && offers(filters, 'sidedata') ? deletions : [],
     notices: messages.map((message) => ({ code: 'metadata_dropped', message })),
   };
+}
+
+/** The brightest light that the video states, in cd/m², or zero. */
+export function peakNitsOf(probe: Probe, stream: Stream): number {
+  return (
+    numberOf(sideDataOf(probe, stream, 'Content light level')?.['max_content']) ||
+    numberOf(sideDataOf(probe, stream, 'Mastering display')?.['max_luminance'])
+  );
 }
 
 /** The light levels of HDR10 as options of libx265. Before ffmpeg 7 nothing passes them on. */

@@ -20,13 +20,14 @@ const probeOf = (...streams) => ({
   frames: [],
   log: '',
 });
-const plan = (streams, build = {}) =>
+const plan = (streams, build = {}, request = {}) =>
   planPreset({
     preset: 'web-1080p',
     probe: probeOf(...streams),
     capabilities: { version: '7.1', encoders: [], filters: [], ...build },
     input: 'in.mov',
     output: 'out.mp4',
+    ...request,
   });
 const codes = ({ notices }) => notices.map(({ code }) => code);
 
@@ -58,6 +59,49 @@ it('passes over a default track that cannot be decoded, and names data tracks', 
   expect(notices.map(({ message }) => message).join()).toMatch(
     /track 1 \(apac\) is left out.*track 3 \(gpmd\) is left out/,
   );
+});
+
+it('names all timed metadata in one line', () => {
+  const mebx = { codec_type: 'data', codec_tag_string: 'mebx' };
+  expect(plan([VIDEO, mebx, mebx, mebx]).notices).toMatchObject([
+    { message: 'data tracks 1, 2, 3 (mebx) are left out: no preset keeps timed metadata' },
+  ]);
+});
+
+it('says that spatial video loses a view, and does not call it 360°', () => {
+  const spatial = (projection) => ({
+    ...VIDEO,
+    view_ids_available: '0,1',
+    side_data_list: [
+      { side_data_type: 'Stereo 3D', type: 'unspecified' },
+      { side_data_type: 'Spherical Mapping', projection },
+    ],
+  });
+  expect(codes(plan([spatial('rectilinear')]))).toEqual(['view_dropped']);
+  expect(codes(plan([spatial('equirectangular')]))).toEqual(['view_dropped', 'metadata_dropped']);
+});
+
+it.each([
+  ['7.1', true],
+  ['N-120000-gabc', true],
+  ['5.1.9', false],
+  ['', false],
+])('keeps captions in H.265 with ffmpeg "%s", or says that it cannot', (version, keeps) => {
+  const planned = plan([{ ...VIDEO, closed_captions: 1 }], { version }, { preset: 'archive-h265' });
+  expect(planned.argv.includes('-a53cc:v')).toBe(keeps);
+  expect(codes(planned)).toEqual(keeps ? [] : ['captions_dropped']);
+});
+
+it.each([
+  ['web-1080p', 'a.webm', 'web-1080p cannot write its H.264 video to a .webm file; use .mp4'],
+  ['small-720p', 'a.m4a', 'use .mp4'],
+  ['archive-h265', 'a.avi', 'use .mkv'],
+  ['archive-h265', 'a.ts', 'cannot write its pcm_s16le audio to a .ts file; use .mkv'],
+  ['edit-proxy', 'a.mp4', 'use .mov'],
+  ['audio', 'a.WAV', 'use .m4a'],
+  ['audio', 'a.b/c', 'to a file without an extension; use .m4a'],
+])('%s refuses %s', (preset, output, message) => {
+  expect(() => plan([VIDEO, { ...AUDIO, codec_name: 'pcm_s16le' }], {}, { preset, output })).toThrow(message);
 });
 
 it('rejects an output with a missing or short track, even if ffmpeg said nothing', () => {

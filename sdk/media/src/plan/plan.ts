@@ -4,10 +4,13 @@ import { fileArgument } from '../file-argument.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import { PRESETS, type Preset } from '../presets.js';
+import { refuseEncrypted } from '../probe/encryption.js';
 import type { Probe } from '../probe/probe.js';
 import { rejectOrNote, truncationOf } from '../verify/damage.js';
 import { type Expected, expectedOf } from '../verify/expected.js';
 import { planAudio } from './audio.js';
+import { planCaptions } from './captions.js';
+import { checkExtension, containerOf } from './container.js';
 import { attachCover, coversOf, droppedNotices, planExtras } from './extras.js';
 import { x265LightLevels } from './hdr-metadata.js';
 import { planMetadata } from './metadata.js';
@@ -56,14 +59,17 @@ export function planPreset(request: PlanRequest): Plan {
   const { probe, capabilities, temporaryPrefix, allowDamaged = false } = request;
   const [input, output] = [fileArgument(request.input), fileArgument(request.output)];
   const preset = presetFor(request.preset, capabilities);
+  refuseEncrypted(probe);
   const damage = rejectOrNote(truncationOf(probe), allowDamaged);
   const container = containerOf(output);
   const video = videoTrack(preset, request, container);
-  const mapped = [
-    ...video.tracks,
-    ...planAudio(probe, preset, container, capabilities),
-    ...planExtras(probe.streams, preset, container),
-  ];
+  const audio = planAudio(probe, preset, container, capabilities);
+  checkExtension(
+    preset,
+    output,
+    audio.map(({ codec }) => codec),
+  );
+  const mapped = [...video.tracks, ...audio, ...planExtras(probe.streams, preset, container)];
   const attaches = temporaryPrefix !== undefined && container === 'matroska' && preset.keeps.includes('cover');
   const covers = (attaches ? coversOf(probe.streams) : []).map((source) => ({
     source,
@@ -111,11 +117,6 @@ function presetFor(name: string, { encoders, version }: Capabilities): Preset {
   );
 }
 
-function containerOf(output: string): Container {
-  if (/\.mk[va]$/i.test(output)) return 'matroska';
-  return /\.(?:mp4|m4[avb]|mov)$/i.test(output) ? 'mp4' : 'other';
-}
-
 function videoTrack(
   { video }: Preset,
   { probe, capabilities }: PlanRequest,
@@ -125,6 +126,7 @@ function videoTrack(
   const source = videoOf(probe, capabilities);
   const { inputOptions, filters, options, timing, notices } = planVideo(probe, capabilities, video);
   const pauses = planPauses(probe, source, container, capabilities);
+  const captions = planCaptions(probe, source, video.codec, filters, capabilities);
   const isHevc = video.codec === 'hevc';
   // Apple's players refuse ffmpeg's default tag.
   const own = {
@@ -132,11 +134,12 @@ function videoTrack(
     ...(isHevc && container === 'mp4' && { tag: 'hvc1' }),
   };
   return {
-    tracks: [{ source, codec: video.codec, options: own, notices }],
+    tracks: [{ source, codec: video.codec, options: own, notices: [...notices, ...(captions.notices ?? [])] }],
     inputOptions,
     options: [
       ...video.options,
       ...(isHevc ? x265LightLevels(probe, source) : []),
+      ...(captions.options ?? []),
       ...options,
       ...timing,
       ...pauses.options,

@@ -1,35 +1,62 @@
 /**
- * Converts HDR and wide-gamut RGB to BT.709: a table to linear light, a matrix, and a table back.
+ * Converts HDR and wide-gamut RGB to BT.709. HDR is first compressed by one gain per pixel, taken from its largest channel.
+ * A curve for each channel would make the larger channels converge, and turn orange yellow.
  *
- * `zscale` is missing from common builds, and the tone mapping of `scale` (ffmpeg 8) washes colours out. These filters
- * are in every build, so every runner gives the same colours.
+ * `zscale` is missing from common builds, `tonemap` needs floats that older releases cannot make without it, and the tone
+ * mapping of `scale` (ffmpeg 8) washes colours out. These filters are in every build, so every runner gives the same
+ * colours. They form a simple chain, as chunks require, so the gain travels in the alpha channel.
  */
 
 /** The filters that {@link toBt709} needs. */
-export const TONE_MAP_FILTERS: readonly string[] = ['lutrgb', 'colorchannelmixer'];
+export const TONE_MAP_FILTERS: readonly string[] = ['lutrgb', 'colorchannelmixer', 'premultiply'];
 
-/** Brighter light is clipped. A higher peak would leave 16 bits too few steps for the shadows. */
-const PEAK_NITS = 1000;
+/** The peak of HLG, and of PQ that states none or a lower one. */
+const USUAL_PEAK_NITS = 1000;
+const MAX_NITS = 10_000;
 /** HDR reference white, ITU-R BT.2408. */
 const WHITE_NITS = 203;
-/** Light up to this share of reference white is unchanged. */
-const KNEE = 0.5;
 /** ITU-R BT.1886. */
 const GAMMA = 2.4;
+/** SDR levels up to this one (60 cd/m²) are unchanged. */
+const KNEE = 0.6;
+/** A level is light to the power of 1/GAMMA, with reference white at 1. In 16 bits, linear light would lose the shadows. */
+const levelOf = (nits: number): number => (nits / WHITE_NITS) ** (1 / GAMMA);
+const MAX_LEVEL = levelOf(MAX_NITS).toFixed(4);
+/** The gamut matrix is made for linear light. On levels, this share of it is within 5 % for all colours of BT.709. */
+const MATRIX_SHARE = 0.7;
 
-/** From the signal, `ld(0)`, to light as a share of the peak (ITU-R BT.2100). HLG's system gamma is applied per channel. */
+/** From the signal, `ld(0)`, to light as a share of MAX_NITS (ITU-R BT.2100). HLG's system gamma is applied per channel. */
 const TO_LIGHT: ReadonlyMap<string, string> = new Map([
-  [
-    'smpte2084',
-    `st(1,pow(ld(0),1/78.84375));${10_000 / PEAK_NITS}*pow(max(ld(1)-0.8359375,0)/(18.8515625-18.6875*ld(1)),6.277395)`,
-  ],
-  ['arib-std-b67', 'pow(if(lt(ld(0),0.5),ld(0)*ld(0)/3,(exp((ld(0)-0.55991073)/0.17883277)+0.28466892)/12),1.2)'],
+  ['smpte2084', 'pow(max(st(1,pow(ld(0),1/78.84375))-0.8359375,0)/(18.8515625-18.6875*ld(1)),6.277395)'],
+  ['arib-std-b67', '0.1*pow(if(lt(ld(0),0.5),ld(0)*ld(0)/3,(exp((ld(0)-0.55991073)/0.17883277)+0.28466892)/12),1.2)'],
 ]);
 
+type Row = readonly [number, number, number];
+type Matrix = readonly [Row, Row, Row];
+
+const SAME_GAMUT: Matrix = [
+  [1, 0, 0],
+  [0, 1, 0],
+  [0, 0, 1],
+];
 /** Linear RGB to BT.709 primaries, from BT.2020 and from Display P3. */
-const GAMUTS: ReadonlyMap<string, string> = new Map([
-  ['bt2020', 'rr=1.6605:rg=-0.5876:rb=-0.0729:gr=-0.1246:gg=1.1329:gb=-0.0083:br=-0.0182:bg=-0.1005:bb=1.1187'],
-  ['smpte432', 'rr=1.2249:rg=-0.2249:gr=-0.0421:gg=1.0421:br=-0.0196:bg=-0.0786:bb=1.0982'],
+const GAMUTS: ReadonlyMap<string, Matrix> = new Map([
+  [
+    'bt2020',
+    [
+      [1.6605, -0.5876, -0.0729],
+      [-0.1246, 1.1329, -0.0083],
+      [-0.0182, -0.1005, 1.1187],
+    ],
+  ],
+  [
+    'smpte432',
+    [
+      [1.2249, -0.2249, 0],
+      [-0.0421, 1.0421, 0],
+      [-0.0196, -0.0786, 1.0982],
+    ],
+  ],
 ]);
 
 /** Whether a transfer characteristic is PQ or HLG. */
@@ -42,25 +69,57 @@ export function isWideGamut(primaries: string | undefined): boolean {
   return GAMUTS.has(primaries ?? '');
 }
 
-/** Filters from 16-bit RGB to 16-bit RGB. */
-export function toBt709(transfer: string | undefined, primaries: string | undefined): string[] {
+/** Filters from RGB to 16-bit RGB. `peakNits` is the brightest light that the video states, or zero. */
+export function toBt709(transfer: string | undefined, primaries: string | undefined, peakNits: number): string[] {
   const light = TO_LIGHT.get(transfer ?? '');
-  const gamut = GAMUTS.get(primaries ?? '');
+  const gamut = GAMUTS.get(primaries ?? '') ?? SAME_GAMUT;
+  const peak = Math.min(MAX_NITS, Math.max(USUAL_PEAK_NITS, transfer === 'smpte2084' ? peakNits : 0));
+  const compress = (signalToLight: string): string[] => [
+    'format=gbrap16le',
+    table('rgb', `pow(${signalToLight},1/${GAMMA})`),
+    ...largestChannel(gamut),
+    table('a', gain(levelOf(peak))),
+    'premultiply=inplace=1',
+  ];
   return [
-    table(light ?? `pow(ld(0),${GAMMA})`),
-    ...(gamut === undefined ? [] : [`colorchannelmixer=${gamut}`]),
-    table(`pow(${light === undefined ? 'ld(0)' : rollOff()},1/${GAMMA})`),
+    // Alpha stays to the end: old releases tint the frames when they convert between the two formats.
+    ...(light === undefined ? ['format=gbrp16le'] : compress(light)),
+    table('rgb', `pow(ld(0)${light === undefined ? '' : `*${MAX_LEVEL}`},${GAMMA})`),
+    `colorchannelmixer=${gamut.map((row, at) => weights('rgb'.charAt(at), row)).join(':')}`,
+    table('rgb', `pow(ld(0),1/${GAMMA})`),
   ];
 }
 
-/** A hyperbola that leaves the knee with slope 1 and reaches white at the peak. */
-function rollOff(): string {
-  const peak = PEAK_NITS / WHITE_NITS;
-  const bend = 1 / (1 - KNEE) - 1 / (peak - KNEE);
-  return `st(1,ld(0)*${peak.toFixed(3)}-${KNEE});${KNEE}+ld(1)/(1+${bend.toFixed(3)}*max(ld(1),0))`;
+/**
+ * Sets alpha to half of the largest channel that the pixel will have in BT.709, where it can exceed the range.
+ * The mixer clips at zero, and max(r, g, b) = clip(clip(r - g) + g - b) + b.
+ */
+function largestChannel(gamut: Matrix): string[] {
+  const [r = [], g = [], b = []] = gamut.map((row, at) =>
+    row.map((weight, from) => (MATRIX_SHARE * weight + (from === at ? 1 - MATRIX_SHARE : 0)) / 2),
+  );
+  const minus = (left: number[], right: number[]): number[] => left.map((weight, at) => weight - (right[at] ?? 0));
+  return [
+    [...minus(r, g), 0],
+    [...minus(g, b), 1],
+    [...b, 1],
+  ].map((row) => `colorchannelmixer=${weights('a', row)}`);
 }
 
-function table(curve: string): string {
-  const channels = ['r', 'g', 'b'].map((channel) => `${channel}='st(0,val/maxval);maxval*min(1,${curve})+0.5'`);
-  return `lutrgb=${channels.join(':')}`;
+/** From {@link largestChannel} to the gain. A logarithm leaves the knee with slope 1 and reaches white at the peak. */
+function gain(peakLevel: number): string {
+  let width = 1;
+  // This converges on the width at which the curve meets the peak.
+  for (let round = 0; round < 20; round += 1) width = (1 - KNEE) / Math.log1p((peakLevel - KNEE) / width);
+  const curve = `${KNEE}+${width.toFixed(4)}*log(1+(ld(1)-${KNEE})/${width.toFixed(4)})`;
+  return `if(gt(st(1,2*${MAX_LEVEL}*ld(0)),${KNEE}),min(1,${curve})/ld(1),1)`;
+}
+
+function weights(output: string, row: readonly number[]): string {
+  return row.map((weight, at) => `${output}${'rgba'.charAt(at)}=${Number(weight.toFixed(4))}`).join(':');
+}
+
+function table(channels: string, curve: string): string {
+  const tables = [...channels].map((channel) => `${channel}='st(0,val/maxval);maxval*min(1,${curve})+0.5'`);
+  return `lutrgb=${tables.join(':')}`;
 }

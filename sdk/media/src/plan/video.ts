@@ -5,13 +5,15 @@
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
-import type { Probe } from '../probe/probe.js';
+import { leadInOf, type Probe } from '../probe/probe.js';
 import { describe, isDecodable, mainVideo, numberOf, type Stream, tagOf, tracksOf } from '../probe/streams.js';
+import { incomplete } from '../verify/damage.js';
 import { type ColourTarget, planColour } from './colour.js';
 import { frameRateOf, planTiming, type Timing } from './frame-rate.js';
-import { planSideData } from './hdr-metadata.js';
+import { peakNitsOf, planSideData } from './hdr-metadata.js';
 import { keepShape, planSize } from './size.js';
 import type { Step } from './step.js';
+import { stereoNotices } from './stereo.js';
 
 /** What the video becomes. */
 export interface VideoTarget extends ColourTarget {
@@ -42,7 +44,7 @@ export interface VideoPlan {
   readonly notices: readonly Notice[];
 }
 
-/** @throws MediaError no_video, input_unsupported */
+/** @throws MediaError no_video, input_incomplete, input_unsupported */
 export function planVideo(probe: Probe, capabilities: Capabilities, target: VideoTarget): VideoPlan {
   const stream = videoOf(probe, capabilities);
   const order = fieldOrderOf(probe, stream);
@@ -54,15 +56,17 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
   const size = planSize(probe, stream, target.fit);
   const decoder = alphaDecoder(stream, capabilities);
   const decoded = decoder === undefined ? stream : { ...stream, pix_fmt: 'yuva420p' };
+  const keepsFields = order !== undefined && !deinterlacer;
   const steps: Step[] = [];
   if (order !== undefined) {
     steps.push(deinterlacer ? deinterlace(deinterlacer, order, target, capabilities) : keepFields(order, target));
   }
   steps.push(
     size,
-    planColour(decoded, size, { ...target, keepsFields: order !== undefined && !deinterlacer }, capabilities),
+    planColour(decoded, size, { ...target, keepsFields, peakNits: peakNitsOf(probe, stream) }, capabilities),
     keepShape(probe, stream, target.fit),
     planSideData(probe, stream, target.toSdr, capabilities),
+    { notices: [...stereoNotices(probe, stream), ...leadInNotices(probe)] },
   );
   // `scale` makes up for rounded sides with the pixel aspect, which is right for anamorphic video only.
   if (Math.abs((numberOf(stream.sample_aspect_ratio) || 1) - 1) < 0.005) steps.push({ filters: ['setsar=1'] });
@@ -79,15 +83,24 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
   };
 }
 
-/** The stream that is encoded. @throws MediaError no_video, input_unsupported */
+/** The stream that is encoded. @throws MediaError no_video, input_incomplete, input_unsupported */
 export function videoOf({ streams, label }: Probe, capabilities: Capabilities): Stream {
-  const stream = mainVideo(streams) ?? tracksOf(streams, 'video')[0];
+  const videos = tracksOf(streams, 'video');
+  const stream = mainVideo(streams) ?? videos.find(({ isEmpty }) => !isEmpty);
   if (stream === undefined) {
+    if (videos.some(({ nb_frames }) => numberOf(nb_frames) > 0))
+      throw incomplete(label, 'it ends before its first frame');
     const advice = tracksOf(streams, 'audio').length > 0 ? '; use the preset "audio"' : '';
     throw new MediaError('no_video', `${label} has no video${advice}`);
   }
   if (isDecodable(stream, capabilities)) return stream;
   throw new MediaError('input_unsupported', `this ffmpeg cannot decode ${describe(stream)} of ${label}`);
+}
+
+function leadInNotices({ packets }: Probe): Notice[] {
+  const frames = leadInOf(packets);
+  const message = `the recording starts between keyframes, so up to ${frames} frames at its start cannot be shown`;
+  return frames === 0 ? [] : [{ code: 'lead_in_dropped', message }];
 }
 
 /** WebM stores alpha beside the frames, and ffmpeg's own VP8 and VP9 decoders ignore it. */

@@ -2,16 +2,30 @@
 import { failureReason } from '../failure-reason.js';
 import { fileArgument } from '../file-argument.js';
 import { MediaError } from '../media-error.js';
-import { mainVideo, numberOf, printable, type SideData, type Stream, type Tags, tagOf } from './streams.js';
+import { frameRateOf } from '../plan/frame-rate.js';
+import { ENCRYPTION_LOGGED, encrypted, hasEncryptionData } from './encryption.js';
+import {
+  isDecodable,
+  mainVideo,
+  numberOf,
+  printable,
+  type SideData,
+  type Stream,
+  type Tags,
+  tagOf,
+  tracksOf,
+} from './streams.js';
 
 /** Runs ffprobe with these arguments. */
 export type Ffprobe = (argv: string[]) => Promise<{ exitCode: number; stdout: string; stderrTail: string }>;
 
 interface Packet {
+  readonly stream_index?: number;
   readonly pts_time?: string;
   readonly duration_time?: string;
   readonly flags?: string;
   readonly pos?: string;
+  readonly side_data_list?: readonly SideData[];
 }
 
 /** What is known about a file, as plain data. */
@@ -39,6 +53,10 @@ export interface Probe {
     readonly top_field_first?: number;
     readonly side_data_list?: readonly SideData[];
   }[];
+  /** The main video is H.265 with more than one layer. */
+  readonly hasLayers?: boolean;
+  /** Of an MP4 without readable video. Otherwise the video's packets show it. */
+  readonly isAudioEncrypted?: boolean;
   /** ffprobe's warnings. */
   readonly log: string;
 }
@@ -46,33 +64,77 @@ export interface Probe {
 const SAMPLED_PACKETS = 300;
 const SAMPLED_FRAMES = 4;
 const SAMPLED_END_SEC = 2;
-const PACKETS: readonly string[] = ['-show_entries', 'packet=pts_time,duration_time,flags,pos'];
+const PACKETS: readonly string[] = [
+  '-show_entries',
+  'packet=pts_time,duration_time,flags,pos:packet_side_data=side_data_type',
+];
+/** In MP4, a duration of all ones means unknown. Older releases of ffprobe report it as a length. */
+const UNKNOWN_TICKS = 0xffff_ffff;
+/** The start of an H.265 video parameter set whose `vps_max_layers_minus1` is not zero. */
+const LAYERED_VPS = /40010c[1-9a-f].ffff/;
+/** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
+const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
 /** The formats of recordings and animations in which a frame can stay for long. */
 const HAS_PAUSES = /^(?:mov|matroska|flv|mpegts|gif|apng)$/;
 
-/** Probes an input. @throws MediaError input_unreadable, input_incomplete */
+/** Probes an input. @throws MediaError input_unreadable, input_incomplete, input_unsupported */
 export async function probeMedia(file: string, ffprobe: Ffprobe, label: string = file): Promise<Probe> {
   const { answer, log } = await ask(file, ffprobe, ['-show_format', '-show_streams']);
   const { format, streams } = answer;
   if (format === undefined || streams === undefined) throw unreadable(file, label, log);
   const tracks: Stream[] = [];
-  const probe: Probe = { label, format, streams: tracks, packets: [], frames: [], log };
-  for (const stream of streams) {
-    const isInDoubt = streams.length > 1 && mayBeEmpty(probe, stream);
-    const isEmpty = isInDoubt && (await packetsOf(file, ffprobe, stream, '%+#1')).packets?.length === 0;
+  const header = withoutUnknownDurations({ label, format, streams, packets: [], frames: [], log });
+  for (const stream of header.streams) {
+    const packets = mayBeEmpty(header, stream) ? (await packetsOf(file, ffprobe, stream, '%+#2')).packets : undefined;
+    // The first packet of Vorbis only primes the decoder.
+    const isEmpty = packets !== undefined && packets.length <= (stream.codec_name === 'vorbis' ? 1 : 0);
     tracks.push(isEmpty ? { ...stream, isEmpty } : stream);
   }
-  const video = mainVideo(streams);
-  if (video === undefined) return probe;
+  const probe = { ...header, streams: tracks };
+  const video = mainVideo(tracks);
+  return withLastTimes(
+    file,
+    ffprobe,
+    await (video ? withVideo(file, ffprobe, probe, video) : withAudio(file, ffprobe, probe)),
+  );
+}
+
+async function withAudio(file: string, ffprobe: Ffprobe, probe: Probe): Promise<Probe> {
+  const [audio] = tracksOf(probe.streams, 'audio');
+  if (audio === undefined || demuxerOf(probe) !== 'mov') return probe;
+  const { packets = [] } = await packetsOf(file, ffprobe, audio, '%+#1');
+  return { ...probe, isAudioEncrypted: hasEncryptionData(packets) };
+}
+
+async function withVideo(file: string, ffprobe: Ffprobe, probe: Probe, video: Stream): Promise<Probe> {
   const first = await packetsOf(file, ffprobe, video, `%+#${SAMPLED_PACKETS}`);
   const { packets = [] } = first;
   const decoded = select(video, `%+#${leadInOf(packets) + SAMPLED_FRAMES}`);
-  const { frames = [] } = (await ask(file, ffprobe, [...decoded, '-show_frames'])).answer;
-  if (!HAS_PAUSES.test(demuxerOf(probe))) return { ...probe, packets, frames };
+  const header = video.codec_name === 'hevc' ? ['-show_entries', 'stream=extradata', '-show_data'] : [];
+  const { frames = [], streams } = (await ask(file, ffprobe, [...decoded, '-show_frames', ...header])).answer;
+  const sampled = { ...probe, packets, frames, hasLayers: LAYERED_VPS.test(hexOf(streams?.[0]?.extradata ?? '')) };
+  if (!HAS_PAUSES.test(demuxerOf(probe))) return sampled;
   const interval = lastInterval(probe, video);
   const last = packets.length < SAMPLED_PACKETS ? first : interval && (await packetsOf(file, ffprobe, video, interval));
   const isIntact = last && !/partial file|Packet corrupt|ended prematurely/.test(last.log);
-  return { ...probe, packets, frames, lastPackets: (isIntact && last.packets) || [] };
+  return { ...sampled, lastPackets: (isIntact && last.packets) || [] };
+}
+
+/** Reads when each track ends, where a healthy file can fall short of its duration. */
+async function withLastTimes(file: string, ffprobe: Ffprobe, probe: Probe): Promise<Probe> {
+  const { format, streams } = probe;
+  const video = mainVideo(streams);
+  const isFirm = statesDuration(probe) && !(video && frameRateOf(probe, video).isVariable);
+  if (isFirm || numberOf(format.duration) <= 0 || isEstimated(probe)) return probe;
+  const fromSec = Math.max(0, numberOf(format.start_time) + numberOf(format.duration) - SAMPLED_END_SEC);
+  const show = ['-read_intervals', `${fromSec.toFixed(3)}%`, '-show_entries', 'packet=stream_index,pts_time'];
+  const { packets = [] } = (await ask(file, ffprobe, show)).answer;
+  const ended = (stream: Stream): Stream => {
+    const own = packets.filter(({ stream_index, pts_time }) => stream_index === stream.index && pts_time !== undefined);
+    const lastSec = own.reduce((last, { pts_time }) => Math.max(last, numberOf(pts_time)), 0);
+    return lastSec > 0 ? { ...stream, lastSec } : stream;
+  };
+  return { ...probe, streams: streams.map(ended) };
 }
 
 /** Reads the packets of a `-read_intervals` interval. They are undefined if ffprobe fails. */
@@ -111,10 +173,43 @@ export function sideDataOf({ frames }: Probe, stream: Stream, type: string): Sid
   return all.find((data) => String(data['side_data_type']).includes(type));
 }
 
-function mayBeEmpty(probe: Probe, { codec_type, nb_frames, tags }: Stream): boolean {
+/** Whether the first frames of the video carry closed captions. */
+export function hasCaptions(probe: Probe, stream: Stream): boolean {
+  return stream.closed_captions === 1 || sideDataOf(probe, stream, 'A53') !== undefined;
+}
+
+/** Whether a duration of this file comes from its header, unless it {@link isEstimated}. */
+export function statesDuration(probe: Probe): boolean {
+  return STATES_DURATION.test(demuxerOf(probe));
+}
+
+/** Whether ffprobe had only the file's size to go by. */
+export function isEstimated({ log }: Probe): boolean {
+  return log.includes('Estimating duration from bitrate');
+}
+
+function withoutUnknownDurations(probe: Probe): Probe {
+  const isUnknown = ({ duration_ts }: Stream): boolean => duration_ts === UNKNOWN_TICKS;
+  if (demuxerOf(probe) !== 'mov' || !probe.streams.some(isUnknown)) return probe;
+  const streams = probe.streams.map((stream) => (isUnknown(stream) ? { ...stream, duration: 'N/A' } : stream));
+  return { ...probe, streams, format: { ...probe.format, duration: 'N/A' } };
+}
+
+/** The digits of ffprobe's hex dump, without its offsets and text. */
+function hexOf(dump: string): string {
+  return dump
+    .split('\n')
+    .map((line) => line.slice(10, 50).replaceAll(' ', ''))
+    .join('');
+}
+
+function mayBeEmpty(probe: Probe, stream: Stream): boolean {
+  const { codec_type, nb_frames, tags } = stream;
+  // In MPEG streams only packets describe a track, so an empty one has no channels or size.
+  if (demuxerOf(probe).startsWith('mpeg')) return false;
+  if (codec_type === 'video') return !isDecodable(stream);
   const hasLength = numberOf(nb_frames) > 0 || /[1-9]/.test(tagOf(tags, 'duration') ?? '');
-  // In MPEG streams only packets describe a track, so an empty one has no channels.
-  return codec_type === 'audio' && !hasLength && !demuxerOf(probe).startsWith('mpeg');
+  return codec_type === 'audio' && !hasLength && probe.streams.length > 1;
 }
 
 /** From the keyframe before the last seconds. Undefined if the length is unknown. */
@@ -144,6 +239,7 @@ async function ask(file: string, ffprobe: Ffprobe, show: string[]): Promise<{ an
 }
 
 function unreadable(file: string, label: string, log: string): MediaError {
+  if (ENCRYPTION_LOGGED.test(log)) return encrypted(label);
   // A low score means that only the extension suggested MP4.
   const isGuess = log.includes('only with low score');
   if (log.includes('moov atom not found') && !isGuess) {

@@ -29,12 +29,18 @@ export interface Stream {
   readonly channel_layout?: string;
   readonly start_time?: string;
   readonly duration?: string;
+  readonly duration_ts?: number;
   readonly nb_frames?: string;
+  readonly closed_captions?: number;
+  readonly view_ids_available?: string;
+  readonly extradata?: string;
   readonly disposition?: Readonly<Record<string, number>>;
   readonly tags?: Tags;
   readonly side_data_list?: readonly SideData[];
-  /** An audio track without packets. */
+  /** A track without frames. */
   readonly isEmpty?: boolean;
+  /** The time of its last packet, if the header's duration is in doubt. */
+  readonly lastSec?: number;
   /** How much audio an edit list hides at the start. */
   readonly hiddenSec?: number;
   /** The largest values, if the audio format changes midway. */
@@ -85,11 +91,18 @@ export function mainVideo(streams: readonly Stream[]): Stream | undefined {
 
 /** `audio track 2 (ac3, ger)`. The number is ffmpeg's stream index. */
 export function describe(stream: Stream): string {
-  const { codec_type: type = 'unknown', codec_name, codec_tag_string, index, tags } = stream;
+  const { codec_type: type = 'unknown', index, tags } = stream;
   const kind = isCover(stream) ? 'cover art' : type === 'attachment' ? type : `${type} track`;
-  const codec = (type === 'data' ? undefined : codec_name) ?? codec_tag_string;
-  const facts = [tagOf(tags, 'filename') ?? codec, tagOf(tags, 'language')].filter((fact) => fact && fact !== 'und');
-  return `${kind} ${index} (${printable(facts.join(', '))})`;
+  const facts = [tagOf(tags, 'filename') ?? codecOf(stream), tagOf(tags, 'language')].filter(
+    (fact) => fact && fact !== 'und',
+  );
+  return `${kind} ${index}${facts.length === 0 ? '' : ` (${printable(facts.join(', '))})`}`;
+}
+
+/** The codec's name, or its tag where that says more. ffprobe prints a missing tag as `[0][0][0][0]`. */
+export function codecOf({ codec_type, codec_name, codec_tag_string }: Stream): string | undefined {
+  const tag = codec_tag_string === '[0][0][0][0]' ? undefined : codec_tag_string;
+  return codec_type === 'data' && !tag?.includes('[') ? (tag ?? codec_name) : (codec_name ?? tag);
 }
 
 /** Text from a file, fit for one line on a terminal. */

@@ -4,23 +4,31 @@
  */
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
-import { demuxerOf, leadInOf, type Probe } from '../probe/probe.js';
+import { demuxerOf, isEstimated, leadInOf, type Probe } from '../probe/probe.js';
 import { mainVideo, numberOf, printable, type Stream, tracksOf } from '../probe/streams.js';
 
 /** The complaints that a healthy file of this kind causes. */
 export interface Tolerance {
   readonly undecodablePackets: number;
   readonly corruptPackets: boolean;
+  /**
+   * Recorders stop Matroska within a block. That is harmless `always` if the file announces no length, and else `if_reached`:
+   * if the output has that length.
+   */
+  readonly partialBlock?: 'always' | 'if_reached';
 }
 
 /** The first log line of each kind, without its prefixes. */
 export interface Complaints {
   readonly truncation: string | undefined;
+  /** A truncation that the tolerance allows. */
+  readonly partialBlock?: string | undefined;
   readonly damage: string | undefined;
   readonly error: string | undefined;
 }
 
 const TRUNCATED = /partial file$|File ended prematurely|Read error at pos/;
+const PARTIAL_BLOCK = /^File ended prematurely/;
 const DAMAGED =
   /corrupt decoded frame|error while decoding MB|^concealing \d|tex damaged|Invalid NAL unit size|PES packet size mismatch|EBML number|exceeds containing master|CRC (?:mismatch|error)|cu_qp_delta -?\d{1,9} is outside|CABAC_MAX_BIN|Error during demuxing|Input\/output error/;
 const CORRUPT_PACKET = /corrupt input packet|^Packet corrupt/;
@@ -32,7 +40,7 @@ const TS_PACKET_BYTES: readonly number[] = [188, 192, 204];
 
 /** Finds truncation before the encode, in formats for which ffprobe adapts the duration to the size of the file. */
 export function truncationOf(probe: Probe): MediaError | undefined {
-  const { label, streams, format, packets, log } = probe;
+  const { label, streams, format, packets } = probe;
   const demuxer = demuxerOf(probe);
   const video = mainVideo(streams);
   if (demuxer === 'avi' && video !== undefined && !hasPlaceholderLength(video)) {
@@ -47,7 +55,7 @@ export function truncationOf(probe: Probe): MediaError | undefined {
     if (!isAligned) return incomplete(label, 'it ends in the middle of a packet');
   }
   const isPcmWav = demuxer === 'wav' && streams[0]?.codec_name?.startsWith('pcm_');
-  if (isPcmWav && log.includes('Estimating duration') && !isStreamedWav(probe)) {
+  if (isPcmWav && isEstimated(probe) && !isStreamedWav(probe)) {
     return incomplete(label, 'it does not have the length that its header announces');
   }
   return undefined;
@@ -62,7 +70,9 @@ export function hasPlaceholderLength({ nb_frames }: Stream): boolean {
 export function toleranceOf(probe: Probe): Tolerance {
   const demuxer = demuxerOf(probe);
   const edges = BYTE_STREAM.test(demuxer) ? 2 * tracksOf(probe.streams, 'audio').length : 0;
+  const hasLength = numberOf(probe.format.duration) > 0 && !isEstimated(probe);
   return {
+    ...(demuxer === 'matroska' && { partialBlock: hasLength ? 'if_reached' : 'always' }),
     undecodablePackets: leadInOf(probe.packets) + edges,
     // Joined transport streams break the continuity counter. Audio without a length ends with a short read.
     corruptPackets: /^(?:mpegts|au|caf|w64|mp3)$/.test(demuxer) || isStreamedWav(probe),
@@ -71,7 +81,7 @@ export function toleranceOf(probe: Probe): Tolerance {
 
 /** Reads a log that was written with `-loglevel repeat+level+info`. */
 export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
-  const lines = log.split(/[\r\n]/).flatMap((line) => {
+  const all = log.split(/[\r\n]/).flatMap((line) => {
     const [prefix, component, level] = LEVEL.exec(line) ?? [];
     // Plain `info` lines quote the file's name and tags, which may say anything.
     if (prefix === undefined || (level === 'info' && component === '')) return [];
@@ -79,6 +89,8 @@ export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
     // A segmenting muxer quotes the output's name.
     return text.startsWith("Opening '") ? [] : [{ level, text }];
   });
+  const partial = all.filter(({ text }) => tolerance.partialBlock === 'always' && PARTIAL_BLOCK.test(text));
+  const lines = all.filter((line) => !partial.includes(line));
   const first = (pattern: RegExp, skipped = 0): string | undefined =>
     lines.filter(({ text }) => pattern.test(text))[skipped]?.text;
   const damage =
@@ -87,7 +99,12 @@ export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
     (tolerance.corruptPackets ? undefined : first(CORRUPT_PACKET));
   const error =
     lines.find(({ level, text }) => level === 'error' && text !== '')?.text ?? first(/^Packet corrupt .{0,40}dts = \d/);
-  return { truncation: first(TRUNCATED), damage: damage && printable(damage), error: error && printable(error) };
+  return {
+    truncation: first(TRUNCATED),
+    partialBlock: partial[0]?.text,
+    damage: damage && printable(damage),
+    error: error && printable(error),
+  };
 }
 
 /** @throws the fault, unless the user accepts a damaged input */

@@ -1,7 +1,7 @@
 /** Derives what an output must contain from what its input announces, as far as that can be believed. */
 import { frameRateOf } from '../plan/frame-rate.js';
 import type { Container, Track } from '../plan/step.js';
-import { demuxerOf, type Probe } from '../probe/probe.js';
+import { demuxerOf, isEstimated, type Probe, statesDuration } from '../probe/probe.js';
 import { isCover, numberOf, type Stream, tagOf } from '../probe/streams.js';
 import { hasPlaceholderLength, type Tolerance, toleranceOf } from './damage.js';
 
@@ -11,6 +11,8 @@ export interface Length {
   readonly durationSec: number;
   /** If not, a healthy file can fall short of it, and a shortfall alone is only a notice. */
   readonly isFirm: boolean;
+  /** How long its packets really last, or zero. An output that reaches this needs no notice. */
+  readonly packetSpanSec?: number;
 }
 
 /** What `verifyOutput` checks. */
@@ -30,15 +32,13 @@ export const MIN_SLACK_SEC = 0.25;
 /** FLAC states its exact length, which tells a lost frame from an appended tag. */
 const FLAC_SLACK_SEC = 0.01;
 const SLACK_FRAMES = 2;
-/** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
-const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
 
 /** `tracks` are those of the output. */
 export function expectedOf(probe: Probe, tracks: readonly Track[], container: Container): Expected {
-  const isFirm = STATES_DURATION.test(demuxerOf(probe)) && container !== 'other';
+  const isFirm = statesDuration(probe) && container !== 'other';
   const video = tracks.find(({ source }) => typeOf(source) === 'video')?.source;
   const rate = video && frameRateOf(probe, video);
-  const isKnown = !isEstimated(probe);
+  const isKnown = !isEstimated(probe) && !probe.streams.some(hasPlaceholderLength);
   const streams = tracks.map(({ source, codec }) => ({
     type: typeOf(source),
     codec,
@@ -48,6 +48,7 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
         : 0,
     // The last frame of variable-rate video can last for any time, and ffmpeg does not always keep that.
     isFirm: isFirm && !(source === video && rate?.isVariable),
+    packetSpanSec: packetSpanOf(source),
   }));
   const longest = Math.max(0, ...streams.map(({ durationSec }) => durationSec));
   // The file's duration is that of its longest stream, which may be one that is left out.
@@ -62,6 +63,7 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
         ? Math.max(numberOf(probe.format.duration), ...probe.streams.map((stream) => endOf(probe, stream)))
         : 0,
     isFirm: streams.every((stream) => stream.isFirm),
+    packetSpanSec: Math.max(0, ...streams.map(({ packetSpanSec }) => packetSpanSec)),
     slackSec: Math.max(
       demuxerOf(probe) === 'flac' ? FLAC_SLACK_SEC : MIN_SLACK_SEC,
       rate ? SLACK_FRAMES / numberOf(rate.rate) : 0,
@@ -96,6 +98,9 @@ function isContinuous(stream: Stream): boolean {
   return typeOf(stream) === 'video' || typeOf(stream) === 'audio';
 }
 
-function isEstimated(probe: Probe): boolean {
-  return probe.log.includes('Estimating duration from bitrate') || probe.streams.some(hasPlaceholderLength);
+/** From the first packet of a track to its last. Zero if that was not read. */
+function packetSpanOf(stream: Stream): number {
+  return isContinuous(stream) && stream.lastSec !== undefined
+    ? Math.max(0, stream.lastSec - numberOf(stream.start_time))
+    : 0;
 }

@@ -11,15 +11,22 @@ import { type Expected, endOf, MIN_SLACK_SEC, typeOf } from './expected.js';
 interface Shortfall {
   readonly text: string;
   readonly isFirm: boolean;
+  /** The output reaches the input's last packet, so only the header overstates. */
+  readonly hasAllPackets: boolean;
 }
+
+/** How close to its announced length a Matroska file that ends within a block must come. */
+const REACHED_SEC = 0.05;
+const PARTIAL_END = 'the input ends within a block, as live recordings often do; everything before it is encoded';
 
 /**
  * @param log what the planned command wrote to stderr
  * @returns notices in addition to those of the plan
  * @throws MediaError input_incomplete, input_damaged, output_mismatch
  */
-export function verifyOutput({ expected, allowDamaged }: Plan, output: Probe, log: string): Notice[] {
-  const streams = matchStreams(expected, output);
+export function verifyOutput({ expected: planned, allowDamaged }: Plan, output: Probe, log: string): Notice[] {
+  const streams = matchStreams(planned, output);
+  const expected = withReachedEnd(planned, output, streams);
   const shortfall = shortfallOf(expected, output, streams);
   const notices = rejectOrNote(faultOf(expected, log, shortfall), allowDamaged);
   const missing = expected.streams.find((_, at) => streams[at] === undefined);
@@ -31,8 +38,9 @@ export function verifyOutput({ expected, allowDamaged }: Plan, output: Probe, lo
   }
   if (notices.length > 0) return [...notices, ...sizeNotices(log)];
   notices.push(...sizeNotices(log), ...excessOf(expected, output));
-  const { error } = complaintsIn(log, expected.tolerance);
-  if (shortfall)
+  const { error, partialBlock } = complaintsIn(log, expected.tolerance);
+  if (partialBlock) notices.push({ code: 'partial_end', message: PARTIAL_END });
+  if (shortfall && !shortfall.hasAllPackets)
     notices.push({
       code: 'shorter',
       message: `the output is shorter than the input's timestamps suggest: ${shortfall.text}`,
@@ -44,6 +52,15 @@ export function verifyOutput({ expected, allowDamaged }: Plan, output: Probe, lo
 /** The fault of the input that explains why the planned command failed, if its log shows one. */
 export function inputFault({ expected }: Plan, log: string): MediaError | undefined {
   return faultOf(expected, log, undefined);
+}
+
+/** Tolerates a partial last block if nothing of the announced length is missing. */
+function withReachedEnd(expected: Expected, output: Probe, streams: readonly (Stream | undefined)[]): Expected {
+  const durationSec = expected.durationSec || expected.statedSec;
+  if (expected.tolerance.partialBlock !== 'if_reached' || durationSec === 0 || numberOf(output.format.duration) === 0)
+    return expected;
+  if (shortfallOf({ ...expected, durationSec, slackSec: REACHED_SEC }, output, streams)) return expected;
+  return { ...expected, tolerance: { ...expected.tolerance, partialBlock: 'always' } };
 }
 
 function faultOf(
@@ -93,8 +110,11 @@ function shortfallOf(
     { ...expected, subject: 'it', endSec: wholeSec },
     ...expected.streams.map((stream, at) => ({ ...stream, subject: `its ${stream.type}`, endSec: ends[at] ?? 0 })),
   ].filter(({ endSec, durationSec }) => endSec > 0 && endSec < durationSec - expected.slackSec);
-  const worst = short.find(({ isFirm }) => isFirm) ?? short[0];
-  return (
-    worst && { text: `${worst.subject} ends after ${partOf(worst.endSec, worst.durationSec)}`, isFirm: worst.isFirm }
+  const lacking = short.find(
+    ({ endSec, packetSpanSec }) => !packetSpanSec || endSec < packetSpanSec - expected.slackSec,
   );
+  const worst = short.find(({ isFirm }) => isFirm) ?? lacking ?? short[0];
+  if (worst === undefined) return undefined;
+  const text = `${worst.subject} ends after ${partOf(worst.endSec, worst.durationSec)}`;
+  return { text, isFirm: worst.isFirm, hasAllPackets: lacking === undefined };
 }

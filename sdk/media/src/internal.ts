@@ -1,0 +1,3 @@
+/** Shared between the packages of reelhost. It may change in any release. */
+export { bytesOf, fitStem, MAX_FILE_NAME_BYTES } from './file-name.js';
+export { checkExtension } from './plan/container.js';
