@@ -17,6 +17,11 @@ const MISTAKES = /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\
 /** How ffmpeg fails on a format or device that only the sandbox withholds. */
 const WITHHELD = /not on whitelist|Device creation failed|No device available|Read-only file system/;
 
+/** What kind of job an order makes. */
+export function kindOf({ preset, unchecked }: { preset?: unknown; unchecked?: boolean }): Telling['kind'] {
+  return preset ? 'preset' : unchecked ? 'unchecked' : 'command';
+}
+
 /** ffmpeg's own exit code, if that is why the job failed. */
 export function ffmpegExitCode(outcome: JobOutcome): number | null {
   return outcome.state === 'completed' ? null : numberOf(fieldsOf(outcome.error.details)['exitCode']);

@@ -2,7 +2,7 @@
  * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
-import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
 import { showWaits } from '../client/wait-notes.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -28,6 +28,8 @@ export interface FollowOptions {
   /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
   readonly cancels?: boolean;
   readonly timeoutMs?: number | undefined;
+  /** Prints the end of a single job, in place of its bare result. */
+  readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
 }
 
 /** Aborted by the first SIGINT or SIGTERM. A second one ends the process. */
@@ -43,7 +45,7 @@ export async function follow(
   jobs: readonly FollowedJob[],
   options: FollowOptions,
 ): Promise<number> {
-  const { asRecords, interrupt, cancels, timeoutMs } = options;
+  const { asRecords, interrupt, cancels, timeoutMs, tell } = options;
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
@@ -56,12 +58,16 @@ export async function follow(
   let [printed, ended] = [0, 0];
   const all = Promise.all(
     jobs.map(async ({ handle, line }, at) => {
-      const end = { ...endOf(handle.jobId, await handle.outcome), line };
+      const outcome = await handle.outcome;
+      const end = { ...endOf(handle.jobId, outcome), line };
       ends[at] = end;
       tally[end.state] += 1;
       ended += 1;
       bar.clear();
-      for (let next = ends[printed]; next !== undefined; next = ends[++printed]) printEnd(next, asRecords);
+      for (let next = ends[printed]; next !== undefined; next = ends[++printed]) {
+        if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
+        else printEnd(next, asRecords);
+      }
       if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
     }),
   );

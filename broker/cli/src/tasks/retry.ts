@@ -6,6 +6,7 @@ import { inBatches, type JobEntry, readHistory } from '../client/history.js';
 import { findJobs, isSingleJob, shortId } from '../client/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { kindOf, tell } from '../run/outcome.js';
 import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -44,8 +45,13 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     if (refused !== '') remark(refused);
     if (!wait) return ExitCode.done;
     const followed = jobs.filter(({ id }) => !refusals.has(id)).map(({ id }) => ({ handle: client.attach(id) }));
+    const asRecords = json || failed || jobs.length > 1;
+    const order = asRecords ? null : readLocalOrder(stateDirOf(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
-      asRecords: json || failed || jobs.length > 1,
+      asRecords,
+      tell: order
+        ? (id, outcome) => tell(id, outcome, { kind: kindOf(order), isLogShown: false, summary: 'stdout' })
+        : undefined,
       interrupt: interruptSignal(),
     });
     return code || (refused === '' ? ExitCode.done : ExitCode.unexpected);
