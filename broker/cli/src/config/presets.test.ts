@@ -1,6 +1,15 @@
 /** Every preset with upright, odd and silent films, on the ffmpeg of the tests. */
 import { execFile, execFileSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -87,6 +96,41 @@ it('takes a name with a leading dash, and a folder as the output', async () => {
   await reelhost('run', '--preset', 'audio', './-a.mov');
   await reelhost('run', '--preset', 'audio', './-a.mov', 'sent/');
   expect([...streams('-a-audio.m4a'), ...streams('sent/-a-audio.m4a')]).toEqual(['aac', 'aac']);
+}, 60_000);
+
+it('refuses an extension that cannot hold the result, and names the right one', async () => {
+  await expect(reelhost('run', '--preset', 'audio', 'small.mov', 'a.mp3')).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('audio cannot write its AAC audio to a .mp3 file; use .m4a'),
+  });
+});
+
+it('takes names of 255 bytes, and keeps the outputs of similar ones apart', async () => {
+  const folder = join(home, 'long');
+  mkdirSync(folder);
+  const names = ['a', 'b'].map((last) => `${'映'.repeat(83)}x${last}.mov`);
+  for (const name of names) copyFileSync(join(home, 'small.mov'), join(folder, name));
+  const made = (path: string): string[] => readdirSync(join(home, path)).sort();
+  await reelhost('run', '--preset', 'audio', join(folder, names[0] ?? ''), 'long-run/');
+  expect(made('long-run')).toEqual([expect.stringMatching(/^映{78}~[\da-f]{8}-audio\.m4a$/)]);
+  await reelhost('run', '--', '-i', 'small.mov', '-c', 'copy', `long-own/${names[0]}`);
+  expect(made('long-own')).toEqual([names[0]]);
+  await reelhost(
+    'watch',
+    folder,
+    ...'--out long-watch --once --settle 100ms -- -i {in} -c copy {out}-copy.mkv'.split(' '),
+  );
+  expect(made('long-watch')).toEqual(names.map(() => expect.stringMatching(/^映{79}~[\da-f]{8}-copy\.mkv$/)));
+  await expect(reelhost('run', '--preset', 'audio', 'small.mov', `x${names[0]}`)).rejects.toThrow('has 256 bytes');
+}, 60_000);
+
+it('a retry ends with the notes and the summary of run', async () => {
+  writeFileSync(join(home, 'later.mkv'), 'not yet');
+  const failed = await reelhost('run', '--json', '--preset', 'web-1080p', 'later.mkv').catch((error) => error);
+  copyFileSync(join(home, 'odd silent.mkv'), join(home, 'later.mkv'));
+  const { stdout, stderr } = await reelhost('retry', '--wait', JSON.parse(failed.stdout).id);
+  expect(stderr).toContain('note: 101x57 is cropped');
+  expect(stdout).toMatch(/^later-web-1080p.mp4, [^\n]+\n$/);
 }, 60_000);
 
 it('a truncated input replaces no output, unless damage is allowed', async () => {

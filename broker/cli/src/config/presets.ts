@@ -3,7 +3,8 @@ import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import type { PresetOrder } from '@reelhost/daemon/local-run';
 import { nearest } from '@reelhost/daemon/nearest';
-import { fileArgument, PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
+import { fileArgument, MediaError, PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
+import { checkExtension, fitStem } from '@reelhost/media/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
@@ -93,14 +94,25 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
   }
   const extension = extname(argv.at(-1) ?? '');
   const place = output ?? `${dirname(input)}/`;
-  const path = isFolder(place) ? join(place, `${basename(input, extname(input))}-${name}${extension}`) : place;
+  const ending = `-${name}${extension}`;
+  const path = isFolder(place) ? join(place, `${fitStem(basename(input, extname(input)), ending)}${ending}`) : place;
   if (extname(path) === '') {
     throw new CommandError(
       ExitCode.usage,
       `${path} has no extension; write ${path}${extension} for a file, or ${path}/ for a folder`,
     );
   }
+  refuseExtension(name, path);
   return fillIn(argv, fileArgument(input), '').with(-1, fileArgument(path));
+}
+
+/** The job checks again, with the audio of the input. */
+function refuseExtension(name: string, output: string): void {
+  try {
+    for (const target of TARGETS) if (target.name === name) checkExtension(target, output);
+  } catch (cause) {
+    throw cause instanceof MediaError ? new CommandError(ExitCode.usage, cause.message, { cause }) : cause;
+  }
 }
 
 function isFolder(path: string): boolean {

@@ -4,9 +4,10 @@
  */
 
 import { existsSync, statSync } from 'node:fs';
-import { isAbsolute } from 'node:path';
+import { basename, isAbsolute } from 'node:path';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile } from '@reelhost/daemon/local-run';
+import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
@@ -20,7 +21,7 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { LogFollower } from './log-follower.js';
-import { ffmpegExitCode, resultOf, tell } from './outcome.js';
+import { ffmpegExitCode, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
 import { type Command, newJobId, stateDirOf, submit, unfinishedTwin } from './submit.js';
@@ -56,6 +57,12 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   const last = own.at(-1) ?? '';
   if (hasSource(own) && existsSync(last) && statSync(last).isDirectory() && !own.includes('-f'))
     throw new CommandError(ExitCode.usage, `${last} is a folder; name a file in it`);
+  const nameBytes = hasSource(own) && !own.includes('-f') ? bytesOf(basename(last)) : 0;
+  if (nameBytes > MAX_FILE_NAME_BYTES && !last.includes('://'))
+    throw new CommandError(
+      ExitCode.usage,
+      `the output's name has ${nameBytes} bytes; shorten it to ${MAX_FILE_NAME_BYTES}`,
+    );
   const unread = hasSource(own) ? undefined : own.find((word) => existsSync(word));
   if (unread !== undefined) {
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
@@ -134,7 +141,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       );
     const isLogShown = await log.finish();
     line.clear();
-    const kind = command.preset ? 'preset' : command.unchecked ? 'unchecked' : 'command';
+    const kind = kindOf(command);
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
     if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome) });
     else tell(id, outcome, { kind, isLogShown, summary });

@@ -1,7 +1,8 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
 
-import { dirname, extname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/internal';
+import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
@@ -53,6 +54,7 @@ export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
 
 function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
+  const ending = longestEnding(template);
   const preset = presetOrder(flags);
   const distribution = distributionOf(flags);
   if (flags.args !== undefined) throw usage('--args needs --task NAME');
@@ -62,7 +64,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     key: flags.preset ?? template,
     open: () => openHost(flags, remark),
     async submit(client, { id, film: { name, path, mark }, out, results }) {
-      const argv = fillIn(template, path, join(out, stemOf(name)));
+      const argv = fillIn(template, path, join(out, dirname(name), fitStem(basename(stemOf(name)), ending)));
       const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
       return submit(client, command, id, await jobOptions(client, flags));
     },
@@ -76,6 +78,14 @@ function templateOf(words: readonly string[], preset: string | undefined): reado
   if (preset === undefined && has('{in}') && has('{out}')) return own;
   const example = '-- -i {in} -c:v libx265 {out}.mkv';
   throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);
+}
+
+/** The most that a command appends to `{out}` within one file name. */
+function longestEnding(template: readonly string[]): string {
+  const endings = template.flatMap((word) => word.split('{out}').slice(1)).map((rest) => rest.split('/')[0] ?? '');
+  // A pattern such as `%d` grows when it is filled in.
+  const filled = endings.map((ending) => ending.replace(/%\d{0,2}d/g, '0'.repeat(10)));
+  return filled.reduce((longest, ending) => (bytesOf(ending) > bytesOf(longest) ? ending : longest), '');
 }
 
 function taskFeed(task: string, flags: FeedFlags): Feed {

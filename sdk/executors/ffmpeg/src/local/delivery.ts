@@ -11,6 +11,7 @@ import { chmod, copyFile, link, open, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { fitStem } from '@reelhost/media/internal';
 import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
 
 const FLUSHES_AT_ONCE = 16;
@@ -38,6 +39,7 @@ export function behindLinks(path: string): string {
 export async function bringBeside(from: string, to: string, terms: DeliveryTerms): Promise<FinishedFile> {
   const { dir, name, ext } = parse(to);
   const beside = `${dir}/.reelhost-${terms.mark}${extname(to)}`;
+  const ending = `-${terms.mark}${ext}`;
   const there = lstatSync(to, { throwIfNoEntry: false });
   const replaces = terms.replaces && (there?.isFile() ?? true);
   const old = replaces ? there : undefined;
@@ -61,7 +63,7 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   return {
     beside,
     to,
-    instead: `${dir}/${name}-${terms.mark}${ext}`,
+    instead: `${dir}/${fitStem(name, ending)}${ending}`,
     replaces,
     id: `${dev}:${ino}`,
     bytes: Number(size),
