@@ -89,7 +89,7 @@ withFfmpeg(
     const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
     expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
     const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
-    await shows('is online for nobody');
+    await shows('no runner with ffmpeg is connected for nobody');
     await gateway.kill();
     await shows('waiting for the fleet: the gateway is unavailable');
     expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
