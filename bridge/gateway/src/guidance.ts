@@ -56,3 +56,8 @@ The API is described at ${url}/openapi.json. Ctrl-C stops the gateway; running w
 
 `;
 }
+
+/** @deprecated Use `writeWhole` of `@reelhost/daemon/whole-file`. */
+export function writeOwn(file: string, text: string): void {
+  writeWhole(file, text);
+}
