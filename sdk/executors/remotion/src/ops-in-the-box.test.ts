@@ -1,8 +1,10 @@
 /** The ops on a real workspace in a container: what only the two together can get wrong. */
 import { createHash, randomBytes } from 'node:crypto';
+import { Engine } from '@reelhost/containers/engine';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BoxSession, Workspace } from './box/box.js';
-import { type BoxKit, describeWithEngine, openBoxKit, sh } from './box/box.test-kit.js';
+import { type BoxKit, describeWithEngine, ENGINE, openBoxKit, sh, thingsOf } from './box/box.test-kit.js';
+import { runInside } from './box/run-inside.js';
 import { type Kit, openKit } from './workspace.test-kit.js';
 
 describeWithEngine('ops in a real container engine', () => {
@@ -104,7 +106,11 @@ describeWithEngine('ops in a real container engine', () => {
   });
 
   it('a file with a hole of a terabyte costs hydrate no time', async () => {
-    await sh(workspace, '', { argv: ['node', '-e', 'fs.writeFileSync("hole", ""); fs.truncateSync("hole", 2 ** 40)'] });
+    // A command's files have a size limit, so the keeper makes it.
+    const [keeper] = await thingsOf(session, 'workspace');
+    const Cmd = ['node', '-e', 'fs.writeFileSync("hole", ""); fs.truncateSync("hole", 2 ** 40)'];
+    await runInside(new Engine(ENGINE.replace('unix://', '')), keeper, { Cmd }, new AbortController().signal);
+    expect(await workspace.look('hole')).toEqual({ exists: true, bytes: 2 ** 40 });
     const manifest = [{ path: 'hole', sha256: sha256('file 0'), url: kit.url('0') }];
     expect(await kit.op('hydrate', { manifest })).toEqual({ restored: 1, skipped: 0 });
   });

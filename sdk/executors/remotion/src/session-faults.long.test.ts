@@ -1,20 +1,26 @@
 /** Bad names and stopped commands, in a real container engine. */
 import { randomUUID } from 'node:crypto';
-import { BrokerHome, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { Engine } from '@reelhost/containers/engine';
+import { BrokerHome, type DaemonProcess, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { describeWithEngine, ENGINE, openBoxKit, sh, testImage } from './box/box.test-kit.js';
+import { describeWithEngine, ENGINE, openBoxKit, removeSessions, sh, testImage, thingsOf } from './box/box.test-kit.js';
+import { runInside } from './box/run-inside.js';
 import { TASK } from './compose.js';
 import { exec } from './ops/exec.js';
 import { openKit } from './workspace.test-kit.js';
 
 describeWithEngine('a workspace session', () => {
   const scope = new Scope();
+  let executor: DaemonProcess;
+  let dir = '';
   let op = async (_name, _args, _spec) => undefined;
   beforeAll(async () => {
     const home = scope.use(new BrokerHome());
     await home.start();
-    const executor = spawnReelhost(scope, [
+    executor = spawnReelhost(scope, [
       'executor',
       'remotion',
       '--socket',
@@ -28,7 +34,7 @@ describeWithEngine('a workspace session', () => {
     await executor.event('executor.ready', { timeoutMs: 60_000 });
     const client = scope.use(await BrokerClient.connect({ socketPath: home.socket }));
     const place = { sessionId: randomUUID(), task: TASK };
-    const { dir } = await client.openSession(place);
+    ({ dir } = await client.openSession(place));
     op = async (name, args, spec = {}) => {
       const job = await client.enqueue({
         ...place,
@@ -60,6 +66,16 @@ describeWithEngine('a workspace session', () => {
     expect(await op('exec', args)).toBe('exec_not_allowed');
   });
 
+  it('keeps the words that the engine client of 0.2.0 hands to its callers', async () => {
+    const answers = async (name) => {
+      const spec = { template: { name, version: '1' } };
+      const { entries } = await op('listFiles', { path: '.', depth: 1 }, spec);
+      return [entries[0].kind, await op('readFile', { path: 'absent' }, spec)];
+    };
+    expect(await answers('remotion-basic')).toEqual(['directory', 'invalid_path']);
+    expect(await answers('default')).toEqual(['dir', 'not_found']);
+  });
+
   it('takes ordinary templates and names with a dash, and always closes', async () => {
     const path = '-a/--b';
     expect(
@@ -72,6 +88,22 @@ describeWithEngine('a workspace session', () => {
     expect(await op('deletePath', { path })).toEqual({ deleted: true });
     expect(await op('readFile', { path: '-a/../../b' })).toBe('invalid_path');
     expect(await op('close', {}, { template: { name: '/etc' } })).toEqual({});
+  });
+
+  it('has no command that outlives its executor, which alone watches the disk', async () => {
+    // The session was closed. Without its mark it gets a new workspace.
+    rmSync(join(dir, 'workspace'));
+    await op('writeFile', { path: 'still', content: 'sleep 600' });
+    const [keeper] = await thingsOf({ dir }, 'workspace');
+    const Cmd = ['sh', '-c', 'mkdir node_modules/.bin && ln -s /usr/local/bin/sh node_modules/.bin/remotion'];
+    await runInside(new Engine(ENGINE.replace('unix://', '')), keeper, { Cmd }, new AbortController().signal);
+    const ended = op('exec', { command: 'npx', args: ['remotion', 'still'] });
+    const commands = async () => (await thingsOf({ dir }, 'command')).length;
+    await expect.poll(commands, { timeout: 60_000 }).toBe(1);
+    executor.signal('SIGKILL');
+    await expect.poll(commands, { timeout: 60_000 }).toBe(0);
+    expect(await ended).toBe('executor_lost');
+    await removeSessions(dirname(dir));
   });
 });
 

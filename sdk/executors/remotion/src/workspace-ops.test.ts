@@ -117,6 +117,15 @@ describe('exec', () => {
     expect(JSON.stringify(end).length).toBeLessThan(4 * 1024 ** 2);
   });
 
+  it('reports the progress of a render, and prints it only if that is wanted', async () => {
+    await kit.remotion('console.log("Rendered 3/60"); console.log(process.argv.slice(2).join())');
+    const render = (...more) =>
+      kit.op('exec', { command: 'npx', args: ['remotion', 'render', ...more], timeoutSec: 0 });
+    expect(await render()).toMatchObject({ stdout: 'Rendered 3/60\nrender,--log=info\n' });
+    expect(await render('--quiet')).toMatchObject({ stdout: 'render,--log=info\n' });
+    expect(kit.reports).toEqual([0, 1].map(() => ({ stage: 'render', percent: 13, detail: 'frame 3 of 60' })));
+  });
+
   it('starts nothing that the allow-list does not name', async () => {
     expect(await kit.refusal('exec', { command: 'npm', args: ['install'] })).toBe('exec_not_allowed');
     expect(await kit.refusal('exec', { command: 'sh', args: ['-c', 'id'] })).toBe('exec_not_allowed');
@@ -210,28 +219,31 @@ describe('render', () => {
   });
 });
 
-it('stops a render without progress and names its last frame; the next one works', async () => {
-  const short = await openKit(1);
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  try {
-    await short.remotion('console.log("Rendered 12/60"); setInterval(() => console.log("busy"), 50)');
-    const args = { compositionId: 'Main', args: [], outputName: 'a.mp4', putUrl: short.url('0') };
-    const render = short.op('render', args);
-    while (short.reports.length === 0) await sleep(10);
-    // Output that is not progress must not restart the timer.
-    vi.advanceTimersByTime(600);
-    await sleep(150);
-    vi.advanceTimersByTime(400);
-    await expect(render).rejects.toMatchObject({
-      code: 'timeout',
-      message: 'the render made no progress for 1 s; the last was render, frame 12 of 60',
-    });
-    await short.remotion(
-      'require("node:fs").mkdirSync("out", { recursive: true }); require("node:fs").writeFileSync("out/a.mp4", "a")',
-    );
-    expect(await short.op('render', args)).toMatchObject({ bytes: 1 });
-  } finally {
-    vi.useRealTimers();
-    await short.close();
-  }
-});
+it.each(['render', 'exec'])(
+  'stops a stalled render of the op %s and names its last frame; the next one works',
+  async (op) => {
+    const short = await openKit(1);
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    try {
+      await short.remotion('console.log("Rendered 12/60"); setInterval(() => console.log("busy"), 50)');
+      const args = { compositionId: 'Main', args: [], outputName: 'a.mp4', putUrl: short.url('0') };
+      const render = short.op(op, op === 'render' ? args : { command: 'npx', args: ['remotion', 'render', '-q'] });
+      while (short.reports.length === 0) await sleep(10);
+      // Output that is not progress must not restart the timer.
+      vi.advanceTimersByTime(600);
+      await sleep(150);
+      vi.advanceTimersByTime(400);
+      await expect(render).rejects.toMatchObject({
+        code: 'timeout',
+        message: expect.stringMatching(/^the render made no progress for 1 s; the last was render, frame 12 of 60$/m),
+      });
+      await short.remotion(
+        'require("node:fs").mkdirSync("out", { recursive: true }); require("node:fs").writeFileSync("out/a.mp4", "a")',
+      );
+      expect(await short.op('render', args)).toMatchObject({ bytes: 1 });
+    } finally {
+      vi.useRealTimers();
+      await short.close();
+    }
+  },
+);

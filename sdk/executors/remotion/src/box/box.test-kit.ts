@@ -61,7 +61,7 @@ const PROGRAMS = [
 /** Makes the image once for each engine. @returns its name */
 export async function testImage(docker = testDocker()): Promise<string> {
   const files = programFiles();
-  const version = createHash('sha256').update(`5 ${process.version} ${files.join()}`).digest('hex').slice(0, 12);
+  const version = createHash('sha256').update(`7 ${process.version} ${files.join()}`).digest('hex').slice(0, 12);
   const name = `reelhost-test:${version}`;
   if (
     await docker
@@ -86,6 +86,11 @@ export async function testImage(docker = testDocker()): Promise<string> {
     mkdirSync(join(template, 'node_modules'), { recursive: true });
     writeFileSync(join(template, 'package.json'), '{"name":"template"}');
     symlinkSync('/usr/lib', join(template, 'node_modules/library'));
+    const packages = join(root, 'opt/reelhost/node_modules');
+    mkdirSync(join(packages, 'colours'), { recursive: true });
+    writeFileSync(join(packages, 'colours/index.js'), 'red');
+    symlinkSync('/usr/local', join(packages, 'colours/outside'));
+    symlinkSync('/opt/reelhost/node_modules/colours', join(template, 'node_modules/colours'));
     mkdirSync(join(root, 'tmp'));
     chmodSync(join(root, 'tmp'), 0o1777);
     const tar = spawn('tar', ['-C', root, '--owner=0', '--group=0', '-c', '.'], {
@@ -173,7 +178,8 @@ export async function openBoxKit(changes: Partial<BoxOptions> = {}): Promise<Box
   };
 }
 
-async function removeSessions(folder: string): Promise<void> {
+/** Removes what the engine has of the sessions in a folder. */
+export async function removeSessions(folder: string): Promise<void> {
   if (ENGINE === '') return;
   const docker = testDocker();
   const isOurs = (labels: Record<string, string> | null): boolean =>

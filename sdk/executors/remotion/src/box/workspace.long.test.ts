@@ -86,6 +86,24 @@ describeWithEngine('the files of a workspace', () => {
     expect(await workspace.remove('out')).toBe(true);
   });
 
+  it("include the image's packages, read-only, but nothing that a link of the project leads to", async () => {
+    expect((await read(workspace, 'node_modules/colours/index.js')).toString()).toBe('red');
+    expect(await workspace.list('node_modules', 9)).toContainEqual({
+      path: 'node_modules/colours',
+      kind: 'folder',
+      bytes: 0,
+    });
+    const packages = '/opt/reelhost/node_modules';
+    await sh(workspace, `ln -s ${packages}/colours node_modules/other; ln -s ${packages}/colours colours`);
+    for (const path of ['node_modules/other/index.js', 'colours/index.js', 'node_modules/colours/outside'])
+      expect(await refusalOf(workspace.source(path)), path).toBe('invalid_path');
+    expect(await refusalOf(workspace.list('node_modules/colours/outside', 1))).toBe('invalid_path');
+    for (const path of ['node_modules/colours/index.js', 'node_modules/colours/new/index.js']) {
+      expect(await refusalOf(workspace.target(path)), path).toBe('invalid_path');
+      expect(await refusalOf(workspace.remove(path)), path).toBe('invalid_path');
+    }
+  });
+
   it.each(['', '/etc/passwd', '../x', 'a/../../x', 'a\\b', 'C:x', '.part-000000000000000000', 7, null])(
     'have no path %j',
     async (path) => {

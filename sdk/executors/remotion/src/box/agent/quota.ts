@@ -91,7 +91,7 @@ export class Ledger {
     walk(({ ino, size }, path) => {
       const kept = keptBytes.get(ino);
       if (kept !== undefined)
-        withRights(path, 0o200, (file) => truncateSync(`/proc/self/fd/${file}`, Math.min(size, kept)));
+        withRights(path, 0o600, (file) => truncateSync(`/proc/self/fd/${file}`, Math.min(size, kept)));
       return true;
     });
   }
