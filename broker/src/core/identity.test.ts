@@ -77,3 +77,28 @@ it.each([
   h.pass(2 * WINDOW_MS);
   expect(h.ask('inspect', { what: 'session', id: 's' }).data.state).toBe(state);
 });
+
+it.each([
+  ['on the host', 7],
+  ['in a container', 1],
+])('an executor of 0.2.0 %s keeps its job and session over an upgrade of the broker', (_, pid) => {
+  const h = new SharedHost();
+  h.alive.add(7);
+  h.worker(['t'], { runtime_id: 'w', pid });
+  h.ask('open_session', { session_id: 's', task: 't' });
+  const job = h.submit('t', {}, { session_id: 's' });
+  h.started();
+  const { ids } = h.runs.get(job);
+  const row = [ids.execution_id, 'w', pid, true, false, h.wall, { mark: 'boot-0' }];
+  h.journal.database.prepare('UPDATE jobs SET execution = ?').run(JSON.stringify(row));
+  h.journal.database
+    .prepare('UPDATE sessions SET runtime_pid = ?, runtime_identity = NULL, runtime_mark = NULL')
+    .run(pid);
+  h.crash();
+  h.worker(['t'], { runtime_id: 'w', pid: 1 });
+  const back = h.worker(['t'], { runtime_id: 'w', pid, resume: [{ ...ids, job_id: job, state: 'finished' }] });
+  h.request(back, 'succeeded', ids);
+  h.pass(2 * WINDOW_MS);
+  const next = h.submit('t', {}, { session_id: 's' });
+  expect([h.job(job).state, h.take(back, 'execute').job_id]).toEqual(['completed', next]);
+});

@@ -71,7 +71,16 @@ const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, cl
 
 function restoreExecution(core: Core, job: Job, session: Session | null): void {
   const stored = job.execution ?? { ...LOST, executionId: `lost.${job.id}`, startedAt: core.now.wall };
-  const { executionId: id, runtimeId, pid, extension, idempotent, startedAt, clock, terms } = currentRun(core, stored);
+  const {
+    executionId: id,
+    runtimeId,
+    pid,
+    extension,
+    idempotent,
+    startedAt,
+    clock,
+    terms,
+  } = currentRun(core, stored, session?.id);
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
   execution.terms = terms;
   // With neither, no executor can prove that it is the process which never received the job.
@@ -82,14 +91,18 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
 }
 
-/** Adds what a journal of 0.2.0 or earlier lacks. */
-function currentRun(core: Core, run: StoredExecution): StoredExecution & { readonly clock: RunClock } {
+/** Adds what a journal of 0.2.0 or earlier lacks. A run gets the identity of its session, so a resume keeps both. */
+function currentRun(
+  core: Core,
+  run: StoredExecution,
+  nonce = run.executionId,
+): StoredExecution & { readonly clock: RunClock } {
   const now = hostTime(core);
   const { since, heldAt } = run.clock ?? { since: now - Math.max(0, core.now.wall - run.startedAt), heldAt: null };
   // The host's clock begins again with each boot.
   const clock = since > now ? { since: now, heldAt: null } : { since, heldAt };
   if (run.terms.identity !== null) return { ...run, clock };
-  const { pid, ...executor } = recordedExecutor(core, run.runtimeId, run.pid, run.terms.mark, run.executionId);
+  const { pid, ...executor } = recordedExecutor(core, run.runtimeId, run.pid, run.terms.mark, nonce);
   return { ...run, pid, clock, terms: { ...run.terms, ...executor } };
 }
 
