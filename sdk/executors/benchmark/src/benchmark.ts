@@ -67,7 +67,7 @@ export async function runBenchmark(
     freeBytes -= jsonBytes(output) + 1;
     if (error instanceof IterationTimeout) return failed(error.code, `${detail} ${error.message}`);
     // A crash during a load can leave an image that is not unpacked, and would fail every later job too.
-    if (error?.cause !== undefined && statusOf(error.cause) !== undefined && error.code === 'container_unavailable')
+    if (error?.code === 'container_unavailable' && statusOf(error.cause ?? {}) !== undefined)
       await host.images.evict(prepared.container.image);
     if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);
     if (output.exitCode === 0 || job.allowFailure) continue;

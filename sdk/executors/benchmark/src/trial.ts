@@ -5,7 +5,7 @@
  * A benchmark can do without an init and without our seccomp profile. An engine that lacks one gets a warning.
  */
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { containerName, runAndKeep } from '@reelhost/containers/container-run';
 import { DELEGATION_FIX } from '@reelhost/containers/enforcement';
 import { refused } from '@reelhost/containers/engine';
@@ -21,6 +21,7 @@ import type { Options } from './options.js';
 import { benchmarkProfile, optedInCalls } from './seccomp.js';
 
 const TRIAL_SEC = 60;
+const REMOVAL_MS = 8_000;
 const SPEC = { cpu: 1, memoryBytes: 64 * 1024 ** 2, diskBytes: 1024 ** 2, env: {}, network: false };
 /** The engines give no error codes. These words tell which setting they refuse. */
 const NO_INIT = /docker-init|podman-init|catatonit|init binary/;
@@ -116,8 +117,8 @@ async function problemOf(host: TrialHost, plan: ContainerPlan, signal: AbortSign
   } catch (error) {
     return (refused(error) as Error).message;
   } finally {
-    const removed = removals.container(name);
-    if (!signal.aborted) await Promise.race([removed, once(signal, 'abort')]);
+    // Also at a shutdown, because the image cannot go before its container.
+    await Promise.race([removals.container(name), sleep(REMOVAL_MS, undefined, { ref: false })]);
   }
 }
 
