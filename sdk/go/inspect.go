@@ -70,6 +70,7 @@ type Schedule struct {
 	Uses      map[string]int
 	Exclusive bool
 	Cwd       string
+	Umask     *int
 }
 
 // Query says what Client.Inspect returns.
@@ -145,6 +146,7 @@ func (c *Client) Schedule(ctx context.Context, schedule Schedule) (ScheduleInfo,
 	}
 	options := jobOptions(schedule.Timeout, schedule.Retries, schedule.Queue)
 	terms := JobOptions{Priority: schedule.Priority, Uses: schedule.Uses, Exclusive: schedule.Exclusive, Cwd: schedule.Cwd}
+	terms.Umask = schedule.Umask
 	hasTerms := terms.addTerms(options)
 	fields := map[string]any{
 		"declaration_id": schedule.ID,

@@ -24,10 +24,11 @@ func TestAFinalFailureEndsItsDependentAndARetryRevivesIt(t *testing.T) {
 	client := b.client()
 	first := enqueue(t, client, "step", args{true}, jobOptions{Timeout: time.Minute, Retries: 2})
 	terms := jobOptions{Timeout: time.Minute, After: []string{first.ID}, Priority: 3, Exclusive: true, Cwd: "/clips"}
+	terms.Umask = new(int)
 	second := enqueue(t, client, "step", args{}, terms)
 	var stored jobOptions
 	_, err := client.Inspect(ctx, reelhost.Query{What: "job", ID: second.ID}, &stored)
-	if err != nil || stored.Priority != 3 || !stored.Exclusive {
+	if err != nil || stored.Priority != 3 || !stored.Exclusive || stored.Umask == nil {
 		t.Error(stored, err)
 	}
 	b.run(executor)

@@ -42,6 +42,8 @@ type JobOptions struct {
 	Exclusive bool
 	// Cwd is the absolute directory to which relative paths in the arguments refer. A command task runs there.
 	Cwd string
+	// Umask is that of a command task's program. Nil leaves it to the executor.
+	Umask *int
 }
 
 // addTerms adds the options that a plain Tay broker lacks, and tells whether there are any.
@@ -56,6 +58,7 @@ func (o JobOptions) addTerms(wire map[string]any) (hasAny bool) {
 	add("uses", o.Uses, len(o.Uses) > 0)
 	add("exclusive", o.Exclusive, o.Exclusive)
 	add("cwd", o.Cwd, o.Cwd != "")
+	add("umask", o.Umask, o.Umask != nil)
 	return hasAny
 }
 

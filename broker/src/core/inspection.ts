@@ -123,12 +123,13 @@ function sessionOf(core: Core, { definition }: Job): string {
 
 /** The members that say when a job may run. Defaults are left out. */
 function sharingOf(core: Core, job: Job): string {
-  const { priority, after, needs, cwd } = job.definition;
+  const { priority, after, needs, cwd, umask } = job.definition;
   const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
   let text = needsFields(job.execution?.terms.needs ?? needs);
   if (priority !== 0) text += `,"priority":${priority}`;
   if (after.length > 0) text += `,"after":${JSON.stringify(after)}`;
   if (cwd !== null) text += `,"cwd":${JSON.stringify(cwd)}`;
+  if (umask !== undefined) text += `,"umask":${umask}`;
   return waiting === undefined ? text : `${text},"waiting":${JSON.stringify(waiting)}`;
 }
 

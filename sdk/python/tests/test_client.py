@@ -36,7 +36,7 @@ class Clients(BrokerCase):
 
         client = self.client()
         first = client.enqueue("step", {"flaky": True}, timeout=60, retries=2)
-        terms = {"after": [first.id], "priority": 3, "exclusive": True, "cwd": "/clips"}
+        terms = {"after": [first.id], "priority": 3, "exclusive": True, "cwd": "/clips", "umask": 0}
         second = client.enqueue("step", {"flaky": False}, timeout=60, **terms)
         stored, _ = client.inspect("job", second.id)
         self.assertEqual({name: stored[name] for name in terms}, terms)

@@ -127,6 +127,7 @@ class _Requests(Generic[H]):
         uses: Iterable[str] | Mapping[str, int] = (),
         exclusive: bool = False,
         cwd: str | os.PathLike[str] | None = None,
+        umask: int | None = None,
     ) -> Future[H]:
         """Makes a job. One execution may take `timeout` seconds.
 
@@ -135,11 +136,11 @@ class _Requests(Generic[H]):
 
         `after` has the ids of jobs that must succeed first. A higher `priority` runs first. `uses` names resources of
         the host, as `["gpu"]` or `{"cpu": 4}`; `exclusive` takes the whole host. `cwd` is the directory to which
-        relative paths in `args` refer.
+        relative paths in `args` refer, and `umask` is that of a command task's program.
         """
         submission = id or uuid.uuid4().hex
         job_id = job_id_of(submission)
-        terms = _terms(priority, uses, exclusive, cwd, after)
+        terms = _terms(priority, uses, exclusive, cwd, umask, after)
         options = _options(timeout, retries, queue) | terms
         options["submission_id"] = submission
         if delay:
@@ -214,13 +215,14 @@ class _Requests(Generic[H]):
         uses: Iterable[str] | Mapping[str, int] = (),
         exclusive: bool = False,
         cwd: str | os.PathLike[str] | None = None,
+        umask: int | None = None,
     ) -> Future[ScheduleInfo]:
         """Makes a job again and again: at the times of `cron`, or `every` so many seconds.
 
         The same `id` replaces a schedule. `timezone` is an IANA name such as `Europe/Berlin`, or an offset such as
         `+02:00`. The other options are those of `enqueue`.
         """
-        terms = _terms(priority, uses, exclusive, cwd)
+        terms = _terms(priority, uses, exclusive, cwd, umask)
         fields = {
             "declaration_id": id,
             "task": task,
@@ -329,6 +331,7 @@ def _terms(
     uses: Iterable[str] | Mapping[str, int],
     exclusive: bool,
     cwd: str | os.PathLike[str] | None,
+    umask: int | None,
     after: Iterable[str] = (),
 ) -> dict[str, Any]:
     """The options that a plain Tay broker lacks. Defaults are left out, so that they work with every broker."""
@@ -339,7 +342,7 @@ def _terms(
         "cwd": None if cwd is None else os.path.abspath(cwd),
         "after": _names(after),
     }
-    return {name: value for name, value in terms.items() if value}
+    return {name: value for name, value in terms.items() if value} | ({} if umask is None else {"umask": umask})
 
 
 def _names(names: Iterable[str]) -> list[str]:
