@@ -1,18 +1,17 @@
 /**
- * Finds an engine that can run benchmarks. Order: the engine's own report → containers of dead executors are removed →
+ * Keeps an engine that can run benchmarks. Order: the engine's own report → containers of dead executors are removed →
  * a trial container → the offer. A job that the engine fails repeats all of it.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { enforcementProblem } from '@reelhost/containers/enforcement';
-import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
+import type { FoundEngine } from '@reelhost/containers/find';
 import { generation, isFromEarlierBoot, isUseless, LABEL } from '@reelhost/containers/labels';
 import { Removals } from '@reelhost/containers/removals';
 import type { Logger } from '@reelhost/daemon';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { CONTAINER_KIND } from './container-plan.js';
-import { preferredCpus } from './cpus.js';
+import { type ContainerHost, findHost } from './find-host.js';
 import { ImageCache } from './image/cache.js';
 import { Registries } from './image/registry.js';
 import type { Options } from './options.js';
@@ -21,11 +20,6 @@ import { type Finding, type Passed, runTrial } from './trial.js';
 const LOOK_MS = 5_000;
 /** The wait after a failed trial doubles up to this. */
 const TRIAL_AGAIN_MS = 60_000;
-
-export interface ContainerHost extends FoundEngine {
-  /** In the order of use. */
-  readonly cpus: readonly number[];
-}
 
 /** What lives as long as this process, also while the engine is away. */
 interface EngineServices {
@@ -36,21 +30,6 @@ interface EngineServices {
 }
 
 export type ReadyHost = ContainerHost & EngineServices & Passed;
-
-/** Changes nothing. @returns the host, or why there is none */
-export async function findHost(
-  options: Options,
-  signal: AbortSignal,
-  variables?: NodeJS.ProcessEnv,
-): Promise<ContainerHost | string> {
-  const found = await findEngine(engineSockets(options.engine, variables), signal);
-  if (typeof found === 'string') return found;
-  const online = preferredCpus(found);
-  const missing = options.cpus?.find((cpu) => !online.includes(cpu));
-  if (missing !== undefined) return `--cpus names CPU ${missing}, which the container engine does not have`;
-  const cpus = online.filter((cpu) => options.cpus?.includes(cpu) ?? true);
-  return enforcementProblem(found, 'CPUSet') ?? { ...found, cpus };
-}
 
 /** Reports the host, or why there is none, at first and at each change. */
 export class HostWatch {

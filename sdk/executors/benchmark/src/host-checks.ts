@@ -1,7 +1,7 @@
 import { Removals } from '@reelhost/containers/removals';
 import { createLog } from '@reelhost/daemon';
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
-import { findHost } from './container-host.js';
+import { findHost } from './find-host.js';
 import type { Options } from './options.js';
 import { runTrial } from './trial.js';
 

@@ -3,7 +3,7 @@ import type { BenchmarkArgs } from '@reelhost/daemon/benchmark';
 import { TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { z } from 'zod';
-import type { ContainerHost } from './container-host.js';
+import type { ContainerHost } from './find-host.js';
 import { digest, type RunConfig } from './image/manifest.js';
 import type { Options } from './options.js';
 
