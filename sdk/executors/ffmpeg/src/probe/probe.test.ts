@@ -80,7 +80,7 @@ describe('the capabilities of an ffmpeg', () => {
   });
 
   it('are empty when it hangs, floods or crashes', async () => {
-    const nothing = { encoders: [], decoders: [], filters: [], hardwareEncoders: [] };
+    const nothing = { encoders: [], decoders: [], filters: [], brokenFilters: [], hardwareEncoders: [] };
     for (const script of ['sleep 600', 'exec yes " V..... libx264 flood"', 'kill -SEGV $$', 'exit 3']) {
       expect(await ask(await program('bad', script)), script).toEqual(nothing);
     }
