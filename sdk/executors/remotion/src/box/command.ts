@@ -57,7 +57,14 @@ export async function runCommand(
       breach = found;
       if (found !== undefined) stop.abort(breachError(found, place));
     },
-    (error: unknown) => stop.abort(error),
+    (error: Error) =>
+      stop.abort(
+        error instanceof TaskError
+          ? error
+          : new TaskError('container_unavailable', `the workspace cannot be measured: ${error.message}`, {
+              cause: error,
+            }),
+      ),
   );
   const hints = new SpaceHints();
   const reading = (pass: (chunk: Buffer) => void) => (chunk: Buffer) => {
@@ -88,9 +95,9 @@ export async function runCommand(
     await watched;
     const after = await link.ask('room', {}, tidying);
     const late = breachOf(after);
-    if (late !== undefined) await link.ask('trim', { sinceMs: before.atMs }, tidying);
     // What others do to the disk takes nothing from a command that has done its work.
     const exceeded = ran.status === 'rejected' ? breach : late === 'quota' ? late : undefined;
+    if (exceeded !== undefined || late === 'quota') await link.ask('trim', { sinceMs: before.atMs }, tidying);
     if (exceeded !== undefined) throw breachError(exceeded, place);
     if (ran.status === 'rejected') throw ran.reason;
     const { exitCode, durationMs, isOutputComplete } = ran.value;

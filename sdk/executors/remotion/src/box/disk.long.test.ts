@@ -64,6 +64,13 @@ describeWithEngine('a workspace on disk', () => {
     expect(await sh(workspace, 'true')).toMatchObject({ exitCode: 0 });
   });
 
+  it('counts a tree that is too deep to measure as too large', async () => {
+    const workspace = await kit.open();
+    const nest = `for (let n = 0; n < 1_500; n++) { fs.mkdirSync('d'); process.chdir('d'); }`;
+    expect(await refusalOf(sh(workspace, '', { argv: ['node', '-e', nest] }))).toBe('disk_full workspace');
+    expect(await workspace.remove('d')).toBe(true);
+  });
+
   it("writes nothing into the reserve of the engine's disk", async () => {
     const full = await openBoxKit({ reserveBytes: 2 ** 52 });
     try {

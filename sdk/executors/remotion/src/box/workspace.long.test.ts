@@ -104,13 +104,21 @@ describeWithEngine('the files of a workspace', () => {
     }
   });
 
-  it.each(['', '/etc/passwd', '../x', 'a/../../x', 'a\\b', 'C:x', '.part-000000000000000000', 7, null])(
-    'have no path %j',
-    async (path) => {
-      expect(await refusalOf(workspace.look(path))).toBe('invalid_path');
-      expect(await refusalOf(workspace.remove(path))).toBe('invalid_path');
-    },
-  );
+  it.each([
+    '',
+    '/etc/passwd',
+    '../x',
+    'a/../../x',
+    'a\\b',
+    'C:x',
+    '.part-000000000000000000',
+    '.reelhost-tmp/a',
+    7,
+    null,
+  ])('have no path %j', async (path) => {
+    expect(await refusalOf(workspace.look(path))).toBe('invalid_path');
+    expect(await refusalOf(workspace.remove(path))).toBe('invalid_path');
+  });
 
   it('are refused by name when something else is there', async () => {
     await write(workspace, 'file', 'x');

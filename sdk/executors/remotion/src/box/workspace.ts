@@ -6,7 +6,7 @@ import { RESERVED_PREFIX, sessionNames } from '@reelhost/session-ops/session/ses
 import type { Dialect } from '../core/dialect.js';
 import { allowingDash } from '../core/workspace-names.js';
 import { AgentRefusal, type Answered } from './agent/link.js';
-import { type AgentOps, MAX_BODY_BYTES } from './agent/protocol.js';
+import { type AgentOps, MAX_BODY_BYTES, TEMPORARY_FOLDER } from './agent/protocol.js';
 import type { Command, CommandEnd, Entry, Workspace } from './box.js';
 
 /** Our own refusals. Those of the file system keep their codes, which the ops know. */
@@ -29,6 +29,7 @@ export function workspace(box: WorkspaceBox): Workspace {
   const { ask } = box;
   const at = async <T>(path: unknown, work: (names: string[]) => Promise<T>): Promise<T> => {
     const names = sessionNames(allowingDash(path));
+    if (names[0] === TEMPORARY_FOLDER) throw invalid(path, 'this name is reserved for temporary files');
     try {
       return await work(names);
     } catch (error) {
@@ -109,6 +110,7 @@ export function workspace(box: WorkspaceBox): Workspace {
     async room() {
       const { freeBytes, freeFiles } = await ask('room', {});
       if (freeFiles <= 0) throw new TaskError('disk_full', 'the workspace has too many files and folders');
+      // The agent keeps each write out of the disk's reserve.
       return { quotaBytes: Math.max(0, freeBytes), diskBytes: async () => Number.POSITIVE_INFINITY };
     },
     clear: () => box.destroy(),

@@ -19,8 +19,8 @@ import type { Disk, Quota, Usage } from './protocol.js';
 
 /** Opens an entry without the right to read it. Node has no name for it. */
 const O_PATH = 0o10000000;
-/** Each level keeps a descriptor open. A deeper tree counts as having too many entries. */
-const MAX_DEPTH = 2_000;
+/** Each level keeps a descriptor and some stack frames. A deeper tree counts as having too many entries. */
+const MAX_DEPTH = 1_024;
 /** The most that an entry or a write takes besides its bytes. */
 const BLOCK_BYTES = 4_096;
 /** `trim` leaves this much too much, so that the workspace is still full for whoever asks why a command was stopped. */
