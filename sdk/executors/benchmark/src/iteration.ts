@@ -17,6 +17,8 @@ import type { Job } from './job.js';
 
 /** 128 + SIGKILL. */
 const KILLED = 137;
+/** Podman's init says this of a program that it cannot start, and exits with 1. Docker's names it, and exits as a shell does. */
+const NOT_EXECUTED = /^ERROR \(catatonit:\d+\): failed to exec pid1: (No such file)?/;
 /** For the field names, numbers and truncation markers of an iteration. */
 const FRAME_BYTES = 256;
 /** Measuring the disk disturbs the benchmark, so it waits this many times as long as it took, within bounds. */
@@ -78,6 +80,11 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
         'container_unavailable',
         'the container engine was unreachable during the benchmark, and output may be lost',
       );
+    const notExecuted = end.exitCode === 1 && NOT_EXECUTED.exec(stderr.within(FRAME_BYTES).text);
+    if (notExecuted) {
+      end = { ...end, exitCode: notExecuted[1] === undefined ? 126 : 127 };
+      note(`${container.argv[0]} cannot be started: it is missing or not executable`);
+    }
     if (end.ranOutOfMemory) note(`a process was killed at the memory limit of ${job.memoryBytes} bytes`);
     await checkDisk(signal);
     files = await readFiles(host, name, plan, note, signal);
