@@ -77,6 +77,18 @@ describe('a host that cannot work [RB-DRN-05]', () => {
   });
 });
 
+it.each([
+  ['connected', 'ready'],
+  ['atReelBolt', 'heartbeat'],
+] as const)('slots that were declared during an offer are declared again after it (%s)', (connect, type) => {
+  const probed = { kind: 'brokerProbed', jobId: JOB, epoch: 1, alive: true } as const;
+  const before = () => new Rig({ slots: 2 })[connect]().advance(14_000).assign();
+  expect(before().mark().input(probed).types).toEqual(['accept']);
+  const rig = before().advance(1_000).mark().input(probed);
+  expect(rig.types).toEqual(['accept', type]);
+  expect(rig.of(type).at(-1)?.payload.freeSlots).toBe(1);
+});
+
 describe('a handover', () => {
   const resumed = () =>
     new Rig({ slots: 2 }).atReelBolt().answered().held().running('op-1').input(pause(true)).mark().input(pause(false));

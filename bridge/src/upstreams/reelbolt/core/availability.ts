@@ -101,4 +101,5 @@ export function announceSlots(turn: Turn): void {
   if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(turn.state)) return beat(turn);
   send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free } });
   link.announced = free;
+  link.announcedSeq = link.seq;
 }

@@ -46,6 +46,7 @@ export function beat(turn: Turn): void {
   const ask: Ask = { at: now, seq: link.seq, epochs };
   link.asks = [...link.asks, ask].filter((old) => old.at > now - LEASE_MS);
   link.announced = free;
+  link.announcedSeq = link.seq;
   link.hasAcceptedSinceBeat = false;
   link.nextBeatAt = now + link.heartbeatMs;
 }

@@ -17,6 +17,8 @@ export class OpenLink {
   seq = 0;
   /** The free slots that the gateway knows of. Null before the first `ready`. */
   announced: number | null = null;
+  /** Number of the message that declared them. */
+  announcedSeq = 0;
   hasAcceptedSinceBeat = false;
   drainSent = false;
   /** The gateway sent `drain`: no new work on this connection. */

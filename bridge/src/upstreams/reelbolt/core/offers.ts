@@ -11,7 +11,6 @@ import {
 } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
 import { misfitOf } from './capabilities.js';
-import { isOwnGateway } from './gateway-kind.js';
 import { LEASE_MS, loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { opRequested } from './ops.js';
@@ -47,7 +46,8 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   state.offers.delete(jobId);
   const refusal = refusalOf(turn, payload, known !== undefined);
   if (refusal !== null) return reject(turn, message.id, job, refusal);
-  state.offers.set(jobId, { assignId: message.id, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
+  const seq = openLink(state)?.seq ?? 0;
+  state.offers.set(jobId, { assignId: message.id, seq, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
   expectSlots(turn, -1);
   turn.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
 }
@@ -77,7 +77,7 @@ export function acceptProven(turn: Turn): void {
     keepJob(turn, job);
     accept(turn, offer.assignId, job);
     log(turn, 'info', 'job.accepted', { jobId: job.jobId, epoch: job.epoch, jobType: job.jobType });
-    recountSlots(turn, true);
+    recountSlots(turn, offer);
     if (offer.firstOp !== null) opRequested(turn, offer.firstOp);
   }
 }
@@ -95,10 +95,11 @@ export function declineAll(turn: Turn, refusal: Refusal): void {
   for (const offer of turn.state.offers.values()) decline(turn, offer, refusal);
 }
 
-function decline(turn: Turn, { job, assignId, firstOp }: Offer, refusal: Refusal): void {
+function decline(turn: Turn, offer: Offer, refusal: Refusal): void {
+  const { job, assignId, firstOp } = offer;
   turn.state.offers.delete(job.jobId);
   expectSlots(turn, 1);
-  recountSlots(turn, false);
+  recountSlots(turn, offer);
   if (turn.now >= job.acceptedAt + ANSWER_MS) {
     return log(turn, 'warn', 'assign.late', { jobId: job.jobId, epoch: job.epoch });
   }
@@ -120,6 +121,8 @@ function refusalOf(turn: Turn, payload: Assign, replaces: boolean): Refusal | nu
 
 function accept(turn: Turn, assignId: string, job: Assignment): void {
   send(turn, { type: 'accept', id: assignId, jobId: job.jobId, payload: fenceOf(job) });
+  const link = openLink(turn.state);
+  if (link !== null) link.hasAcceptedSinceBeat = true;
 }
 
 /**
@@ -131,12 +134,10 @@ function expectSlots(turn: Turn, change: number): void {
   if (link !== null && link.announced !== null) link.announced = Math.max(0, link.announced + change);
 }
 
-/** ReelBolt's gateway counts an offer twice if we declared our slots while it was open. So they are declared again. */
-function recountSlots({ state }: Turn, isAccepted: boolean): void {
+/** A gateway counts an offer twice if we declared our slots while it was open. So they are declared again. */
+function recountSlots({ state }: Turn, { seq }: Offer): void {
   const link = openLink(state);
-  if (link === null || isOwnGateway(state)) return;
-  link.hasAcceptedSinceBeat ||= isAccepted;
-  if (link.announced !== 0) link.announced = null;
+  if (link !== null && link.announcedSeq > seq && link.announced !== 0) link.announced = null;
 }
 
 function reject(turn: Turn, assignId: string, job: Assignment, refusal: Refusal): void {

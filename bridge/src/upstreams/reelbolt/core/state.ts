@@ -139,6 +139,8 @@ export type Assignment = {
 /** An assign that waits for a reply of the broker, and then for its slot if that is still being cleaned. */
 export type Offer = {
   readonly assignId: string;
+  /** Number of messages that were sent on the connection when it came. */
+  readonly seq: number;
   answerBy: number;
   isProven: boolean;
   /** An op that came before our `accept`. */
