@@ -32,8 +32,9 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
     for (let isTold = false; Date.now() < deadline; await wait(LOOK_EVERY_MS)) {
       const { alive, stuck, paused, jobs } = await readBridgeStatus(stateDir);
       if (!alive || stuck || (paused && jobs.length === 0)) break;
-      if (isTold || jobs.length === 0) continue;
-      remark(`Waiting up to ${limitSec} s for ${count(jobs.length, 'job')} of the gateway to finish.`);
+      const running = jobs.filter(({ ending }) => !ending).length;
+      if (isTold || running === 0) continue;
+      remark(`Waiting up to ${limitSec} s for ${count(running, 'job')} of the gateway to finish.`);
       isTold = true;
     }
     return await work();
