@@ -23,7 +23,7 @@ Also:
 Examples:
   $ reelhost run -- ffmpeg -i in.mov -c:v libx265 out.mp4
   $ reelhost doctor
-  $ reelhost setup wss://runner.example.com/v1/connect
+  $ reelhost join https://reelbolt.example.com
   $ reelhost join https://gateway.example.com K7WM-2QXR
   $ reelhost up
   $ reelhost status --json

@@ -46,7 +46,7 @@ describe('up --check', () => {
 
 describe('doctor', () => {
   it('names the next step where there is no configuration', () => {
-    expect(doctor().next).toMatch(/reelhost run .* reelhost setup wss:/);
+    expect(doctor().next).toMatch(/reelhost run .* reelhost join https:/);
   });
 
   it('warns of a watched folder that is not there', () => {

@@ -109,7 +109,7 @@ function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus, 
   if (bencher.alive) return null;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
   if (isRunner) return 'start it: reelhost bencher up';
-  return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost setup wss://…';
+  return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost join https://…';
 }
 
 /** What `up` gives one of our own executors; undefined if it is not configured. */

@@ -31,7 +31,10 @@ export async function deviceShow(options: { config?: string; json?: boolean }): 
   const bridge = isConfigured ? (await readConfig(places)).bridge : undefined;
   const file = bridge?.device_key ?? defaultKeyFile(places.config);
   if (!existsSync(file)) {
-    throw new CommandError(ExitCode.notPaired, 'this computer has no device key yet: reelhost setup wss://…');
+    throw new CommandError(
+      ExitCode.notPaired,
+      'this host has no device key yet: "reelhost join" and "reelhost setup" make one',
+    );
   }
   const key = readDeviceKey(file);
   const { device_id: deviceId = null, gateway = null } = bridge ?? {};

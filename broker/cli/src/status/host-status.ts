@@ -170,7 +170,8 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
 /** The cure for each state of the bridge that does not pass by itself. */
 const BRIDGE_FIXES: Readonly<Record<string, string>> = {
   clock_skew: 'switch on time synchronisation: timedatectl set-ntp true',
-  revoked: 'ask there for a new invitation, then type: reelhost join; "reelhost doctor" shows id and key to compare',
+  revoked:
+    'pair again: reelhost join (a reelhost gateway must invite you first); "reelhost doctor" shows id and key to compare',
   update_required: `update it; ${INSTALL_HINT}`,
   incompatible: `update it; ${INSTALL_HINT}`,
   identity_conflict: 'give each computer a device of its own: reelhost device init',
