@@ -1,5 +1,5 @@
 /** `--chunk` and `--gateway` as a user types them, with the sandbox, a real gateway and its private CA. */
-import { mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import { requires, Scope, spawnReelhost, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
@@ -25,6 +25,13 @@ withFfmpeg('encodes a preset and a watched file in chunks, frame for frame', asy
   expect(watched).toMatchObject({ code: 0, out: expect.not.stringContaining('one piece') });
   expect(await host.differences(SOURCE, "out/it's 50%[a].mov")).toEqual([]);
   expect(host.hidden()).toEqual([]);
+});
+
+withFfmpeg('encodes in chunks from and to names of 255 bytes', async () => {
+  const name = `${'é'.repeat(125)}x.mp4`;
+  copyFileSync(host.path(SOURCE), host.path(name));
+  const { out } = await host.reelhost('run --json --chunk 1s -- -i', name, `out/${name}`);
+  expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3, outputs: [{ path: host.path(`out/${name}`) }] });
 });
 
 withFfmpeg('says once why a command runs in one piece', async () => {
@@ -86,6 +93,9 @@ withFfmpeg(
     expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
 
     const run = `run ${fleet} --token-file g/internal-token`;
+    const long = `${'映'.repeat(83)}xy.mp4`;
+    copyFileSync(host.path(SOURCE), host.path(long));
+    expect(await host.reelhost(`${run} --preset small-720p`, long, 'out/')).toMatchObject({ code: 0 });
     const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
     expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
     const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
