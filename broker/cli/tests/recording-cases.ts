@@ -1,6 +1,5 @@
 /** Generated equivalents of what phones, browsers and broadcasts record, in the form of media-cases.ts. */
 import { expect } from 'vitest';
-import type { MediaCase } from './media-cases.js';
 import { colours, ffmpeg, inspect } from './media-tools.js';
 
 /** Orange, skin, sky, red, a pale tint, and two greys for the highlights. */
@@ -10,7 +9,7 @@ const hue = ([r = 0, g = 0, b = 0]: Iterable<number>) =>
   (Math.atan2(Math.sqrt(3) * (g - b), 2 * r - g - b) * 180) / Math.PI;
 
 /** The patches with white at `nits`, converted by zimg. `stated`: the file says how bright it gets. */
-function hdr(name: string, transfer: string, nits: number, stated = false): Record<string, MediaCase> {
+function hdr(name: string, transfer: string, nits: number, stated = false) {
   const sources = PATCHES.map((hex) => `color=0x${hex}:d=0.08:s=32x64,format=gbrp[c${hex}];`).join('');
   const stack = `${sources}${PATCHES.map((hex) => `[c${hex}]`).join('')}hstack=${PATCHES.length}`;
   const convert = `zscale=tin=709:pin=709:t=${transfer}:p=2020:m=2020_ncl:r=tv:npl=${nits},format=yuv420p10le`;
@@ -48,7 +47,7 @@ const FRAGMENTED = '-i in.mp4 -an -c copy -movflags frag_keyframe+empty_moov';
 const ALL_FRAMES = [{ nb_read_packets: '50' }, {}];
 
 /** By file name. */
-export const RECORDINGS: Record<string, MediaCase> = {
+export const RECORDINGS = {
   ...hdr('hlg-400.mp4', 'arib-std-b67', 400),
   ...hdr('hlg-1000.mp4', 'arib-std-b67', 1000),
   ...hdr('pq-800.mp4', 'smpte2084', 800),
@@ -70,7 +69,7 @@ export const RECORDINGS: Record<string, MediaCase> = {
     make: '-i in.mp4 -i c.scc -map 0:v -map 1 -c copy',
     archive: {
       notices: 'track_converted',
-      check: (file) => expect(`${ffmpeg('/', '-i', file, '-f', 'srt', '-')}`).toContain('Hi'),
+      check: (file: string) => expect(`${ffmpeg('/', '-i', file, '-f', 'srt', '-')}`).toContain('Hi'),
     },
   },
   'two-layers.mov': {
@@ -92,12 +91,12 @@ export const RECORDINGS: Record<string, MediaCase> = {
   'no-length.mp4': { make: FRAGMENTED, change: withUnknownDuration, web: { streams: ALL_FRAMES.slice(0, 1) } },
   'no-length-cut.mp4': {
     make: FRAGMENTED,
-    change: (bytes) => cutTo(0.6)(withUnknownDuration(bytes)),
+    change: (bytes: Buffer) => cutTo(0.6)(withUnknownDuration(bytes)),
     web: /is incomplete/,
   },
   'header-only.mp4': {
     from: 'in.mp4',
-    change: (bytes) => bytes.subarray(0, bytes.indexOf('mdat') + 4),
+    change: (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('mdat') + 4),
     web: /is incomplete/,
   },
   'encrypted.mp4': { make: `-i short.mp4 ${ENCRYPT}`, web: ENCRYPTED },

@@ -11,7 +11,8 @@ export { DISPOSITIONS, LOGGING, type Plan, type PlanRequest, planPreset } from '
 export { planVideo, type VideoPlan, type VideoTarget } from './plan/video.js';
 export { PRESETS, type Preset } from './presets.js';
 export { probeCopiedAudio } from './probe/copied-audio.js';
-export { type Ffprobe, type Probe, probeMedia, probeOutput } from './probe/probe.js';
+export { type Ffprobe, probeMedia, probeOutput } from './probe/probe.js';
+export type { Probe } from './probe/result.js';
 export { isCover, numberOf, type Stream, tagOf, tracksOf } from './probe/streams.js';
 export { explainStoreAnswer, isTransientStoreAnswer } from './store-answer.js';
 export { inputFault, verifyOutput } from './verify/verify.js';

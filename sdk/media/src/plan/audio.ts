@@ -3,7 +3,7 @@ import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import type { Preset } from '../presets.js';
-import type { Probe } from '../probe/probe.js';
+import type { Probe } from '../probe/result.js';
 import { defaultOf, describe, isDecodable, numberOf, type Stream, tracksOf } from '../probe/streams.js';
 import { type Container, converted, copied, type Track } from './step.js';
 

@@ -1,6 +1,6 @@
 /** Keeps the closed captions (CEA-608 and CEA-708) that broadcasts carry inside the video, or says why not. */
 import { type Capabilities, releaseOf } from '../capabilities.js';
-import { hasCaptions, type Probe } from '../probe/probe.js';
+import { hasCaptions, type Probe } from '../probe/result.js';
 import type { Stream } from '../probe/streams.js';
 import { DELETE_SIDE_DATA } from './hdr-metadata.js';
 import type { Step } from './step.js';

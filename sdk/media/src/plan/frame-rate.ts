@@ -1,6 +1,6 @@
 /** Plans frame timing. A container's rate can be a mere time base: browser recordings claim 1000 frames a second. */
 import { type Capabilities, frameSyncOption } from '../capabilities.js';
-import type { Probe } from '../probe/probe.js';
+import type { Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 

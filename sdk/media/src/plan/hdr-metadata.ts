@@ -1,7 +1,7 @@
 /** Decides what becomes of the metadata beside the frames: light levels, Dolby Vision and HDR10+. */
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
-import { hasCaptions, type Probe, sideDataOf } from '../probe/probe.js';
+import { hasCaptions, type Probe, sideDataOf } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 import { isHdr } from './tone-map.js';

@@ -1,5 +1,5 @@
 /** Plans the tags. Left alone, ffmpeg drops the recording date and copies the location. */
-import type { Probe } from '../probe/probe.js';
+import type { Probe } from '../probe/result.js';
 import { type Tags, tagOf } from '../probe/streams.js';
 import type { Step, Track } from './step.js';
 

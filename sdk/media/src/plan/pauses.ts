@@ -1,6 +1,6 @@
 /** Plans for frames that stay for long, as in screen recordings, slide shows and animations. */
 import { type Capabilities, frameSyncOption, offers } from '../capabilities.js';
-import { demuxerOf, type Probe } from '../probe/probe.js';
+import { demuxerOf, type Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import { endOf } from '../verify/expected.js';
 import { frameRateOf, MAX_REORDERED } from './frame-rate.js';

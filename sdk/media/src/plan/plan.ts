@@ -5,7 +5,7 @@ import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import { PRESETS, type Preset } from '../presets.js';
 import { refuseEncrypted } from '../probe/encryption.js';
-import type { Probe } from '../probe/probe.js';
+import type { Probe } from '../probe/result.js';
 import { rejectOrNote, truncationOf } from '../verify/damage.js';
 import { type Expected, expectedOf } from '../verify/expected.js';
 import { planAudio } from './audio.js';

@@ -1,6 +1,6 @@
 /** Plans the frame size: portrait or landscape, never enlarged, and even on both sides, as 4:2:0 requires. */
 import type { Notice } from '../notice.js';
-import { demuxerOf, type Probe, sideDataOf } from '../probe/probe.js';
+import { demuxerOf, type Probe, sideDataOf } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 

@@ -1,6 +1,6 @@
 /** Names what spatial, 3D and 360° video loses. ffmpeg encodes the base layer alone, and only some releases pass the tags on. */
 import type { Notice } from '../notice.js';
-import { type Probe, sideDataOf } from '../probe/probe.js';
+import { type Probe, sideDataOf } from '../probe/result.js';
 import type { Stream } from '../probe/streams.js';
 
 export function stereoNotices(probe: Probe, stream: Stream): Notice[] {

@@ -5,7 +5,7 @@
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
-import { leadInOf, type Probe } from '../probe/probe.js';
+import { leadInOf, type Probe } from '../probe/result.js';
 import { describe, isDecodable, mainVideo, numberOf, type Stream, tagOf, tracksOf } from '../probe/streams.js';
 import { incomplete } from '../verify/damage.js';
 import { type ColourTarget, planColour } from './colour.js';

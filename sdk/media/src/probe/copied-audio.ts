@@ -1,7 +1,8 @@
 /** Finds what a copy of an audio track would get wrong. This can read the whole file, so other presets skip it. */
 import { fileArgument } from '../file-argument.js';
 import { PRESETS } from '../presets.js';
-import { demuxerOf, type Ffprobe, type Probe, packetsOf } from './probe.js';
+import { type Ffprobe, packetsOf } from './probe.js';
+import { demuxerOf, type Probe } from './result.js';
 import { isDecodable, numberOf, type Stream } from './streams.js';
 
 interface Programs {

@@ -1,6 +1,6 @@
 /** Recognises encrypted files. ffmpeg decodes them to noise, and logs that as damage. */
 import { MediaError } from '../media-error.js';
-import type { Probe } from './probe.js';
+import type { Probe } from './result.js';
 import { type SideData, tagOf } from './streams.js';
 
 /** Common Encryption, FairPlay and Audible. */

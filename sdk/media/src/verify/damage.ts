@@ -4,7 +4,7 @@
  */
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
-import { demuxerOf, isEstimated, leadInOf, type Probe } from '../probe/probe.js';
+import { demuxerOf, isEstimated, leadInOf, type Probe } from '../probe/result.js';
 import { mainVideo, numberOf, printable, type Stream, tracksOf } from '../probe/streams.js';
 
 /** The complaints that a healthy file of this kind causes. */

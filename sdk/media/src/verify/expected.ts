@@ -1,7 +1,7 @@
 /** Derives what an output must contain from what its input announces, as far as that can be believed. */
 import { frameRateOf } from '../plan/frame-rate.js';
 import type { Container, Track } from '../plan/step.js';
-import { demuxerOf, isEstimated, type Probe, statesDuration } from '../probe/probe.js';
+import { demuxerOf, isEstimated, type Probe, statesDuration } from '../probe/result.js';
 import { isCover, numberOf, type Stream, tagOf } from '../probe/streams.js';
 import { hasPlaceholderLength, type Tolerance, toleranceOf } from './damage.js';
 

@@ -3,7 +3,7 @@ import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import type { Plan } from '../plan/plan.js';
 import { sizeNotices } from '../plan/size.js';
-import type { Probe } from '../probe/probe.js';
+import type { Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import { complaintsIn, incomplete, partOf, rejectOrNote } from './damage.js';
 import { type Expected, endOf, MIN_SLACK_SEC, typeOf } from './expected.js';

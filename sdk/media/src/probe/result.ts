@@ -1,0 +1,81 @@
+/** The result of a probe, and the questions that plans ask of it. */
+import type { SideData, Stream, Tags } from './streams.js';
+
+export interface Packet {
+  readonly stream_index?: number;
+  readonly pts_time?: string;
+  readonly duration_time?: string;
+  readonly flags?: string;
+  readonly pos?: string;
+  readonly side_data_list?: readonly SideData[];
+}
+
+/** What is known about a file, as plain data. */
+export interface Probe {
+  /** The file's name in messages. */
+  readonly label: string;
+  readonly format: {
+    readonly format_name?: string;
+    readonly start_time?: string;
+    readonly duration?: string;
+    readonly size?: string;
+    readonly tags?: Tags;
+  };
+  readonly streams: readonly Stream[];
+  /** The first packets of the main video. */
+  readonly packets: readonly Packet[];
+  /** Its last packets, if the format can have pauses and its end is intact. */
+  readonly lastPackets?: readonly Packet[];
+  /** Its first frames: containers often omit interlacing and HDR metadata. */
+  readonly frames: readonly {
+    readonly width?: number;
+    readonly height?: number;
+    readonly sample_aspect_ratio?: string;
+    readonly interlaced_frame?: number;
+    readonly top_field_first?: number;
+    readonly side_data_list?: readonly SideData[];
+  }[];
+  /** The main video is H.265 with more than one layer. */
+  readonly hasLayers?: boolean;
+  /** Of an MP4 without readable video. Otherwise the video's packets show it. */
+  readonly isAudioEncrypted?: boolean;
+  /** ffprobe's warnings. */
+  readonly log: string;
+}
+
+/** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
+const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
+
+/** The number of packets before the first keyframe. A broadcast recording starts anywhere. */
+export function leadInOf(packets: Probe['packets']): number {
+  return Math.max(
+    0,
+    packets.findIndex(({ flags }) => flags?.startsWith('K')),
+  );
+}
+
+/** The demuxer's first name: `mov`, `matroska`, `mpegts`. */
+export function demuxerOf({ format }: Probe): string {
+  return format.format_name?.split(',')[0] ?? '';
+}
+
+/** The first side data of a stream or of the sampled frames whose type contains `type`. */
+export function sideDataOf({ frames }: Probe, stream: Stream, type: string): SideData | undefined {
+  const all = [stream, ...frames].flatMap(({ side_data_list }) => side_data_list ?? []);
+  return all.find((data) => String(data['side_data_type']).includes(type));
+}
+
+/** Whether the first frames of the video carry closed captions. */
+export function hasCaptions(probe: Probe, stream: Stream): boolean {
+  return stream.closed_captions === 1 || sideDataOf(probe, stream, 'A53') !== undefined;
+}
+
+/** Whether a duration of this file comes from its header, unless it {@link isEstimated}. */
+export function statesDuration(probe: Probe): boolean {
+  return STATES_DURATION.test(demuxerOf(probe));
+}
+
+/** Whether ffprobe had only the file's size to go by. */
+export function isEstimated({ log }: Probe): boolean {
+  return log.includes('Estimating duration from bitrate');
+}
