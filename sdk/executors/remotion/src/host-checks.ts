@@ -31,11 +31,10 @@ export async function checkHost(
   );
   await proof.start();
   await proof.close();
-  if (found === undefined || found.container === 'none') {
-    const message = `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`;
-    if (options['platform-url'] === undefined) return [fail('containers', message, null)];
-    return [warn('containers', message, 'until then, ReelBolt sends this host only media jobs')];
-  }
+  if (found === undefined || found.container === 'none')
+    return [
+      fail('containers', `no Remotion sessions: ${found?.containerReason ?? 'the engine does not answer'}`, null),
+    ];
   const { container, containerMode, runtimeImageDigest, containerCaveat } = found;
   const holds = `${container} (${containerMode}) holds, image ${runtimeImageDigest.slice(0, 19)}`;
   if (containerCaveat === undefined) return [pass('containers', holds)];
