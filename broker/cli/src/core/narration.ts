@@ -100,6 +100,7 @@ const DETAILS: Readonly<Record<string, string>> = {
   'link.redial': 'connects to the {remote} again in {waitMs}',
   'link.silent': 'the gateway has said nothing for {silentMs}',
   'capabilities.changed': 'offers the gateway these job types: {jobTypes}',
+  'drain.announced': 'tells the gateway that it takes no work now ({reason})',
   'drain.began': 'takes no new job, and finishes those it has within {limitMs}',
   'drain.hurried': 'ends its jobs without waiting',
   'clock.napped': 'this computer slept for {ms}',
