@@ -79,6 +79,7 @@ class Watcher {
     while (!this.#isStopped) {
       const startedAt = performance.now();
       const { ready, growing } = this.#look();
+      const tookMs = performance.now() - startedAt;
       const isHeld = Date.now() < this.#heldUntil;
       for (const [at, film] of ready.slice(0, isHeld ? 0 : options.atOnce - this.#running.size).entries()) {
         if (!this.#isStopped) await this.#begin(film, ready.length - at - 1);
@@ -89,7 +90,6 @@ class Watcher {
       wasBusy = isBusy;
       // A host without work may end.
       if (this.#running.size === 0) await this.#leaveHost();
-      const tookMs = performance.now() - startedAt;
       await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), tookMs / LOOK_SHARE));
     }
     // `up` says itself that it stops.
