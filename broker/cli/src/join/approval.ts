@@ -8,7 +8,7 @@ import type { DevicePublicKey } from '../host/device-key.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 import { awaitDecision } from './device-grant.js';
-import { type PairingRecord, removeRecord, writeRecord } from './pairing-record.js';
+import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
 import {
   type Approval,
   type Grant,
@@ -69,17 +69,13 @@ async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approv
   });
   if (decision.kind === 'approved') return decision.approval;
   if (decision.kind === 'failed') throw undecided(`the code has expired, and ${decision.why}`, ExitCode.notPaired);
-  removeRecord(applicant.config, platform.url.origin);
-  const why =
-    decision.kind === 'refused'
-      ? decision.why
-      : decision.kind === 'denied'
-        ? 'the request was denied in the dashboard'
-        : 'the code has expired';
-  throw new CommandError(
-    ExitCode.notPaired,
-    `${why}, and this host is not paired: run the command again for a new code`,
-  );
+  if (decision.kind === 'refused')
+    throw new CommandError(ExitCode.notPaired, `${decision.why}; this host is not paired`);
+  // To a second `join` that waits for the same request, the delivered approval looks like an expiry.
+  const isStored = readRecords(applicant.config).some((record) => record.grant?.deviceCode === grant.deviceCode);
+  if (isStored) removeRecord(applicant.config, platform.url.origin);
+  const why = decision.kind === 'denied' ? 'the request was denied in the dashboard' : 'the code has expired';
+  throw new CommandError(ExitCode.notPaired, `${why}: run the command again for a new code`);
 }
 
 function undecided(why: string, code: CommandError['code'] = ExitCode.gatewayUnreachable): CommandError {

@@ -1,6 +1,8 @@
 /** What `leave` asks of a running host: to finish the gateway's jobs, and later to stop its bridge. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type BridgeControlFile, writeHostFile } from '@reelhost/daemon/host-files';
+import { type BridgeControlFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { askUp } from '../client/requests.js';
@@ -56,6 +58,11 @@ function pause(stateDir: string, until: number): () => void {
   return () => {
     if (readGate(stateDir).note === NOTE) write({ paused: false });
   };
+}
+
+/** With the last status of a bridge on disk, `status` would report that it is missing. */
+export async function forgetBridge(stateDir: string): Promise<void> {
+  if (!(await readBridgeStatus(stateDir)).alive) rmSync(join(stateDir, HOST_FILES.bridgeStatus), { force: true });
 }
 
 /** Reloads the host that runs this file, whose `[bridge]` is gone. @returns whether one runs on without its bridge */

@@ -9,7 +9,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { readDeviceKey } from '../host/device-key.js';
 import { removeGateway } from '../setup/config-file.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { stopBridge, whileDrained } from './drain.js';
+import { forgetBridge, stopBridge, whileDrained } from './drain.js';
 import { type Bridge, type PlatformDevice, platformDeviceOf, readAuthority } from './joining.js';
 import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
 import { type Platform, pollPairing, type Removal, removeDevice } from './platform-api.js';
@@ -85,6 +85,7 @@ async function leaveConfigured(config: UpConfig, bridge: Bridge, options: LeaveO
     if (await stopBridge(config)) {
       say(options, 'The host keeps running for local jobs. To end it: reelhost stop, or reelhost service uninstall');
     }
+    await forgetBridge(config.stateDir);
     return { platform: device?.platform ?? null, deviceId, removal };
   });
 }

@@ -101,7 +101,7 @@ export async function checkComputer(places: HostPaths, forGateway: boolean): Pro
 export function tellComputer(results: readonly CheckResult[], faults: readonly CheckResult[], color: ColorFlag): void {
   if (faults.length > 0) return printResults(faults, color);
   const [program] = results.filter(({ code }) => code === 'ffmpeg');
-  print(`This computer is ready, with ${program?.message}.`);
+  print(`This host is ready, with ${program?.message}.`);
 }
 
 /** Reads the key of this computer, or makes it. */
