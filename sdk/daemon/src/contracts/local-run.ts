@@ -24,6 +24,7 @@ import { makePrivateFolder } from '../fs/private-folder.js';
 import { writeWhole } from '../fs/whole-file.js';
 import { bootId, isEarlierBoot } from '../platform/boot.js';
 import { flushFolderSync } from '../platform/flush.js';
+import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
 import { hasProcessEnded, processMark } from '../platform/processes.js';
 
 export { LOCAL_RUN_TASK } from './local-run-task.js';
@@ -187,13 +188,20 @@ interface WorkFolder {
   readonly pid: number;
   readonly mark: string | null;
   readonly boot?: string | null;
+  readonly pidNamespace?: string;
 }
 
 /** Notes the folder before it is made, so that it is found after a crash. Call the result when it is removed. */
 export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
   makePrivateFolder(join(stateDir, WORK));
   const file = join(stateDir, WORK, jobId);
-  const work: WorkFolder = { folder, pid: process.pid, mark: processMark(process.pid), boot: bootId() };
+  const work: WorkFolder = {
+    folder,
+    pid: process.pid,
+    mark: processMark(process.pid),
+    boot: bootId(),
+    pidNamespace: pidNamespace(),
+  };
   writeWhole(file, JSON.stringify(work));
   return () => dropNote(file, folder);
 }
@@ -227,7 +235,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
   for (const name of existsSync(notes) ? readdirSync(notes) : []) {
     const note = join(notes, name);
     const work = readWorkFolder(note);
-    if (work !== null && !isEarlierBoot(work.boot) && !hasProcessEnded(work.pid, work.mark)) continue;
+    if (work !== null && mayBeInUse(work)) continue;
     // Another executor may be writing its note at this moment.
     const writer = /\.(\d+)$/.exec(name)?.[1];
     if (writer !== undefined && !hasProcessEnded(Number(writer), null)) continue;
@@ -239,6 +247,10 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
     if (!existsSync(work.folder)) dropNote(note, work.folder);
   }
+}
+
+function mayBeInUse({ pid, mark, boot, pidNamespace: namespace }: WorkFolder): boolean {
+  return !isEarlierBoot(boot) && (isOtherPidNamespace(namespace) || !hasProcessEnded(pid, mark));
 }
 
 /** The folder may be on another disk. If only the note's removal survived a power cut, the folder would stay. */

@@ -8,6 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { pidNamespace } from '@reelhost/daemon/internal';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 
 /** The environment variable that carries the marker. */
@@ -16,15 +17,6 @@ export const MARKER_VARIABLE = 'REELHOST_CHILD';
 /** The part that all markers of this process share. */
 export function ownerMarker(pid: number = process.pid): string {
   return `${pid}:${processMark(pid) ?? '0'}:${pidNamespace()}:${randomBytes(8).toString('hex')}:`;
-}
-
-/** The number of the namespace in which this process knows others by their pids. Empty without /proc. */
-function pidNamespace(): string {
-  try {
-    return readlinkSync('/proc/self/ns/pid').replace(/\D/g, '');
-  } catch {
-    return '';
-  }
 }
 
 /** False under `unshare -p` without a /proc of its own: a signal to a pid from there would hit another process. */

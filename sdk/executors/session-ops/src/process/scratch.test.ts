@@ -1,5 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requires, SharedBuild } from '@reelhost/fixtures/harness';
@@ -40,6 +50,14 @@ describe('the private folder of an executor', () => {
     mkdirSync(alive);
     openAsVictim();
     expect(existsSync(alive)).toBe(true);
+  });
+
+  it.runIf(requires('linux'))('stays if its executor is in another PID namespace, where it may still run', () => {
+    const ended = openAsVictim();
+    const foreign = ended.replace(/-ns\d+-/, '-ns1-');
+    renameSync(ended, foreign);
+    openAsVictim();
+    expect([existsSync(ended), existsSync(foreign)]).toEqual([false, true]);
   });
 
   it.runIf(requires('root'))(

@@ -1,13 +1,14 @@
 /**
  * The private folder of one executor process, for its own small files. It lies below a folder that only this user can
  * enter, so no other user can put anything there. A killed executor leaves its folder behind; the next one
- * removes it.
+ * in the same PID namespace removes it.
  */
 import { lstatSync, mkdirSync } from 'node:fs';
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { isOtherPidNamespace, pidNamespace } from '@reelhost/daemon/internal';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 
@@ -20,7 +21,7 @@ export async function openScratch(
   if (base !== undefined) await sweepScratch(base, name);
   // Without a folder of our own the random name is enough, but then nothing is ever swept.
   const [folder, prefix] = base === undefined ? [tmpdir(), `reelhost-${name}-`] : [base, `${name}-`];
-  return mkdtemp(join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? 0}-`));
+  return mkdtemp(join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? 0}-ns${pidNamespace()}-`));
 }
 
 /**
@@ -46,6 +47,7 @@ function privateBase(variables: Readonly<Record<string, string | undefined>>): s
 async function sweepScratch(base: string, executor: string): Promise<void> {
   if (process.platform !== 'linux') return;
   for (const name of await readdir(base)) {
+    if (isOtherPidNamespace(/-ns(\d+)-/.exec(name)?.[1])) continue;
     const [pid, started] = name.startsWith(`${executor}-`) ? name.slice(executor.length + 1).split('-') : [];
     if (pid === undefined || started === undefined || !hasProcessEnded(Number(pid), started)) continue;
     await removeTree(join(base, name)).catch(() => undefined);

@@ -1,0 +1,25 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { requires, Scope } from '@reelhost/fixtures/harness';
+import { afterEach, expect, it } from 'vitest';
+import { noteWorkFolder, sweepWorkFolders, workFolderName } from './local-run.js';
+
+const scope = new Scope();
+afterEach(() => scope.close());
+
+it.runIf(requires('linux')).each([
+  ['stays while its executor runs', {}, true],
+  ['goes when its executor has ended', { mark: 'of an earlier process' }, false],
+  ['goes also if an earlier release noted it', { mark: 'of an earlier process', pidNamespace: undefined }, false],
+  ['stays if its executor is in another PID namespace', { mark: 'of a container', pidNamespace: '1' }, true],
+  ['goes after a reboot, whatever the namespace', { pidNamespace: '1', boot: 'an earlier one' }, false],
+])('the work folder of a job %s', async (_name, change, stays) => {
+  const stateDir = await scope.tempDir();
+  const folder = join(stateDir, workFolderName('job'));
+  noteWorkFolder(stateDir, 'job', folder);
+  mkdirSync(folder);
+  const note = join(stateDir, 'work/job');
+  writeFileSync(note, JSON.stringify({ ...JSON.parse(readFileSync(note, 'utf8')), ...change }));
+  await sweepWorkFolders(stateDir);
+  expect([existsSync(folder), existsSync(note)]).toEqual([stays, stays]);
+});
