@@ -19,8 +19,9 @@ function zoneOfFile(start: string): string | undefined {
   let file = start;
   try {
     for (let links = 0; links < MAX_LINKS; links += 1) {
-      const name = /\/zoneinfo[^/]*\/(.+)$/.exec(file)?.[1];
-      if (name !== undefined) return name;
+      const parts = file.split('/');
+      const at = parts.findIndex((part) => part.startsWith('zoneinfo'));
+      if (at !== -1) return parts.slice(at + 1).join('/');
       file = resolve(dirname(file), readlinkSync(file));
     }
   } catch (error) {
