@@ -33,16 +33,16 @@ it('follows links to a zone file, and does not guess for a copy or a loop', () =
 });
 
 const hasZones = requires('linux') && requiresThat('tzdata', existsSync(TOKYO) ? undefined : 'install tzdata');
-it.runIf(hasZones)("finds the day from which the system's rules differ from Node's", ({ onTestFinished }) => {
+it.runIf(hasZones)("finds the day from which the system's rules differ from Node's", async ({ onTestFinished }) => {
   const newYear = Date.parse('2024-01-01T12:00Z');
-  expect(zoneRulesFault('Europe/Berlin', newYear)).toBeUndefined();
+  expect(await zoneRulesFault('Europe/Berlin', newYear)).toBeUndefined();
   // For the system, Berlin now stays at UTC+1 all year.
   mkdirSync(join(dir, 'Europe'));
   copyFileSync('/usr/share/zoneinfo/Etc/GMT-1', join(dir, 'Europe/Berlin'));
   vi.stubEnv('TZDIR', dir);
   onTestFinished(() => void vi.unstubAllEnvs());
-  expect(zoneRulesFault('Europe/Berlin', newYear)).toMatch(
+  expect(await zoneRulesFault('Europe/Berlin', newYear)).toMatch(
     /^on 2024-04-01, Europe\/Berlin is UTC\+02:00 .* UTC\+01:00/,
   );
-  expect(zoneRulesFault('Asia/Tokyo', newYear)).toBeUndefined();
+  expect(await zoneRulesFault('Asia/Tokyo', newYear)).toBeUndefined();
 });

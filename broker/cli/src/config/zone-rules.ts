@@ -1,7 +1,7 @@
 /** Compares Node's time zone rules, which schedules and `[guest]` hours follow, with those of the system. */
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { runShort } from '../short-program.js';
 
 const WEEK_MS = 7 * 86_400_000;
 const WEEKS_AHEAD = 53;
@@ -11,17 +11,16 @@ const ANSWER_WITHIN_MS = 5_000;
 export const ZONE_RULES_FIX = "update whichever is older: Node, or the system's tzdata";
 
 /** The first disagreement within a year, as a sentence. Undefined also where GNU `date` or the zone's file is missing. */
-export function zoneRulesFault(zone: string, now: number = Date.now()): string | undefined {
+export async function zoneRulesFault(zone: string, now: number = Date.now()): Promise<string | undefined> {
   // `date` takes an unknown zone for UTC.
   if (!existsSync(join(process.env['TZDIR'] ?? '/usr/share/zoneinfo', zone))) return undefined;
   const times = Array.from({ length: WEEKS_AHEAD }, (_, week) => now + week * WEEK_MS);
-  const { status, stdout } = spawnSync('date', ['-f', '-', '+%:z'], {
+  const { failure, stdout } = await runShort('date', ['-f', '-', '+%:z'], {
     input: times.map((at) => `@${Math.floor(at / 1000)}\n`).join(''),
     env: { ...process.env, TZ: zone, LC_ALL: 'C' },
-    encoding: 'utf8',
     timeout: ANSWER_WITHIN_MS,
   });
-  if (status !== 0) return undefined;
+  if (failure !== undefined) return undefined;
   const offsets = stdout.split('\n');
   const format = new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' });
   for (const [week, at] of times.entries()) {

@@ -12,7 +12,7 @@ export async function checkTimeZones(running: PathOptions | undefined): Promise<
   const schedules = running === undefined ? [] : await withBroker(running, readSchedules).catch(() => []);
   const own = hostTimeZone();
   const zones = new Set([own ?? [], schedules.map(({ timezone }) => timezone)].flat());
-  const faults = [...zones].flatMap((zone) => zoneRulesFault(zone) ?? []);
+  const faults = (await Promise.all([...zones].map((zone) => zoneRulesFault(zone)))).filter(Boolean);
   if (faults.length > 0) return warn('time_zone', faults.join('; '), ZONE_RULES_FIX);
   return pass('time_zone', `${own ?? 'unnamed'}, by Node's rules ${process.versions['tz']}`);
 }

@@ -1,11 +1,11 @@
 /** systemd and launchd: where each keeps the file of our service, and the commands that start and stop it. */
 
-import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { runShort } from '../short-program.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';
 
 const LOOK_EVERY_MS = 250;
@@ -105,13 +105,10 @@ export async function succeeds(command: Command): Promise<boolean> {
 }
 
 /** Runs a program of the system; null when it ended well. */
-export function faultOf([program, ...args]: Command): Promise<string | null> {
+export async function faultOf([program, ...args]: Command): Promise<string | null> {
   // sudo and ssh may leave this out, and systemctl needs it.
   const runtime = process.env['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.()}`;
   const env = { ...process.env, XDG_RUNTIME_DIR: runtime };
-  return new Promise((answer) => {
-    execFile(program, args, { env }, (error, _stdout, stderr) => {
-      answer(error === null ? null : (stderr.trim().split('\n')[0] ?? '') || error.message);
-    });
-  });
+  const { failure, stderr } = await runShort(program, args, { env });
+  return failure === undefined ? null : stderr.trim().split('\n')[0] || failure;
 }

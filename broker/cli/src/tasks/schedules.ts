@@ -81,7 +81,7 @@ export async function addSchedule(
     const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
     await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
     if (warning !== undefined) remark(`warning: ${warning}`);
-    if (timezone && isZoneName(timezone)) remarkOnZone(timezone);
+    if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
     else {
@@ -100,10 +100,10 @@ function requireHostZone(): string {
 }
 
 /** An abbreviation such as EST or PST stands for one place, whose clocks may not do what the user expects. */
-function remarkOnZone(zone: string): void {
+async function remarkOnZone(zone: string): Promise<void> {
   const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
   if (!zone.includes('/') && place.includes('/')) remark(`note: ${zone} means ${place}`);
-  const fault = zoneRulesFault(zone);
+  const fault = await zoneRulesFault(zone);
   if (fault !== undefined) remark(`warning: ${fault}; ${ZONE_RULES_FIX}`);
 }
 

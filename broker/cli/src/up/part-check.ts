@@ -2,12 +2,12 @@
  * Asks each part whether it could start, and starts nothing. Our programs check their own flags and files (`--check`),
  * so the command has no copy of their rules.
  */
-import { execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { PartPlan } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { runShort } from '../short-program.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 
@@ -40,25 +40,18 @@ export interface Refusal {
 }
 
 /** Runs a program of ours with `--check`; null when it could start. */
-export function askProgram(
+export async function askProgram(
   program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
 ): Promise<Refusal | null> {
-  const { file, args, env, workingDir: cwd } = program;
+  const { file, args, env, workingDir: cwd = '.' } = program;
   // What follows `--` is a task's own command.
   const end = args.includes('--') ? args.indexOf('--') : args.length;
-  return new Promise((answer) => {
-    execFile(
-      file,
-      [...args.slice(0, end), '--check', ...args.slice(end)],
-      { env, cwd, timeout: ANSWER_WITHIN_MS },
-      (error, _stdout, stderr) => {
-        if (error === null) return answer(null);
-        const lines = stderr.trim().split('\n');
-        const usage = lines[0]?.replace(/^(?:error|reelhost): /, '') ?? '';
-        answer(refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage === '' ? error.message : usage });
-      },
-    );
-  });
+  const checking = [...args.slice(0, end), '--check', ...args.slice(end)];
+  const { failure, stderr } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
+  if (failure === undefined) return null;
+  const lines = stderr.trim().split('\n');
+  const usage = lines[0]?.replace(/^(?:error|reelhost): /, '');
+  return refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage || failure };
 }
 
 function refusalIn(line: string): Refusal | null {

@@ -46,7 +46,7 @@ export class Backlog {
   }
 
   /** The files that can begin now, and how many are not complete yet. */
-  next(running: ReadonlyMap<string, unknown>): { ready: Film[]; growing: number } {
+  async next(running: ReadonlyMap<string, unknown>): Promise<{ ready: Film[]; growing: number }> {
     const { folder, out, options, voice } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
     const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true, extensions);
@@ -61,7 +61,7 @@ export class Backlog {
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
     const open = films.filter((film) => !running.has(film.name) && !this.#isSettled(film));
     const still = this.#stillness.sift(open, Date.now());
-    const written = running.size < options.atOnce ? writtenNow(still) : new Set();
+    const written = running.size < options.atOnce ? await writtenNow(still) : new Set();
     const ready = still.filter(({ path }) => !written.has(path));
     const isReady = new Set(ready);
     const news = open.filter((film) => !isReady.has(film) && voice.isNews(film.name, 'growing'));

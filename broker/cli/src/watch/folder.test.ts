@@ -30,7 +30,7 @@ it('takes or names everything but sidecar files and housekeeping', () => {
   expect(folders).toMatchObject([{ file: 'day' }]);
 });
 
-it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the name', () => {
+it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the name', async () => {
   put('März.mov', 'read.mov');
   vi.stubEnv('LC_ALL', 'C');
   const open = [openSync(join(dir, 'März.mov'), 'a'), openSync(join(dir, 'read.mov'), 'r')];
@@ -38,5 +38,5 @@ it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the 
     vi.unstubAllEnvs();
     for (const descriptor of open) closeSync(descriptor);
   });
-  expect([...writtenByLsof(look(dir, '', false).films)]).toEqual([join(dir, 'März.mov')]);
+  expect([...(await writtenByLsof(look(dir, '', false).films))]).toEqual([join(dir, 'März.mov')]);
 });

@@ -2,7 +2,7 @@
  * Finds the films of a watched folder, and decides when one is complete: its size and time stand still, and no process
  * has it open for writing. Links are never followed. file-kinds.ts decides which names count.
  */
-import { spawnSync } from 'node:child_process';
+
 import {
   type BigIntStats,
   type Dirent,
@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { markOf } from '@reelhost/daemon/local-run';
+import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
 /** A film as it lies there now. */
@@ -148,7 +149,7 @@ export class Stillness {
 }
 
 /** The paths that a process of this user writes; root sees all processes. */
-export function writtenNow(films: readonly Film[]): ReadonlySet<string> {
+export async function writtenNow(films: readonly Film[]): Promise<ReadonlySet<string>> {
   if (films.length === 0) return new Set();
   return process.platform === 'linux' ? writtenOnLinux(films) : writtenByLsof(films);
 }
@@ -184,12 +185,12 @@ function entries(folder: string): string[] {
 }
 
 /** Compares device and inode, because lsof escapes names according to its locale. */
-export function writtenByLsof(films: readonly Film[]): Set<string> {
+export async function writtenByLsof(films: readonly Film[]): Promise<Set<string>> {
   const written = new Set<string>();
   for (let at = 0; at < films.length; at += LSOF_BATCH) {
     const paths = films.slice(at, at + LSOF_BATCH).map(({ path }) => path);
-    const { stdout } = spawnSync('lsof', ['-w', '-n', '-F', 'aDi', '--', ...paths], { encoding: 'utf8' });
-    for (const [, device = '', inode] of (stdout ?? '').matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
+    const { stdout } = await runShort('lsof', ['-w', '-n', '-F', 'aDi', '--', ...paths]);
+    for (const [, device = '', inode] of stdout.matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
       written.add(`${BigInt(device)}:${inode}`);
     }
   }

@@ -78,13 +78,15 @@ class Watcher {
     let wasBusy = false;
     while (!this.#isStopped) {
       const startedAt = performance.now();
-      const { ready, growing } = this.#look();
+      // The look is valid for these jobs, although one may end during it.
+      const inWork = this.#running.size;
+      const { ready, growing } = await this.#look();
       const tookMs = performance.now() - startedAt;
       const isHeld = Date.now() < this.#heldUntil;
-      for (const [at, film] of ready.slice(0, isHeld ? 0 : options.atOnce - this.#running.size).entries()) {
+      for (const [at, film] of ready.slice(0, isHeld ? 0 : options.atOnce - inWork).entries()) {
         if (!this.#isStopped) await this.#begin(film, ready.length - at - 1);
       }
-      const isBusy = this.#running.size + ready.length + growing > 0;
+      const isBusy = inWork + ready.length + growing > 0;
       if (!isBusy && (wasBusy || options.once === true)) voice.tell({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
@@ -100,12 +102,12 @@ class Watcher {
   }
 
   /** The films that can begin now, and how many are not complete yet. */
-  #look(): { ready: Film[]; growing: number } {
+  async #look(): Promise<{ ready: Film[]; growing: number }> {
     const { folder, out, options } = this.setup;
     try {
       const gone = [folder, out || folder].find((path) => !isFolder(path));
       if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} is not there any more`);
-      return this.#backlog.next(this.#running);
+      return await this.#backlog.next(this.#running);
     } catch (error) {
       if (options.once === true) throw error;
       this.#hold((error as Error).message, SOON_MS);

@@ -2,13 +2,11 @@
  * Real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
  * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
  */
-import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 
 /** A process that escaped the tree may keep a pipe open. */
 const DRAIN_MS = 1_500;
@@ -30,7 +28,8 @@ export async function openPipes(readers: readonly Reader[], warn: (problem: stri
   try {
     folder = await mkdtemp(join(tmpdir(), 'reelhost-pipes-'));
     const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
-    await promisify(execFile)('mkfifo', Object.keys(readers), { cwd: folder, env });
+    const { execa } = await import('execa');
+    await execa('mkfifo', Object.keys(readers), { cwd: folder, env, extendEnv: false, cleanup: false });
     for (const [at, reader] of readers.entries()) pipes.push(openPipe(join(folder, String(at)), reader));
     return pipes;
   } catch (error) {

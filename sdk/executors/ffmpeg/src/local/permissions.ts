@@ -1,10 +1,8 @@
 /** Gives an output the owner, group, mode and ACL that it would have if the user's ffmpeg had written it in place. */
 
-import { execFile } from 'node:child_process';
 import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { promisify } from 'node:util';
 import { makeFolder } from '@reelhost/daemon/internal';
 
 /** What decides the permissions of a process's new files. */
@@ -63,7 +61,8 @@ export async function copyAttributes(from: string, to: string): Promise<void> {
   if (process.platform !== 'linux') return;
   const { size } = statSync(to);
   const argv = ['--attributes-only', '--preserve=mode,xattr', '--', from, to];
-  await promisify(execFile)('/bin/cp', argv, { env: {} }).catch(() => undefined);
+  const { execa } = await import('execa');
+  await execa('/bin/cp', argv, { extendEnv: false, cleanup: false, reject: false });
   if (statSync(to).size !== size)
     throw new Error(`this host's cp --attributes-only changes content; remove ${from} first`);
 }

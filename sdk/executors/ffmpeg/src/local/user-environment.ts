@@ -1,9 +1,7 @@
 /** What a user's own command needs of the host to render as bare ffmpeg does: time zone, locale and fonts. */
-import { execFile } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
-import { promisify } from 'node:util';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -58,7 +56,14 @@ function prefixesOf(ffmpeg: string): string[] {
 /** The configuration may name any folder, so fontconfig's own tools are asked, where they are installed. */
 async function ask(program: string, argv: string[], own: Variables): Promise<string[]> {
   const env = { ...own, PATH: process.env['PATH'] };
-  const options = { env, timeout: FONTCONFIG_TIMEOUT_MS, maxBuffer: MAX_FONT_LIST_BYTES };
-  const answer = await promisify(execFile)(program, argv, options).catch(() => undefined);
+  const options = {
+    env,
+    extendEnv: false,
+    cleanup: false,
+    timeout: FONTCONFIG_TIMEOUT_MS,
+    maxBuffer: MAX_FONT_LIST_BYTES,
+  };
+  const { execa } = await import('execa');
+  const answer = await execa(program, argv, options).catch(() => undefined);
   return answer?.stdout.split('\n') ?? [];
 }

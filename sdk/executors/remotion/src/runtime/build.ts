@@ -4,12 +4,11 @@
  * Order of events: the base is imported if there is a folder for it → the recipe is built → the box is proven with the
  * new image → one frame is rendered in it → the image gets its name. So a build that fails leaves the old image in use.
  */
-import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
+import { PassThrough, type Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { FoundEngine } from '@reelhost/containers/find';
 import { createLog } from '@reelhost/daemon';
@@ -120,22 +119,21 @@ async function withFolder(
   send: (tar: NodeJS.ReadableStream) => Promise<NodeJS.ReadableStream>,
   say: (line: string) => void,
 ): Promise<void> {
-  // Apple's tar packs extended attributes, which Docker refuses, and `._` files.
-  const env = { ...process.env, COPYFILE_DISABLE: '1' };
-  const tar = spawn('tar', ['-C', folder, '--numeric-owner', '--no-xattrs', '-c', '.'], {
-    env,
+  const { execa } = await import('execa');
+  const tar = execa('tar', ['-C', folder, '--numeric-owner', '--no-xattrs', '-c', '.'], {
+    // Apple's tar packs extended attributes, which Docker refuses, and `._` files.
+    env: { COPYFILE_DISABLE: '1' },
     stdio: ['ignore', 'pipe', 'inherit'],
+    buffer: false,
+    cleanup: false,
+    reject: false,
   });
-  const packed = new Promise<void>((resolve, reject) => {
-    tar.on('error', reject);
-    tar.on('close', (code) => (code === 0 ? resolve() : reject(new ExecutorUnusable(`tar failed with ${folder}`))));
-  });
-  packed.catch(() => undefined);
-  const answers = (await send(tar.stdout)) as Readable;
+  // execa discards output that nobody reads at once.
+  const answers = (await send(tar.stdout.pipe(new PassThrough()))) as Readable;
   for await (const line of createInterface({ input: answers })) {
     const { stream, error } = JSON.parse(line) as { stream?: string; error?: string };
     if (error !== undefined) throw new ExecutorUnusable(`the image cannot be built: ${error}`);
     for (const text of (stream ?? '').split('\n')) if (text.trim() !== '') say(text);
   }
-  await packed;
+  if ((await tar).failed) throw new ExecutorUnusable(`tar failed with ${folder}`);
 }

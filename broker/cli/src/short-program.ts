@@ -1,0 +1,17 @@
+/** Runs a program that answers and ends (docs/adr/0010). execa loads at the first call, so it slows no start. */
+import type { Options } from 'execa';
+
+/** Never rejects. `failure` is set unless the program ended with 0. An `env` is the program's whole environment. */
+export async function runShort(
+  program: string,
+  args: readonly string[],
+  options: Pick<Options, 'env' | 'cwd' | 'input' | 'timeout' | 'killSignal'> = {},
+): Promise<{ readonly stdout: string; readonly stderr: string; readonly failure?: string }> {
+  try {
+    const { execa } = await import('execa');
+    return await execa(program, args, { ...options, extendEnv: options.env === undefined, cleanup: false });
+  } catch (error) {
+    const { stdout = '', stderr = '', originalMessage, shortMessage, message } = error as Record<string, string>;
+    return { stdout, stderr, failure: String(originalMessage || shortMessage || message) };
+  }
+}
