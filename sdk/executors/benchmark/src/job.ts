@@ -66,9 +66,9 @@ export function admitJob(args: unknown, host: ContainerHost, options: Options): 
   if (unsupported !== undefined) throw new TaskError('unsupported_spec', `the job asks for ${unsupported}`);
   const refuse = (what: string, flag: string): TaskError =>
     new TaskError('not_allowed', `the job asks for ${what}; the owner of this host can allow that with ${flag}`);
-  if (read.sandbox !== undefined && !options.allowsContainerSandbox)
+  if (read.sandbox !== undefined && !options['allow-container-sandbox'])
     throw refuse('Firecracker, and would run in a container instead', '--allow-container-sandbox');
-  if (read.network && !options.allowsNetwork) throw refuse('network access', '--allow-network');
+  if (read.network && !options['allow-network']) throw refuse('network access', '--allow-network');
   return read;
 }
 

@@ -2,22 +2,25 @@ import {
   anyText,
   type OptionTable,
   type OptionValues,
-  readOptions,
   SESSION_OPTIONS,
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
 import { parseCpuList } from './cpus.js';
 
-/** Flags without a value. */
-export const SWITCHES = {
-  '--allow-network': "give a job that asks for it the engine's default network, which reaches your LAN",
-  '--allow-container-sandbox': 'run a job that asks for Firecracker in a container, which shares the kernel',
-  '--allow-perf-events': 'allow perf_event_open, within the limits of kernel.perf_event_paranoid',
-  '--allow-io-uring': 'allow io_uring, which exposes much more of the kernel',
-} as const;
+const SWITCH = { value: '', isSwitch: true, initial: 'false', read: (text: string) => text === 'true' } as const;
 
 export const OPTIONS = {
+  'allow-network': {
+    ...SWITCH,
+    help: "give a job that asks for it the engine's default network, which reaches your LAN",
+  },
+  'allow-container-sandbox': {
+    ...SWITCH,
+    help: 'run a job that asks for Firecracker in a container, which shares the kernel',
+  },
+  'allow-perf-events': { ...SWITCH, help: 'allow perf_event_open, within the limits of kernel.perf_event_paranoid' },
+  'allow-io-uring': { ...SWITCH, help: 'allow io_uring, which exposes much more of the kernel' },
   socket: SESSION_OPTIONS.socket,
   engine: {
     value: 'SOCKET',
@@ -63,27 +66,7 @@ export const OPTIONS = {
   concurrency: { value: 'N', help: 'ignored: one job runs at a time', read: anyText },
 } as const satisfies OptionTable;
 
-export type Options = OptionValues<typeof OPTIONS> & {
-  readonly allowsNetwork: boolean;
-  readonly allowsContainerSandbox: boolean;
-  readonly allowsPerfEvents: boolean;
-  readonly allowsIoUring: boolean;
-};
-
-/** @throws UsageError */
-export function readCommandLine(argv: readonly string[], variables?: NodeJS.ProcessEnv): Options | 'help' | 'check' {
-  const valued = argv.filter((word) => !Object.hasOwn(SWITCHES, word));
-  const options = readOptions(OPTIONS, valued, variables);
-  if (typeof options === 'string') return options;
-  const has = (flag: keyof typeof SWITCHES): boolean => argv.includes(flag);
-  return {
-    ...options,
-    allowsNetwork: has('--allow-network'),
-    allowsContainerSandbox: has('--allow-container-sandbox'),
-    allowsPerfEvents: has('--allow-perf-events'),
-    allowsIoUring: has('--allow-io-uring'),
-  };
-}
+export type Options = OptionValues<typeof OPTIONS>;
 
 function parseRegistry(text: string): URL {
   const full = text.includes('://') ? text : `https://${text}`;

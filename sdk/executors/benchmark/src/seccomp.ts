@@ -25,10 +25,10 @@ const ALLOWED_SINCE = {
   29: 'getxattrat listmount listxattrat mseal removexattrat riscv_hwprobe setxattrat statmount uretprobe',
 };
 
-export function optedInCalls(options: Pick<Options, 'allowsPerfEvents' | 'allowsIoUring'>): string[] {
+export function optedInCalls(options: Pick<Options, 'allow-perf-events' | 'allow-io-uring'>): string[] {
   return [
-    ...(options.allowsPerfEvents ? ['perf_event_open'] : []),
-    ...(options.allowsIoUring ? ['io_uring_setup', 'io_uring_enter', 'io_uring_register'] : []),
+    ...(options['allow-perf-events'] ? ['perf_event_open'] : []),
+    ...(options['allow-io-uring'] ? ['io_uring_setup', 'io_uring_enter', 'io_uring_register'] : []),
   ];
 }
 

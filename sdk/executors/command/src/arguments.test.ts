@@ -59,7 +59,6 @@ test('a task cannot take the key of remote work, or let a job choose the program
 
 test('flags after -- belong to the program, and a default needs its placeholder', () => {
   expect(readInvocation(['--task=x', '--working-dir=/w', '--', './p', '--check', '--'])).toMatchObject({
-    isCheck: false,
     task: { program: '/w/p', templates: ['--check', '--'] },
   });
   expect(() => readInvocation(['--task=x', '--defaults={"b":1}', '--check', '--', 'p', '{a}'])).toThrow('no {b}');

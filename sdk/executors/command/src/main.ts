@@ -1,13 +1,12 @@
 /** `reelhost executor command`: one process serves one program as a task. */
 import { getPriority, setPriority } from 'node:os';
-import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import type { Logger } from '@reelhost/daemon';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
-import { UsageError } from '@reelhost/session-ops/options';
+import { runExecutor } from '@reelhost/session-ops/internal';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
@@ -18,21 +17,18 @@ import { type Invocation, readInvocation, USAGE } from './options.js';
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
-export async function run(argv: readonly string[]): Promise<number> {
-  try {
-    const invocation = readInvocation(argv);
-    if (invocation === 'help') process.stdout.write(USAGE);
-    else if (!invocation.isCheck) await serve(invocation);
-    return ExitCode.done;
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    process.stderr.write(`${error.message}\n\n${USAGE}`);
-    return ExitCode.usage;
-  }
+export function run(argv: readonly string[]): Promise<number> {
+  const read = (): ReturnType<typeof readInvocation> => readInvocation(argv);
+  return runExecutor<Invocation>({
+    name: 'command',
+    usage: USAGE,
+    read,
+    logLevel: ({ options }) => options['log-level'],
+    serve,
+  });
 }
 
-async function serve({ name, task, options }: Invocation): Promise<void> {
-  const log = createLog('command', options['log-level']);
+async function serve({ name, task, options }: Invocation, log: Logger): Promise<void> {
   const swept = sweepOrphans();
   if (swept > 0) log.warn({ event: 'orphans.ended', count: swept });
   const owner = ownerMarker();
@@ -55,7 +51,6 @@ async function serve({ name, task, options }: Invocation): Promise<void> {
     () => options['state-dir'],
     (now) => hold.apply(now),
   );
-  const endCrashWatch = exitOnCrash('command');
   const endSignals = onStopSignal(() => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}));
   try {
     await executor.start();
@@ -65,7 +60,6 @@ async function serve({ name, task, options }: Invocation): Promise<void> {
     gate.close();
     await guardian.stop();
     endSignals();
-    endCrashWatch();
   }
 }
 

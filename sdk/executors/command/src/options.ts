@@ -58,11 +58,10 @@ export interface Invocation {
   readonly name: string;
   readonly task: CommandTask;
   readonly options: OptionValues<typeof OPTIONS>;
-  readonly isCheck: boolean;
 }
 
 /** @throws UsageError */
-export function readInvocation(argv: readonly string[]): Invocation | 'help' {
+export function readInvocation(argv: readonly string[]): Invocation | 'help' | 'check' {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
   const flags = argv.slice(0, end);
   const command = argv.slice(end + 1);
@@ -88,7 +87,7 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' {
     idempotent: options.idempotent === 'true',
     outputs: options.outputs,
   };
-  return { name, task, options, isCheck: flags.includes('--check') };
+  return flags.includes('--check') ? 'check' : { name, task, options };
 }
 
 /** A relative path is resolved once, so the submitter's directory never decides which program runs. */

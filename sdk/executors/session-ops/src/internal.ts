@@ -1,3 +1,4 @@
 /** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
+export { runExecutor } from './executor-shell.js';
 export { readWhole, writeWhole } from './session/whole-file.js';

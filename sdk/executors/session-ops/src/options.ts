@@ -17,6 +17,8 @@ export interface OptionSpec<T> {
   readonly variable?: string;
   /** It may be given several times and gives a list. */
   readonly repeatable?: true;
+  /** It takes no value: `read` gets `true` if it is given. */
+  readonly isSwitch?: true;
   read(text: string): T;
 }
 
@@ -130,13 +132,14 @@ export function readOptions<T extends OptionTable>(
 ): OptionValues<T> | 'help' | 'check' {
   const given = new Map<string, string[]>();
   const command = new Command().helpOption(false).option('-h, --help').option('--check');
-  for (const name of Object.keys(table)) {
+  for (const [name, { isSwitch }] of Object.entries(table)) {
     const collect = (text: string): void => {
       // commander would take the next flag for a forgotten value.
       if (/^-./.test(text) && !argv.includes(`--${name}=${text}`)) throw new Error(`--${name} needs a value`);
       given.set(name, [...(given.get(name) ?? []), text]);
     };
-    command.addOption(new Option(`--${name} <value>`).argParser(collect));
+    if (isSwitch) command.option(`--${name}`).on(`option:${name}`, () => collect('true'));
+    else command.addOption(new Option(`--${name} <value>`).argParser(collect));
   }
   try {
     command.exitOverride().configureOutput({ outputError: () => undefined });
@@ -164,8 +167,8 @@ const HELP_COLUMN = 27;
 
 /** The lines of `--help`. */
 export function describeOptions(table: OptionTable): string {
-  const lines = Object.entries(table).map(([name, { value, help, initial }]) => {
-    const preset = initial === undefined || help.includes('(default') ? '' : ` (default ${initial})`;
+  const lines = Object.entries(table).map(([name, { value, help, initial, isSwitch }]) => {
+    const preset = initial === undefined || isSwitch || help.includes('(default') ? '' : ` (default ${initial})`;
     return `  ${`--${name} ${value}`.padEnd(HELP_COLUMN)}${help.replaceAll('\n', `\n  ${' '.repeat(HELP_COLUMN)}`)}${preset}\n`;
   });
   return `${lines.join('')}  ${'--check'.padEnd(HELP_COLUMN)}only check the options, start nothing\n  --help\n`;

@@ -8,25 +8,17 @@
  * scratch folder removed.
  */
 
-import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type Executor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
 import { settledLine } from './core/settled-line.js';
-import { ExecutorUnusable } from './executor-unusable.js';
+import { runExecutor } from './executor-shell.js';
 import type { OpTable, Services } from './ops/op.js';
-import {
-  describeOptions,
-  type OptionTable,
-  type OptionValues,
-  readOptions,
-  SESSION_OPTIONS,
-  UsageError,
-} from './options.js';
+import { describeOptions, type OptionTable, type OptionValues, readOptions, SESSION_OPTIONS } from './options.js';
 import { createGuardian } from './process/guardian.js';
 import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
@@ -88,36 +80,16 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} --socket PATH [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
-  let options: ReturnType<typeof readOptions<typeof table>>;
-  try {
-    options = readOptions(table, argv);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    process.stderr.write(`${error.message}\n\n${usage}`);
-    return ExitCode.usage;
-  }
-  if (options === 'help') {
-    process.stdout.write(usage);
-    return ExitCode.done;
-  }
-  if (options === 'check') return ExitCode.done;
-  const log = createLog(executor.name, (options as OptionValues<typeof SESSION_OPTIONS>)['log-level']);
-  const endCrashWatch = exitOnCrash(executor.name);
-  const scratch = await openScratch(executor.name);
-  try {
-    return await serve(executor, options, log, scratch);
-  } catch (error) {
-    if (error instanceof ExecutorUnusable) {
-      log.error({ event: 'executor.unusable', code: error.name, reason: error.message });
-      return ExitCode.badConfig;
-    }
-    const { message, stack } = error as Error;
-    log.fatal({ event: 'executor.failed', reason: message, error: String(stack ?? error) });
-    return ExitCode.unexpected;
-  } finally {
-    await removeTree(scratch);
-    endCrashWatch();
-  }
+  return runExecutor<OptionValues<typeof table>>({
+    name: executor.name,
+    usage,
+    read: () => readOptions(table, argv),
+    logLevel: (options: OptionValues<typeof SESSION_OPTIONS>) => options['log-level'],
+    async serve(options, log) {
+      const scratch = await openScratch(executor.name);
+      await serve(executor, options, log, scratch).finally(() => removeTree(scratch));
+    },
+  });
 }
 
 async function serve<Own extends object, Table extends OptionTable>(
@@ -125,7 +97,7 @@ async function serve<Own extends object, Table extends OptionTable>(
   values: OptionValues<typeof SESSION_OPTIONS & Table>,
   log: Logger,
   scratch: string,
-): Promise<number> {
+): Promise<void> {
   const options: OptionValues<typeof SESSION_OPTIONS> = values;
   const owner = ownerMarker();
   const nextMarker = markerSequence(owner);
@@ -203,7 +175,6 @@ async function serve<Own extends object, Table extends OptionTable>(
     });
     const facts = Object.entries(attributes).filter(([, value]) => typeof value !== 'object');
     await untilStopped(executor, log, { concurrency: options.concurrency, ...Object.fromEntries(facts) });
-    return ExitCode.done;
   } finally {
     gate.close();
     await opened?.close?.();
