@@ -229,3 +229,8 @@ async function guardiansOf(owner: string): Promise<string[]> {
   }
   return pids;
 }
+
+it('reports 128 and the number of any signal, as a shell does', async () => {
+  const outcome = await node("process.kill(process.pid, 'SIGUSR2'); setInterval(() => {}, 1000)");
+  expect(outcome).toMatchObject({ signal: 'SIGUSR2', exitCode: process.platform === 'linux' ? 140 : 159 });
+});

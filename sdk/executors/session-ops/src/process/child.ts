@@ -11,6 +11,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
+import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import type { Guardian } from './guardian.js';
 import { MARKER_VARIABLE } from './marker.js';
@@ -70,25 +71,6 @@ export type ChildOutcome =
       treeGone: boolean;
     }
   | { kind: 'not_started'; code: string; message: string };
-
-/** Numbers of the signals that end programs; the same on Linux and macOS for these. */
-const SIGNAL_NUMBERS: Readonly<Record<string, number>> = {
-  SIGHUP: 1,
-  SIGINT: 2,
-  SIGQUIT: 3,
-  SIGILL: 4,
-  SIGTRAP: 5,
-  SIGABRT: 6,
-  SIGFPE: 8,
-  SIGKILL: 9,
-  SIGSEGV: 11,
-  SIGPIPE: 13,
-  SIGALRM: 14,
-  SIGTERM: 15,
-  SIGXCPU: 24,
-  SIGXFSZ: 25,
-  SIGSYS: 31,
-};
 
 /** Runs the program to its end. Never rejects. */
 export async function runChild(request: ChildRequest, guardian?: Guardian): Promise<ChildOutcome> {
@@ -151,7 +133,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   guardian?.release(pid);
   await withDeadline(drained, DRAIN_MS);
   for (const pipe of pipes) pipe.destroy();
-  const exitCode = code ?? 128 + (SIGNAL_NUMBERS[signal ?? ''] ?? 0);
+  const exitCode = code ?? 128 + (constants.signals[signal as NodeJS.Signals] ?? 0);
   return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone };
 }
 
