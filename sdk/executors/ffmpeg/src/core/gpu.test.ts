@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkArgv } from './argv/check.js';
-import { memorySession } from './argv/memory-session.js';
+import { memorySession } from './argv/memory-session.test-kit.js';
 import { gpuKindsOf } from './gpu.js';
 
 const files = memorySession({ 'in.mp4': 'media' });

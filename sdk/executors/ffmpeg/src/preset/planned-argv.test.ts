@@ -2,7 +2,7 @@ import { PRESETS, planPreset } from '@reelhost/media';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { checkArgv } from '../core/argv/check.js';
-import { memorySession } from '../core/argv/memory-session.js';
+import { memorySession } from '../core/argv/memory-session.test-kit.js';
 
 const oneOf = (text) => fc.constantFrom(...text.split(' '));
 const orJunk = (text) => fc.oneof({ arbitrary: oneOf(text), weight: 4 }, { arbitrary: fc.string(), weight: 1 });

@@ -8,8 +8,9 @@ import { openLoopbackTrap } from './loopback-trap.js';
 import { noSandbox, type Sandbox } from './sandbox.js';
 import { MAIN_SANDBOXES, runWrapped, selectionParts } from './sandbox.test-kit.js';
 import { seatbeltProfile } from './sandbox-exec.js';
-import { SandboxMissing, type SelectionParts, selectSandbox, usableSandboxes } from './select.js';
+import { SandboxMissing, type SelectionParts, selectSandbox } from './select.js';
 import { selfTest } from './self-test.js';
+import { usableSandboxes } from './usable.test-kit.js';
 
 /** Named here and not found by the self-test, so that a broken sandbox fails its tests instead of losing them. */
 const EXPECTED: [string, boolean][] =

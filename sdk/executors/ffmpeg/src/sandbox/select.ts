@@ -50,23 +50,10 @@ export async function selectSandbox(mode: 'auto' | 'required' | 'off', parts: Se
 }
 
 /**
- * Every mechanism that passes its self-test here, under the name of its kind, in the order of choice: for tests that
- * try them all.
- */
-export async function usableSandboxes(parts: SelectionParts): Promise<ReadonlyMap<string, Sandbox>> {
-  const usable = new Map<string, Sandbox>();
-  for await (const { name, tried } of trials(parts)) {
-    if (typeof tried === 'string') parts.note(name, tried);
-    else usable.set(name, tried);
-  }
-  return usable;
-}
-
-/**
  * One mechanism after the other: the sandbox as it was proven, or why it is none. Nothing is tried before it is asked
  * for.
  */
-async function* trials(parts: SelectionParts): AsyncGenerator<{ name: string; tried: Sandbox | string }> {
+export async function* trials(parts: SelectionParts): AsyncGenerator<{ name: string; tried: Sandbox | string }> {
   let reported = '';
   for (const { name, make } of candidates(parts)) {
     const made = await make();

@@ -2,7 +2,7 @@ import { parseGraph } from '@reelhost/media/filtergraph';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ArgvVerdict, checkArgv } from './check.js';
-import { type MemoryEntries, memorySession } from './memory-session.js';
+import { type MemoryEntries, memorySession } from './memory-session.test-kit.js';
 import { pathProblem } from './path-rules.js';
 
 const MEDIA = '\0\0\0\x20ftypisom';

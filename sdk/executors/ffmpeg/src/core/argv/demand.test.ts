@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { checkArgv } from './check.js';
 import { MOST } from './demand.js';
-import { memorySession } from './memory-session.js';
+import { memorySession } from './memory-session.test-kit.js';
 
 const INPUT = ['-i', 'in.mp4'];
 const times = (count: number, words: (at: number) => string[]): string[] =>

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkArgv } from './check.js';
-import { memorySession } from './memory-session.js';
+import { memorySession } from './memory-session.test-kit.js';
 import {
   globPattern,
   maybe,

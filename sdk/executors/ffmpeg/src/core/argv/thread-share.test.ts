@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkArgv } from './check.js';
-import { memorySession } from './memory-session.js';
+import { memorySession } from './memory-session.test-kit.js';
 import { rebuildArgv } from './model.js';
 import { withThreadShares } from './thread-share.js';
 

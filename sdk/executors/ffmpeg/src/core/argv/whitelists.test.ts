@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { checkArgv } from './check.js';
 import { MEDIA_DEMUXERS } from './format-policy.js';
-import { memorySession } from './memory-session.js';
+import { memorySession } from './memory-session.test-kit.js';
 
 const files = memorySession({ 'a.mp4': '', 'l.txt': 'file a.mp4\n' });
 const check = (line, local = undefined, tool = 'ffmpeg') =>

@@ -1,6 +1,4 @@
-/**
- * A session directory in memory, for tests and for judging an argv before its files are staged.
- */
+/** A session directory in memory. */
 import type { FileFacts, SessionFiles } from './session-files.js';
 
 /**

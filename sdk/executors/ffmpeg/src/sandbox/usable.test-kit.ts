@@ -1,0 +1,12 @@
+import type { Sandbox } from './sandbox.js';
+import { type SelectionParts, trials } from './select.js';
+
+/** Every mechanism that passes its self-test here, under the name of its kind, in the order of choice. */
+export async function usableSandboxes(parts: SelectionParts): Promise<ReadonlyMap<string, Sandbox>> {
+  const usable = new Map<string, Sandbox>();
+  for await (const { name, tried } of trials(parts)) {
+    if (typeof tried === 'string') parts.note(name, tried);
+    else usable.set(name, tried);
+  }
+  return usable;
+}
