@@ -2,5 +2,6 @@
 
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
+export { temporaryName } from './fs/whole-file.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';

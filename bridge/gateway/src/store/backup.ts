@@ -1,6 +1,7 @@
 /** Backup and restore of a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
 import { existsSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { temporaryName } from '@reelhost/daemon/internal';
 import { flushFile, flushFolder, flushFolderSync } from '@reelhost/daemon/platform';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import Sqlite from 'better-sqlite3';
@@ -46,7 +47,7 @@ export async function restore(stateDir: string, file: string): Promise<BackupCon
 
 /** The copy gets its name only when it is complete and flushed. */
 async function copy(source: string, target: string, beforeRename?: () => void): Promise<BackupContents> {
-  const partial = `${target}.${process.pid}.part`;
+  const partial = `${temporaryName(target)}.part`;
   writeFileSync(partial, '', { mode: 0o600, flag: 'wx' });
   try {
     reading(source, (database) => database.prepare('VACUUM INTO ?').run(partial));

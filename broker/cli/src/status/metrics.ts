@@ -5,6 +5,7 @@
  */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { temporaryName } from '@reelhost/daemon/internal';
 import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
 import { fieldsOf, numberOf } from '../client/json-fields.js';
@@ -25,7 +26,7 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
   }
   const file = expandHome(target);
   // The collector reads *.prom only, so it never sees this one.
-  const partial = `${file}.${process.pid}`;
+  const partial = temporaryName(file);
   try {
     writeFileSync(partial, text, { flag: 'wx' });
     chmodSync(partial, 0o644);

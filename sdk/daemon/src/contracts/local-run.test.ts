@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
@@ -22,4 +22,15 @@ it.runIf(requires('linux')).each([
   writeFileSync(note, JSON.stringify({ ...JSON.parse(readFileSync(note, 'utf8')), ...change }));
   await sweepWorkFolders(stateDir);
   expect([existsSync(folder), existsSync(note)]).toEqual([stays, stays]);
+});
+
+it('leaves the temporary files of other executors alone, whatever their pid, unless they are old', async () => {
+  const stateDir = await scope.tempDir();
+  mkdirSync(join(stateDir, 'work'));
+  const names = [`job.${process.pid}`, 'other.99999999'];
+  for (const name of [...names, 'old.1']) writeFileSync(join(stateDir, 'work', name), '');
+  utimesSync(join(stateDir, 'work/old.1'), 0, 0);
+  noteWorkFolder(stateDir, 'job', join(stateDir, workFolderName('job')));
+  await sweepWorkFolders(stateDir);
+  expect(readdirSync(join(stateDir, 'work')).sort()).toEqual(['job', ...names]);
 });

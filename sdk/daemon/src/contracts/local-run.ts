@@ -133,6 +133,8 @@ const WORK = 'work';
 const SWEPT = 'swept';
 const SWEEP_EVERY_MS = 3_600_000;
 const FINISHED = '.finished';
+/** An older temporary file was left by a crash. */
+const WRITE_WITHIN_MS = 60_000;
 const JOB_ID = /^[0-9a-f]{32}$/;
 
 /** Writes an order before its job is enqueued. @throws the error of the file system */
@@ -170,14 +172,14 @@ export function removeLocalOrder(stateDir: string, jobId: string): void {
     rmSync(join(stateDir, FOLDER, jobId + ending), { force: true });
 }
 
+function ageMs(path: string): number {
+  return Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0);
+}
+
 function removeOldOrders(folder: string): void {
-  const ageMs = (name: string): number => {
-    const seen = statSync(join(folder, name), { throwIfNoEntry: false });
-    return Date.now() - (seen?.mtimeMs ?? 0);
-  };
-  if (ageMs(SWEPT) < SWEEP_EVERY_MS) return;
+  if (ageMs(join(folder, SWEPT)) < SWEEP_EVERY_MS) return;
   for (const name of readdirSync(folder))
-    if (ageMs(name) > KEPT_MS) rmSync(join(folder, name), { force: true, recursive: true });
+    if (ageMs(join(folder, name)) > KEPT_MS) rmSync(join(folder, name), { force: true, recursive: true });
   writeFileSync(join(folder, SWEPT), '', { mode: 0o600 });
 }
 
@@ -237,8 +239,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     const work = readWorkFolder(note);
     if (work !== null && mayBeInUse(work)) continue;
     // Another executor may be writing its note at this moment.
-    const writer = /\.(\d+)$/.exec(name)?.[1];
-    if (writer !== undefined && !hasProcessEnded(Number(writer), null)) continue;
+    if (name.includes('.') && ageMs(note) < WRITE_WITHIN_MS) continue;
     if (work === null || basename(work.folder) !== workFolderName(name)) {
       rmSync(note, { force: true });
       continue;

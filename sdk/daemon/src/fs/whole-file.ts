@@ -11,10 +11,8 @@ import { flushFolderSync } from '../platform/flush.js';
  * @throws the error of the file system
  */
 export function writeWhole(file: string, text: string, { flush = true, replace = true } = {}): void {
-  const partial = `${file}.${process.pid}`;
+  const partial = temporaryName(file);
   try {
-    // A crash may have left this name, and in a shared folder it could be a link.
-    rmSync(partial, { force: true });
     writeFileSync(partial, text, { mode: 0o600, flag: 'wx', flush });
     if (replace) renameSync(partial, file);
     else renameIfFree(partial, file);
@@ -23,6 +21,11 @@ export function writeWhole(file: string, text: string, { flush = true, replace =
     rmSync(partial, { force: true });
     throw error;
   }
+}
+
+/** A new name beside a file. Not the pid: processes in containers that share the folder may all have the same. */
+export function temporaryName(file: string): string {
+  return `${file}.${Math.floor(Math.random() * 1e12)}`;
 }
 
 function renameIfFree(from: string, to: string): void {
