@@ -1,6 +1,7 @@
 package reelhost_test
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,7 +19,7 @@ func TestAnExecutorPassesTheConformanceSuite(t *testing.T) {
 	}
 	command := exec.Command("node", suite, "--copies", "4", "--", os.Args[0])
 	command.Env = append(os.Environ(), "REELHOST_SUBJECT=1", "GORACE=atexit_sleep_ms=0")
-	if output, err := command.CombinedOutput(); err != nil {
+	if output, err := command.CombinedOutput(); err != nil || bytes.Contains(output, []byte("hello has no")) {
 		t.Errorf("%v\n%s", err, output)
 	}
 }

@@ -49,6 +49,18 @@ describe('the command', () => {
     expect(stop.out).toContain('1 passed, 1 failed');
   });
 
+  it('passes an executor that sends only a name and a pid, as released SDKs do, with a warning', async () => {
+    const { code, out } = await run(
+      '--only',
+      'instance-id',
+      '--only',
+      'pid-namespace',
+      ...with_('only a name and a pid'),
+    );
+    expect([code, out]).toEqual([0, expect.stringContaining('note:   hello has no instance_id')]);
+    expect(out).toMatch(/\nwarning: see the notes of instance-id.*\n2 passed, 0 failed/);
+  });
+
   it('tells the author what was seen and what to change', async () => {
     const { code, out } = await run(...QUICK, ...with_('no message'));
     expect(code).toBe(1);

@@ -1,4 +1,7 @@
-/** What an executor must send, so that a broker can tell it from another one with the same name and pid. */
+/**
+ * What an executor sends, so that a broker can tell it from another one with the same name and pid. A wrong value fails.
+ * A missing one is a remark: the SDKs up to 0.2.0 send neither field, and a broker serves them safely.
+ */
 import { readFileSync } from 'node:fs';
 import { type ConformanceCase, holds, same } from './checks.js';
 import type { ExecutorSubject } from './executor-subject.js';
@@ -16,13 +19,15 @@ export const IDENTITY_CASES: readonly ConformanceCase<ExecutorSubject>[] = [
     async run(subject) {
       await subject.fresh('reelhost.1');
       const { instance_id: first } = subject.hello;
-      holds(typeof first === 'string', 'hello has no instance_id');
-      holds(String(first).length >= MIN_INSTANCE_ID, `instance_id has fewer than ${MIN_INSTANCE_ID} characters`);
+      if (typeof first !== 'string')
+        return 'hello has no instance_id, so in a container the executor loses its pinned sessions when it reconnects; send a random one, or upgrade the SDK to 0.3.0';
+      holds(first.length >= MIN_INSTANCE_ID, `instance_id has fewer than ${MIN_INSTANCE_ID} characters`);
       await subject.next('reelhost.1');
       same(subject.hello['instance_id'], first, 'instance_id on the second connection');
       await subject.kill();
       await subject.fresh('reelhost.1');
       holds(subject.hello['instance_id'] !== first, 'a new process sent the instance_id of the last one');
+      return undefined;
     },
   },
   {
@@ -37,9 +42,10 @@ export const IDENTITY_CASES: readonly ConformanceCase<ExecutorSubject>[] = [
       if (typeof pid !== 'number')
         return 'hello has no pid; with it the broker notices at once that the process has ended';
       if (process.platform !== 'linux') return undefined;
-      holds(typeof namespace === 'string', 'hello has a pid, but no pid_namespace');
+      if (typeof namespace !== 'string')
+        return 'hello has no pid_namespace, so in a container its resources are freed by time, not when its programs end; send it, or upgrade the SDK to 0.3.0';
       const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-      same(String(namespace).replace(/\[\d+\]$/, '[N]'), `${boot}/pid:[N]`, 'pid_namespace');
+      same(namespace.replace(/\[\d+\]$/, '[N]'), `${boot}/pid:[N]`, 'pid_namespace');
       return undefined;
     },
   },

@@ -58,7 +58,9 @@ export function summary({ results, failed, expected, surprises }: Verdict): stri
   );
   const counts = `${count('passed')} passed, ${failed.length} failed${known}, ${count('skipped')} skipped`;
   const news = surprises.map(({ id }) => `${id} passes now; remove it from the file of expected failures`);
-  return [...reasons, counts, ...news].join('\n');
+  const noted = results.filter(({ remark }) => remark !== undefined).map(({ id }) => id);
+  const notes = noted.length === 0 ? [] : [`warning: see the notes of ${noted.join(', ')}`];
+  return [...reasons, ...notes, counts, ...news].join('\n');
 }
 
 /** The results as one JSON document. */

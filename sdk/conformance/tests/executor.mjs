@@ -265,7 +265,7 @@ function dial() {
       prefetch: 2,
       extensions: ['reelhost.1'],
       pid: is('pid as text') ? `${process.pid}` : process.pid,
-      pid_namespace: is('no PID namespace') ? undefined : is('namespace without boot id') ? 'pid:[1]' : NAMESPACE,
+      pid_namespace: is('only a name and a pid') ? undefined : is('namespace without boot id') ? 'pid:[1]' : NAMESPACE,
       instance_id: instanceId(),
       max_silence_ms: is('no silence at all') ? 0 : 60_000,
       resume: is('lists nothing') ? [] : resume,

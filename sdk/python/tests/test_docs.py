@@ -85,6 +85,7 @@ class Conformance(BrokerCase):
             verdict = judge.communicate(timeout=240)[0].decode()
             with self.subTest(name):
                 self.assertRegex(verdict, r"\n\d+ passed, 0 failed", verdict)
+                self.assertNotIn("hello has no", verdict)
 
 
 if __name__ == "__main__":
