@@ -13,7 +13,8 @@ export interface Telling {
 }
 
 /** Rules that name a mistake, such as an output that would replace its input. --unchecked is no fix for them. */
-const MISTAKES = /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\.(?:value-missing|no-file))$/;
+const MISTAKES =
+  /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\.(?:value-missing|no-file)|whitelist\.own)$/;
 /** How ffmpeg fails on a format or device that only the sandbox withholds. */
 const WITHHELD = /not on whitelist|Device creation failed|No device available|Read-only file system/;
 
@@ -53,8 +54,8 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) remark(log.trimEnd());
   remark(`reelhost: ${message}`);
-  const isRefused = type === 'argv_not_allowed' && !MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
-  if (kind === 'command' && (isRefused || WITHHELD.test(log))) {
+  const isMistake = MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
+  if (kind === 'command' && !isMistake && (type === 'argv_not_allowed' || WITHHELD.test(log))) {
     remark('If you trust the command and its media, run it without validator and sandbox:');
     remark('  reelhost run --unchecked -- ffmpeg …');
   }

@@ -100,7 +100,11 @@ describe('a command of the person at this computer', () => {
     expect(dashed).toMatchObject({ code: 1, err: expect.stringContaining('write ./-out.mp4') });
     const itself = reelhost('run', '--', '-y', '-i', 'in.mov', '-t', '1', join(films, 'in.mov'));
     expect(itself).toMatchObject({ code: 1, err: expect.stringContaining('would overwrite a file that ffmpeg reads') });
-    expect(missing.err + dashed.err + itself.err).not.toContain('--unchecked');
+    const format = reelhost('run', '--', '-format_whitelist', 'wav', '-i', 'in.mov', 'x.mp4');
+    expect(format.err).toContain('add mov to your -format_whitelist');
+    const protocol = reelhost('run', '--', '-protocol_whitelist', 'pipe', '-i', 'in.mov', 'x.mp4');
+    expect(protocol.err).toContain('add file to your -protocol_whitelist');
+    expect(missing.err + dashed.err + itself.err + format.err + protocol.err).not.toContain('--unchecked');
     const remote = reelhost('run', '--', '-i', `http://127.0.0.1:${await refusingPort()}/a.mp4`, 'x.mp4');
     expect(remote).toMatchObject({ code: 1, err: expect.stringContaining('--unchecked') });
     const alone = reelhost('run', 'in.mov', 'x.mp4');

@@ -151,7 +151,7 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
-      if (!isDiskFull(end.exitCode, stderrTail)) throw failure(end.exitCode, stderrTail);
+      if (!isDiskFull(end.exitCode, stderrTail)) throw failure(end.exitCode, stderrTail, order.argv);
       throw new TaskError('disk_full', `no room is left on the disk of ${dirname(folder)}`);
     }
     return {

@@ -12,6 +12,7 @@ import { type RenamedArgv, withTypedNames } from './names.js';
 
 /** End of the log that a failure carries; an error may have 16 KiB of details. */
 const LOG_CHARACTERS = 4_000;
+const NOT_ON_WHITELIST = /\[([\w,]+) @ \w+\] (?:\[error\] )?Format not on whitelist|Protocol '(\w+)' not on whitelist/;
 const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
 /** The validator addresses engine clients, and a user knows no session. */
@@ -36,10 +37,22 @@ export function refusal({ rule, argument, message }: Denial, renamed: RenamedArg
 }
 
 /** ffmpeg ran and exited with an error. */
-export function failure(exitCode: number, log: string): TaskError {
+export function failure(exitCode: number, log: string, argv: readonly string[] = []): TaskError {
   const cause = failureReason(log) ?? 'it logged no reason';
-  const details = { exitCode, stderrTail: log.slice(-LOG_CHARACTERS) };
-  return new TaskError('ffmpeg_failed', `ffmpeg ended with exit code ${exitCode}: ${cause}`, { details });
+  const fix = ownWhitelistFix(log, argv);
+  const details = { exitCode, stderrTail: log.slice(-LOG_CHARACTERS), ...(fix !== '' && { rule: 'whitelist.own' }) };
+  return new TaskError('ffmpeg_failed', `ffmpeg ended with exit code ${exitCode}: ${cause}${fix}`, { details });
+}
+
+/** Empty unless a whitelist of the user's command lacks what ffmpeg refused. Then the sandbox is not the cause. */
+function ownWhitelistFix(log: string, argv: readonly string[]): string {
+  const [, formats, protocol] = NOT_ON_WHITELIST.exec(log) ?? [];
+  const names = (formats ?? protocol)?.split(',');
+  if (names === undefined) return '';
+  const option = formats === undefined ? '-protocol_whitelist' : '-format_whitelist';
+  const lists = argv.filter((_, at) => argv[at - 1] === option);
+  const isLacking = lists.length > 0 && lists.every((list) => !list.split(',').some((name) => names.includes(name)));
+  return isLacking ? `; add ${names[0]} to your ${option}` : '';
 }
 
 /** The outputs that ffmpeg overwrites only with -y. It never asks about playlists, segments and statistics. */
