@@ -75,6 +75,9 @@ it('means by steps and ranges what crontab means, or refuses', () => {
   expect(numericCron('5/15 0/6,1 */2 feb/3 *')).toBe('5-59/15 0-23/6,1 */2 2-12/3 *');
   expect(numericCron('0 3 */1 * mon')).toBe('0 3 * * 1');
   expect(numericCron('0 3 1-31/2 * 1')).toBe('0 3 1-31/2 * 1');
+  expect(numericCron('0 3 * * sun-sun')).toBe('0 3 * * 0-0');
+  for (const part of ['*/0', '?', '5-', '*/x'])
+    expect(() => numericCron(`0 1,${part} * * *`)).toThrow(`hour "${part}"`);
   expect(() => numericCron('0 3 */2 * 1')).toThrow('both the day */2 and the weekday 1');
   expect(() => numericCron('0 3 1-7 * */2')).toThrow('both the day 1-7 and the weekday */2');
   expect(() => numericCron('0 22-2 * * *')).toThrow('the hour range 22-2 runs backwards; write 22-23,0-2');

@@ -52,13 +52,17 @@ function withNumbers(part: string, { field, min, max, names }: Field): string {
   return part.replace(/([/-]?)(\w+)/g, (whole, before: string, value: string) => {
     if (before === '/') return whole;
     const number = names.includes(value) ? min + names.indexOf(value) : Number(value);
-    if (number >= min && number <= max) return whole === '-sun' ? '-7' : `${before}${number}`;
+    if (number >= min && number <= max)
+      return whole === '-sun' && !/^(?:sun|0+)-/.test(part) ? '-7' : `${before}${number}`;
     throw refusal(`the ${field} must be from ${min} to ${max}, not "${value}"`);
   });
 }
 
 /** `5/15` means from 5 on, where the broker would drop the step. */
 function withSteps(part: string, { field, min, max }: Field): string {
+  if (!/^(?:\*|\d+(?:-\d+)?)(?:\/0*[1-9]\d{0,3})?$/.test(part)) {
+    throw refusal(`the ${field} "${part}" is not a value, a range or *, with an optional step such as /5`);
+  }
   if (part === '*/1') return '*';
   const [, from, to, step = ''] = /^(\d+)(?:-(\d+))?(\/\d+)?$/.exec(part) ?? [];
   if (Number(to) < Number(from)) {
