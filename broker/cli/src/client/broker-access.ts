@@ -54,7 +54,11 @@ export function asCommandError(error: unknown): unknown {
   if (!(error instanceof BrokerError)) return error;
   const isMistake = /^invalid_|^unknown_(?!outcome)|not_found$|_too_large$|_conflict$/.test(error.code);
   if (isMistake) return new CommandError(ExitCode.usage, error.message, { cause: error });
-  return new CommandError(ExitCode.unhealthy, `the broker: ${error.message}`, { cause: error });
+  const message =
+    error.message === 'the broker is stopping'
+      ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
+      : `the broker: ${error.message}`;
+  return new CommandError(ExitCode.unhealthy, message, { cause: error });
 }
 
 /** Undefined when no broker is there, or when it went away. */

@@ -128,7 +128,11 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
   }
   if (broker.executors.length === 0 && broker.faults.length === 0) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
-    const fix = isKept ? 'see: reelhost logs, reelhost doctor' : 'start one: reelhost executor ffmpeg';
+    const start =
+      up?.alive === false
+        ? 'reelhost up was killed; start it again, which interrupts the jobs that still run'
+        : 'start one: reelhost executor ffmpeg';
+    const fix = isKept ? 'see: reelhost logs, reelhost doctor' : start;
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
   }
   return troubles;

@@ -36,11 +36,14 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
 
   test('and a command task finish their jobs after kill -9 of up, and both are done', async ({ owner }) => {
     const script = 'echo sh >> ../../runs; until [ -e ../../end ]; do sleep 0.1; done; sleep 1';
-    await owner.up(`${python('stt')}[[task]]\nname = "sh"\ncommand = ${JSON.stringify(['sh', '-c', script])}`);
+    const task = `[[task]]\nname = "sh"\nstop_sec = 60\ncommand = ${JSON.stringify(['sh', '-c', script])}`;
+    await owner.up(python('stt', 'stop_sec = 60') + task);
     const ids = [await owner.enqueue('stt', { name: 'long', until: 'end', sleep: 1 }), await owner.enqueue('sh', {})];
     await eventually(() => expect(owner.runs()).toHaveLength(2));
     const { pid, parts } = (await owner.status()).up;
     process.kill(pid, 'SIGKILL');
+    await eventually(async () => expect((await owner.run('status')).out).toContain('reelhost up was killed'));
+    expect((await owner.run('submit', 'sh')).err).toContain('try again when its running jobs have ended');
     owner.write('end');
     await eventually(() => expect(parts.filter((part) => isProcessAlive(part.pid))).toEqual([]));
     for (const id of ids) expect(await owner.job(id)).toMatchObject({ state: 'done' });
