@@ -55,6 +55,12 @@ it("a format that the job's list lacks fails with ffmpeg's own words", async () 
   });
 });
 
+it.each(['ffmpeg', 'ffprobe'])('a timeoutSec of 0 is no limit for %s', async (op) => {
+  const argv = ['-f', 'lavfi', '-i', 'sine=d=0.1', ...(op === 'ffmpeg' ? ['-f', 'null', '-'] : [])];
+  expect(await session.op(op, { argv, timeoutSec: 0 })).toMatchObject({ exitCode: 0 });
+  expect(await errorOf(session.op(op, { argv, timeoutSec: -1 }))).toMatchObject({ code: 'invalid_args' });
+});
+
 it('only a 404 of the store reads as a lost object', async () => {
   const store = createServer((request, response) => response.writeHead(Number(request.url.slice(1))).end());
   await new Promise((resolve) => store.listen(0, '127.0.0.1', resolve));

@@ -40,7 +40,13 @@ const WRAPPER_ERROR_BYTES = 512;
 
 const mediaArgs = z.object({
   argv: z.array(z.string()),
-  timeoutSec: z.number().positive().max(MAX_TIMEOUT_SEC).nullish(),
+  // ReelBolt's engine writes 0 for no limit.
+  timeoutSec: z
+    .number()
+    .nonnegative()
+    .max(MAX_TIMEOUT_SEC)
+    .nullish()
+    .transform((sec) => sec || undefined),
 });
 
 /**
