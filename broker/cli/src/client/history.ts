@@ -101,7 +101,7 @@ export async function readHistory(
   const wantsMore = (job: Fields): boolean => {
     // Failed jobs are sorted by their end, all others by their beginning.
     const at = numberOf(job[failed ? 'completed_at' : 'created_at']) ?? 0;
-    if (at >= until || (at >= since && wholeOf(job) !== undefined)) return true;
+    if (at >= until || (at >= since && (wholeOf(job) !== undefined || (failed && foundNothing(job))))) return true;
     if (at >= since) {
       const known = groups.get(keyOf(job));
       if (known === undefined) groups.set(keyOf(job), [job]);
@@ -140,7 +140,7 @@ export async function readActivity(client: Broker, since: number, stats: Fields)
   const failed = new Set<string>();
   for await (const page of newestJobs(client, () => MOST_COUNTED, 'failed')) {
     const today = page.filter((job) => (numberOf(job['completed_at']) ?? 0) >= since);
-    for (const job of today) if (wholeOf(job) === undefined) failed.add(keyOf(job));
+    for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
   }
   return {
@@ -208,8 +208,9 @@ function entryOf(jobs: readonly Fields[]): JobEntry {
   const jobId = textOf(fieldsOf(fieldsOf(session)['labels'])['jobId']);
   const jobType = jobTypeOfTask(String(task));
   const isBencher = queue === 'bencher';
-  const failed = ops.filter(({ state }) => state === 'failed');
-  const has = (state: JobState): boolean => ops.some((op) => op.state === state);
+  const counted = ops.filter((_, at) => !foundNothing(jobs.at(-1 - at) ?? {}));
+  const failed = counted.filter(({ state }) => state === 'failed');
+  const has = (state: JobState): boolean => counted.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
   // Between two ops nothing runs, and the job goes on all the same.
   const state = found !== 'waiting' && fieldsOf(session)['state'] === 'open' ? 'running' : found;
@@ -234,6 +235,11 @@ function entryOf(jobs: readonly Fields[]): JobEntry {
     failedOps: failed.length,
     ops,
   };
+}
+
+/** An engine learns whether a path exists by listing or reading it. The answer "no" is no failure of its job. */
+function foundNothing({ op, errors }: Fields): boolean {
+  return (op === 'listFiles' || op === 'readFile') && fieldsOf(listOf(errors)[0])['type'] === 'not_found';
 }
 
 const STATES: Readonly<Record<string, JobState>> = {

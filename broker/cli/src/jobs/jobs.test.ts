@@ -2,12 +2,13 @@
 import { BrokerClient, type JsonObject } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { config, dir, PACKAGE, reelhost, Up } from '../../tests/host.js';
-import { type HistoryQuery, type JobEntry, readHistory } from '../client/history.js';
+import { type HistoryQuery, type JobEntry, readActivity, readHistory } from '../client/history.js';
 
 /** Serves the ops of a gateway's session, and a task of a local program. */
 const EXECUTOR = `import { createExecutor, TaskError } from '@reelhost/sdk';
 const op = async (args, { signal }) => {
   if (args.op === 'ffmpeg') return { exitCode: args.args.exitCode, stderrTail: "ffmpeg version 5\\nInvalid size '0:banana'\\nConversion failed!\\n" };
+  if (args.args?.isAbsent) throw new TaskError('not_found', 'it does not exist');
   if (args.op === 'endless') await new Promise((_, no) => signal.addEventListener('abort', () => no(signal.reason)));
   return {};
 };
@@ -77,6 +78,21 @@ it('jobs tells what ran, what failed and why, for the gateway and for local prog
   expect(one).toContain("log of ffmpeg\nffmpeg version 5\nInvalid size '0:banana'");
   expect(ask('jobs', failed.jobId.slice(0, 6)).out).toContain('failed: the dice said no');
   expect(ask('jobs', 'ffffffff')).toMatchObject({ code: 2, err: expect.stringContaining('no job here begins with') });
+  await client.close();
+});
+
+it('a look for a file that is absent does not make a job a failed one', async () => {
+  const client = await startHost();
+  const absent = (op: string): JsonObject => ({ op, args: { isAbsent: true } });
+  await gatewayJob(client, 'lost', [absent('listFiles'), absent('publish')]);
+  await gatewayJob(client, 'well', [absent('listFiles'), absent('readFile'), { op: 'stage' }]);
+  const shown = async (query = {}) => (await read(client, query)).map((job) => [job.id, job.state, job.failedOps]);
+  expect(await shown()).toEqual([
+    ['well', 'done', 0],
+    ['lost', 'failed', 1],
+  ]);
+  expect(await shown({ failed: true })).toEqual([['lost', 'failed', 1]]);
+  expect(await readActivity(client, 0, { awaited_tasks: [] })).toMatchObject({ failedToday: 1 });
   await client.close();
 });
 
