@@ -110,7 +110,7 @@ async function serve<Own extends object, Table extends OptionTable>(
     onRefused: (store) =>
       log.warn(
         { event: 'store.refused', store },
-        'refused an object store that has no public address, or uses plain http',
+        `refused the object store ${store}: it has no public address, or uses plain http`,
       ),
   });
   let executor: Executor | undefined;
