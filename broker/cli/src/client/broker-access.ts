@@ -8,11 +8,12 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { BrokerClient, BrokerError } from '@reelhost/sdk';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { connect } from './connection.js';
 
 const JOURNAL_FILE = 'broker.sqlite';
 const CONNECT_WITHIN_MS = 4_000;
@@ -68,14 +69,8 @@ async function ask<T>(
 ): Promise<{ readonly value: T } | undefined> {
   let client: BrokerClient | undefined;
   try {
-    client = await BrokerClient.connect({
-      socketPath,
-      software: 'reelhost jobs',
-      connectTimeoutMs: CONNECT_WITHIN_MS,
-      requestTimeoutMs: ANSWER_WITHIN_MS,
-      reconnect: false,
-      onEvent: () => undefined,
-    });
+    const limits = { connectTimeoutMs: CONNECT_WITHIN_MS, requestTimeoutMs: ANSWER_WITHIN_MS };
+    client = await connect(socketPath, 'jobs', { ...limits, reconnect: false });
     return { value: await use(client) };
   } catch (error) {
     const isRefusal = error instanceof BrokerError && !['not_running', 'unavailable'].includes(error.code);

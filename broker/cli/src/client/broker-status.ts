@@ -1,7 +1,8 @@
 /** Asks the broker over its socket what it is doing. Waits a second at most. */
 import { existsSync } from 'node:fs';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { BriefClient, BrokerError } from '@reelhost/sdk/brief-client';
+import type { BrokerClient } from '@reelhost/sdk';
+import { codeOf, connect } from './connection.js';
 import { type Activity, readActivity } from './history.js';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
 
@@ -95,18 +96,14 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
 export async function askBroker<T>(
   socket: string,
   withinMs: number,
-  ask: (client: BriefClient) => Promise<T>,
+  ask: (client: BrokerClient) => Promise<T>,
 ): Promise<T> {
-  const client = await BriefClient.connect({
-    socketPath: socket,
-    software: 'reelhost status',
-    connectTimeoutMs: withinMs,
-    requestTimeoutMs: withinMs,
-  });
+  const limits = { connectTimeoutMs: withinMs, requestTimeoutMs: withinMs };
+  const client = await connect(socket, 'status', { ...limits, reconnect: false });
   try {
     return await ask(client);
   } finally {
-    client.close();
+    void client.close();
   }
 }
 
@@ -116,7 +113,7 @@ export async function rereadGate(socket: string): Promise<void> {
 }
 
 function failureOf(error: unknown, socket: string): [BrokerStatus['code'], string] {
-  switch (error instanceof BrokerError ? error.code : undefined) {
+  switch (codeOf(error)) {
     case 'not_running':
       return ['broker_not_running', `nothing listens on ${socket}`];
     case 'connect_timeout':

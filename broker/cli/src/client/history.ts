@@ -8,8 +8,7 @@
 
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
-import { jobTypeOfTask } from '@reelhost/sdk';
-import type { BriefClient } from '@reelhost/sdk/brief-client';
+import { type BrokerClient, jobTypeOfTask } from '@reelhost/sdk';
 import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
 import { type Waiting, waitingOf } from './waiting.js';
 
@@ -79,8 +78,7 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
-/** What answers questions: a `BriefClient` or a `BrokerClient`. */
-type Broker = Pick<BriefClient, 'inspect'>;
+type Broker = Pick<BrokerClient, 'inspect'>;
 
 const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */

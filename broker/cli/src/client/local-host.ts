@@ -9,13 +9,14 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { processMark } from '@reelhost/daemon/processes';
 import { readGate } from '@reelhost/daemon/work-gate';
-import { BrokerClient, BrokerError } from '@reelhost/sdk';
+import type { BrokerClient } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { type HostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readBrokerStatus } from './broker-status.js';
+import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
+import { codeOf, connect } from './connection.js';
 import { HostLog, readHostLog } from './host-log.js';
 import { fieldsOf, listOf, numberOf, textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
@@ -69,7 +70,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   let starting: StartedHost | undefined;
   let connection: Connection | undefined;
   while (connection === undefined) {
-    connection = await connect(host.socket);
+    connection = await tryConnect(host.socket);
     if (connection !== undefined) break;
     if (options.attached === true) {
       if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host runs at ${host.socket}`);
@@ -159,16 +160,12 @@ export function watchIdle(socket: string, onIdle: () => void): () => void {
     const jobs = fieldsOf(fieldsOf(fieldsOf(stats)['journal'])['jobs']);
     const live = ['scheduled', 'available', 'executing', 'retryable'];
     const isIdle = stats !== null && live.every((state) => (numberOf(jobs[state]) ?? 0) === 0);
-    if (!isIdle || (await hasSchedules(socket).catch(() => true))) busyAt = Date.now();
+    const schedules = isIdle ? await askBroker(socket, ANSWER_WITHIN_MS, readSchedules).catch(() => null) : null;
+    if (schedules?.length !== 0) busyAt = Date.now();
     else if (Date.now() - busyAt > IDLE_MS) onIdle();
   };
   const timer = setInterval(() => void look(), IDLE_LOOK_MS);
   return () => clearInterval(timer);
-}
-
-async function hasSchedules(socket: string): Promise<boolean> {
-  const client = (await connect(socket))?.client;
-  return client !== undefined && (await readSchedules(client).finally(() => client.close())).length > 0;
 }
 
 interface Connection {
@@ -177,24 +174,21 @@ interface Connection {
   readonly lost: Promise<'lost'>;
 }
 
-async function connect(socketPath: string): Promise<Connection | undefined> {
+async function tryConnect(socketPath: string): Promise<Connection | undefined> {
   let lose: () => void = () => undefined;
   const lost = new Promise<'lost'>((resolve) => {
     lose = () => resolve('lost');
   });
   try {
-    const client = await BrokerClient.connect({
-      socketPath,
+    const client = await connect(socketPath, 'run', {
       runtimeId: `reelhost-run-${process.pid}`,
-      software: 'reelhost run',
       connectOnce: true,
       onEvent: (event) => event === 'client.disconnected' && lose(),
     });
     return { client, lost };
   } catch (error) {
-    if (error instanceof BrokerError && error.code === 'not_running') return undefined;
-    const code =
-      error instanceof BrokerError && error.code === 'socket_forbidden' ? ExitCode.badConfig : ExitCode.unhealthy;
+    if (codeOf(error) === 'not_running') return undefined;
+    const code = codeOf(error) === 'socket_forbidden' ? ExitCode.badConfig : ExitCode.unhealthy;
     throw new CommandError(code, `the broker: ${(error as Error).message}`, { cause: error });
   }
 }

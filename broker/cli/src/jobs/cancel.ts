@@ -9,13 +9,13 @@ import { readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import type { JobEntry } from '../client/history.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
 import { fieldsOf } from '../client/json-fields.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
 /** Longest wait for the end of a cancelled job, in milliseconds. */
-const CANCEL_WITHIN_MS = 10_000;
 /** A bridge lists a session in its status file some time after it has opened it. */
 const STATUS_LAG_MS = 500;
 

@@ -11,6 +11,7 @@ import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { openHost, untilLost } from '../client/local-host.js';
 import { showWaits } from '../client/wait-notes.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -25,9 +26,6 @@ import { ffmpegExitCode, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
 import { type Command, newJobId, stateDirOf, submit, unfinishedTwin } from './submit.js';
-
-const CANCEL_WITHIN_MS = 10_000;
-const INTERRUPTED = 130;
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
@@ -196,9 +194,7 @@ async function follow(
     stopped = job.cancel({ waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
   };
   process.once('SIGINT', cancel).once('SIGTERM', cancel);
-  const shown = (async () => {
-    for await (const { stage, percent, detail } of job.progress()) line?.show(percent, detail, stage);
-  })().catch(() => undefined);
+  const shown = followProgress(job, ({ stage, percent, detail }) => line?.show(percent, detail, stage));
   line?.show(undefined, undefined);
   const outcome = await Promise.race([job.outcome, lost]);
   if (outcome !== undefined) await Promise.all([shown, stopped]);

@@ -1,6 +1,6 @@
 /** Who holds and awaits the host's resources, and which schedules fire next. */
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
-import type { BriefClient } from '@reelhost/sdk/brief-client';
+import type { BrokerClient } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { fieldsOf, listOf, numberOf } from '../client/json-fields.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
@@ -37,7 +37,7 @@ export function readSharing(socket: string): Promise<Sharing> {
   }).catch(() => NOTHING);
 }
 
-async function readSchedules(client: BriefClient): Promise<ScheduleStatus[]> {
+async function readSchedules(client: BrokerClient): Promise<ScheduleStatus[]> {
   const active: ScheduleStatus[] = [];
   let cursor: string | undefined;
   do {

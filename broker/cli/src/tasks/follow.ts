@@ -4,6 +4,7 @@
  */
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
+import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { showWaits } from '../client/wait-notes.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -11,9 +12,6 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
-/** The exit code after Ctrl-C. */
-export const INTERRUPTED = 130;
-const CANCEL_WITHIN_MS = 10_000;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export interface FollowedJob {
@@ -73,7 +71,8 @@ export async function follow(
   );
   const unfinished = (): JobHandle[] => jobs.filter((_, at) => ends[at] === undefined).map(({ handle }) => handle);
   if (canRedraw(process.stderr)) bar.show(undefined, 'in progress');
-  if (only !== undefined) void showProgress(only, bar, () => ended > 0).catch(() => undefined);
+  if (only !== undefined)
+    void followProgress(only, ({ stage, percent, detail }) => ended > 0 || bar.show(percent, detail ?? stage, stage));
   const endNotes = showWaits(client, () => jobs[printed]?.handle.jobId ?? '', bar);
   try {
     await untilEnd(all, interrupt, timeoutMs);
@@ -97,11 +96,6 @@ export async function follow(
   if (left > 0) remark(rest);
   if (tally.done === jobs.length) return ExitCode.done;
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
-}
-
-async function showProgress(job: JobHandle, bar: ProgressLine, hasEnded: () => boolean): Promise<void> {
-  for await (const { stage, percent, detail } of job.progress())
-    if (!hasEnded()) bar.show(percent, detail ?? stage, stage);
 }
 
 /** Resolves with `work`, the signal or the timeout, whichever comes first. */

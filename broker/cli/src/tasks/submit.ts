@@ -2,12 +2,13 @@
 import type { BrokerClient, EnqueueRequest, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
+import { INTERRUPTED } from '../client/job-progress.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { parseArgumentLines, readArguments, readInput } from './arguments.js';
-import { type FollowedJob, follow, INTERRUPTED, interruptSignal } from './follow.js';
+import { type FollowedJob, follow, interruptSignal } from './follow.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */

@@ -1,6 +1,6 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
-import { BrokerClient } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
+import { codeOf, connect } from '../client/connection.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -30,7 +30,7 @@ export async function waitForJobs(words: readonly string[], options: WaitOptions
     for (const end of ends) printEnd(end, asRecords);
     return ends.every(({ state }) => state === 'done') ? ExitCode.done : ExitCode.unexpected;
   }
-  const client = await connect(options);
+  const client = await connect(runningHost(options).socket, 'wait', { connectTimeoutMs: HOST_WITHIN_MS }).catch(refuse);
   try {
     const jobs = ids.map((id) => ({ handle: client.attach(id) }));
     return await follow(client, jobs, { asRecords, interrupt: interruptSignal(), timeoutMs: options.timeout });
@@ -41,16 +41,7 @@ export async function waitForJobs(words: readonly string[], options: WaitOptions
   }
 }
 
-async function connect(options: WaitOptions): Promise<BrokerClient> {
-  try {
-    return await BrokerClient.connect({
-      socketPath: runningHost(options).socket,
-      software: 'reelhost wait',
-      connectTimeoutMs: HOST_WITHIN_MS,
-      onEvent: () => undefined,
-    });
-  } catch (cause) {
-    if ((cause as { code?: string }).code !== 'not_running') throw asCommandError(cause);
-    throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
-  }
+function refuse(cause: unknown): never {
+  if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
+  throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
 }

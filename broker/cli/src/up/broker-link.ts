@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { HostPolicy } from '@reelhost/protocol';
-import { BrokerError } from '@reelhost/sdk/brief-client';
+import { BrokerError } from '@reelhost/sdk';
 import { askBroker } from '../client/broker-status.js';
 import type { UpConfig } from '../config/config.js';
 import type { PartExit } from '../core/supervision.js';

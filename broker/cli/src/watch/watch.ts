@@ -12,6 +12,7 @@
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
+import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -31,7 +32,6 @@ const HELD_MS = 60_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
 const HELD = '/';
 /** The exit code after a second Ctrl-C. */
-const INTERRUPTED = 130;
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
@@ -150,13 +150,11 @@ class Watcher {
 
   async #follow(job: JobHandle, memo: Attempt): Promise<void> {
     const { voice } = this.setup;
-    const shown = (async () => {
-      for await (const { stage, percent, detail } of job.progress()) {
-        if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
-          voice.tell({ event: 'waiting', file: memo.name, job: job.jobId, reason: withShortIds(detail) });
-        voice.progress(memo.name, percent, detail);
-      }
-    })().catch(() => undefined);
+    const shown = followProgress(job, ({ stage, percent, detail }) => {
+      if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
+        voice.tell({ event: 'waiting', file: memo.name, job: job.jobId, reason: withShortIds(detail) });
+      voice.progress(memo.name, percent, detail);
+    });
     // The client was closed: the next look finds the job again.
     const outcome = await job.outcome.catch(() => undefined);
     await shown;
