@@ -1,15 +1,18 @@
 /** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/reference/local-protocol.md */
 
 import { type Inspect, JOB_STATES, SESSION_STATES } from '@reelhost/protocol';
+import type { StatsView } from '@reelhost/protocol/internal';
 import {
   courseFields,
   errorText,
   FIELD_LEVELS,
   fitsPlainClient,
+  jobMembers,
   jobSummary,
   jobText,
   needsFields,
   nestedErrorText,
+  rawJobMember,
 } from './jobs/job-view.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, type Job, type JobError } from './model/job.js';
@@ -118,19 +121,18 @@ function jobsPage(core: Core, request: Inspect): [string, string | null] {
 function sessionOf(core: Core, { definition }: Job): string {
   const session = definition.sessionId === null ? null : findSession(core, definition.sessionId);
   if (session === null) return '';
-  return `,"session":{"state":"${session.state}","opened_at":${session.openedAt},"labels":${session.labels}}`;
+  return rawJobMember(
+    'session',
+    `{"state":"${session.state}","opened_at":${session.openedAt},"labels":${session.labels}}`,
+  );
 }
 
 /** The members that say when a job may run. Defaults are left out. */
 function sharingOf(core: Core, job: Job): string {
   const { priority, after, needs, cwd, umask } = job.definition;
   const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
-  let text = needsFields(job.execution?.terms.needs ?? needs);
-  if (priority !== 0) text += `,"priority":${priority}`;
-  if (after.length > 0) text += `,"after":${JSON.stringify(after)}`;
-  if (cwd !== null) text += `,"cwd":${JSON.stringify(cwd)}`;
-  if (umask !== undefined) text += `,"umask":${umask}`;
-  return waiting === undefined ? text : `${text},"waiting":${JSON.stringify(waiting)}`;
+  const terms = { priority: priority || undefined, after: after.length > 0 ? after : undefined, cwd: cwd ?? undefined };
+  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, umask, waiting });
 }
 
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {
@@ -144,7 +146,8 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   if (job === null) return;
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(job.error);
-  const more = `${courseFields(job)}${sharingOf(core, job)},"interruptions":${job.interruptions},"timeout_ms":${job.definition.timeoutMs},"error":${error}`;
+  const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs });
+  const more = courseFields(job) + sharingOf(core, job) + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 
@@ -181,7 +184,7 @@ function statsText(core: Core): string {
     sessions_open: core.sessions.size,
     counters: core.counters,
     limits: Object.fromEntries([...LIMIT_KEYS].map(([name, key]) => [name, core.settings[key]])),
-  });
+  } satisfies StatsView);
 }
 
 export function status(core: Core, peer: Peer, request: RequestOf<'status'>): void {

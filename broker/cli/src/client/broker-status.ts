@@ -1,10 +1,11 @@
 /** Asks the broker over its socket what it is doing. Waits a second at most. */
 import { existsSync } from 'node:fs';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
+import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
-import { codeOf, connect } from './connection.js';
+import { codeOf, connect, inspect } from './connection.js';
 import { type Activity, readActivity } from './history.js';
-import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
+import { textOf } from './json-fields.js';
 
 /** A job that occupies an executor, also while it is being cancelled. */
 export interface HeldJob {
@@ -27,7 +28,7 @@ export interface ExecutorStatus {
   /** Time since its last message, in milliseconds; null when the broker does not measure it. */
   readonly silentMs: number | null;
   /** Task key to the attributes it declared (versions, digests). */
-  readonly tasks: Fields;
+  readonly tasks: RuntimeView['tasks'];
 }
 
 /** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
@@ -38,7 +39,7 @@ export interface BrokerStatus {
   readonly reason: string | null;
   /** A socket file is there. */
   readonly socketExists: boolean;
-  readonly stats: Fields | null;
+  readonly stats: StatsView | null;
   readonly executors: readonly ExecutorStatus[];
   /** All executors, also those that offer nothing now. */
   readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
@@ -56,14 +57,15 @@ const GATE_WITHIN_MS = 5_000;
 export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_MS): Promise<BrokerStatus> {
   try {
     const { stats, runtimes, activity } = await askBroker(socket, withinMs, async (client) => {
-      const [{ data }, runtimes] = await Promise.all([client.inspect('stats'), client.inspect('runtimes')]);
-      const stats = fieldsOf(data);
+      const [{ data: stats }, { data: runtimes }] = await Promise.all([
+        inspect(client, 'stats'),
+        inspect(client, 'runtimes'),
+      ]);
       return { stats, runtimes, activity: await readActivity(client, new Date().setHours(0, 0, 0, 0), stats) };
     });
-    const offers = (runtime: Fields): boolean =>
-      Object.keys(fieldsOf(runtime['tasks'])).length > 0 || runtime['tasks_omitted'] !== undefined;
-    const all = listOf(runtimes.data).filter(isFields);
-    const offering = all.filter(offers).map(readExecutor);
+    const offering = runtimes
+      .filter(({ tasks, tasks_omitted }) => Object.keys(tasks).length > 0 || tasks_omitted !== undefined)
+      .map(readExecutor);
     const executors = offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks));
     return {
       answers: true,
@@ -72,7 +74,7 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       socketExists: true,
       stats,
       executors,
-      connected: all.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
+      connected: runtimes.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
       faults: [...offering.flatMap(faultsOf), ...containerFaults(executors)],
       activity,
     };
@@ -127,7 +129,7 @@ function failureOf(error: unknown, socket: string): [BrokerStatus['code'], strin
 }
 
 function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
-  const { code, message, fix } = fieldsOf(fieldsOf(tasks[EXECUTOR_FAULT_TASK])['attributes']);
+  const { code, message, fix } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
   return typeof code === 'string' ? [{ code, message: textOf(message) ?? code, fix: textOf(fix) }] : [];
 }
 
@@ -135,29 +137,23 @@ function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
 function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] {
   const reasons = executors.map(({ tasks }) =>
     Object.values(tasks)
-      .map((task) => textOf(fieldsOf(fieldsOf(task)['attributes'])['containerReason']))
+      .map(({ attributes }) => textOf(attributes['containerReason']))
       .find((reason) => reason !== null),
   );
   const [message] = reasons;
   return message && !reasons.includes(undefined) ? [{ code: 'container_unavailable', message, fix: null }] : [];
 }
 
-function readExecutor(runtime: Fields): ExecutorStatus {
+function readExecutor(runtime: RuntimeView): ExecutorStatus {
   return {
-    name: textOf(runtime['name']),
-    jobs: listOf(runtime['jobs'])
-      .map(fieldsOf)
-      .map((job) => ({
-        jobId: String(job['job_id']),
-        task: String(job['task']),
-        repeatable: job['repeatable'] === true,
-      })),
-    runtimeId: textOf(runtime['runtime_id']) ?? '',
-    software: textOf(runtime['software']),
-    pid: numberOf(runtime['pid']),
-    inFlight: numberOf(runtime['in_flight']) ?? 0,
-    maxConcurrency: numberOf(runtime['max_concurrency']) ?? 0,
-    silentMs: numberOf(runtime['silent_ms']),
-    tasks: fieldsOf(runtime['tasks']),
+    name: runtime.name || null,
+    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable }) => ({ jobId: job_id, task, repeatable })),
+    runtimeId: runtime.runtime_id,
+    software: runtime.software || null,
+    pid: runtime.pid,
+    inFlight: runtime.in_flight,
+    maxConcurrency: runtime.max_concurrency,
+    silentMs: runtime.silent_ms ?? null,
+    tasks: runtime.tasks,
   };
 }

@@ -1,5 +1,6 @@
-/** How every command connects to a broker. */
-import { BrokerClient, BrokerError, type ClientOptions } from '@reelhost/sdk';
+/** How every command connects to a broker and reads its state. */
+import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
+import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 
 /** `command` names the client in the broker's log. The client itself logs nothing. @throws BrokerError */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
@@ -9,4 +10,17 @@ export function connect(socketPath: string, command: string, options: ClientOpti
 /** The code of a `BrokerError`; undefined for any other error. */
 export function codeOf(error: unknown): string | undefined {
   return error instanceof BrokerError ? error.code : undefined;
+}
+
+/** What answers `inspect`. */
+export type Broker = Pick<BrokerClient, 'inspect'>;
+
+/** A page of the broker's state, with the promised types whatever it has sent. @throws BrokerError */
+export async function inspect<What extends keyof InspectReplies>(
+  client: Broker,
+  what: What,
+  query?: InspectQuery,
+): Promise<{ readonly data: InspectReplies[What]; readonly nextCursor: string | null }> {
+  const { data, nextCursor } = await client.inspect(what, query);
+  return { data: INSPECT_READERS[what](data) as InspectReplies[What], nextCursor };
 }

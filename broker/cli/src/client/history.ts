@@ -8,9 +8,11 @@
 
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
-import { type BrokerClient, jobTypeOfTask } from '@reelhost/sdk';
-import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from './json-fields.js';
-import { type Waiting, waitingOf } from './waiting.js';
+import type { JobView, StatsView } from '@reelhost/protocol/internal';
+import { jobTypeOfTask } from '@reelhost/sdk';
+import { type Broker, inspect } from './connection.js';
+import { textOf, timeOf } from './json-fields.js';
+import type { Waiting } from './waiting.js';
 
 /** How a job, or one op of it, stands. */
 export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
@@ -78,8 +80,6 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
-type Broker = Pick<BrokerClient, 'inspect'>;
-
 const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
@@ -93,12 +93,12 @@ export async function readHistory(
   client: Broker,
   { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false }: HistoryQuery,
 ): Promise<{ readonly jobs: readonly JobEntry[]; readonly isCut: boolean }> {
-  const groups = new Map<string, Fields[]>();
+  const groups = new Map<string, JobView[]>();
   let readBackTo = 0;
   const missing = (): number => limit + 1 - groups.size;
-  const wantsMore = (job: Fields): boolean => {
+  const wantsMore = (job: JobView): boolean => {
     // Failed jobs are sorted by their end, all others by their beginning.
-    const at = numberOf(job[failed ? 'completed_at' : 'created_at']) ?? 0;
+    const at = (failed ? job.completed_at : job.created_at) ?? 0;
     if (at >= until || (at >= since && (wholeOf(job) !== undefined || (failed && foundNothing(job))))) return true;
     if (at >= since) {
       const known = groups.get(keyOf(job));
@@ -115,7 +115,7 @@ export async function readHistory(
   const entries: JobEntry[] = [];
   const cut: string[] = [];
   for (const [key, jobs] of groups) {
-    const openedAt = numberOf(fieldsOf(jobs[0]?.['session'])['opened_at']);
+    const openedAt = jobs[0]?.session?.opened_at ?? null;
     if (openedAt === null || (!failed && openedAt > readBackTo)) entries.push(entryOf(jobs));
     else cut.push(key);
   }
@@ -125,8 +125,8 @@ export async function readHistory(
 }
 
 /** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
-export async function readActivity(client: Broker, since: number, stats: Fields): Promise<Activity> {
-  const running = new Map<string, Fields[]>();
+export async function readActivity(client: Broker, since: number, stats: StatsView): Promise<Activity> {
+  const running = new Map<string, JobView[]>();
   const withParts = new Set<string>();
   for await (const page of newestJobs(client, () => PAGE, 'executing')) {
     for (const job of page) {
@@ -137,25 +137,24 @@ export async function readActivity(client: Broker, since: number, stats: Fields)
   }
   const failed = new Set<string>();
   for await (const page of newestJobs(client, () => MOST_COUNTED, 'failed')) {
-    const today = page.filter((job) => (numberOf(job['completed_at']) ?? 0) >= since);
+    const today = page.filter((job) => (job.completed_at ?? 0) >= since);
     for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
   }
   return {
     running: [...running].reverse().map(([key, jobs]) => {
-      const isIdle = fieldsOf(jobs[0]?.['progress'])['coordinating'] === true && !withParts.has(key);
+      const isIdle = jobs[0]?.progress?.coordinating === true && !withParts.has(key);
       return { ...entryOf(jobs), ...(isIdle && { isIdle }) };
     }),
     failedToday: Math.min(failed.size, MOST_COUNTED),
-    awaited: await awaitedTasks(client, stats),
+    awaited: stats.awaited_tasks ?? (await awaitedTasks(client)),
   };
 }
 
-async function awaitedTasks(client: Broker, { awaited_tasks }: Fields): Promise<string[]> {
-  if (awaited_tasks !== undefined) return listOf(awaited_tasks).map(String);
-  // A broker of an earlier release may still run after an upgrade.
-  const { data } = await client.inspect('jobs', { limit: MOST_COUNTED, state: 'available' });
-  return [...new Set(listOf(data).map((job) => String(fieldsOf(job)['task'])))];
+/** For a broker of an earlier release, which may still run after an upgrade. */
+async function awaitedTasks(client: Broker): Promise<string[]> {
+  const { data } = await inspect(client, 'jobs', { limit: MOST_COUNTED, state: 'available' });
+  return [...new Set(data.map(({ task }) => task))];
 }
 
 /** The entries whose id, here or at the gateway, begins with `id`. The id of an op stands for this op alone. */
@@ -164,62 +163,57 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   // A part is not listed, so it must not make the id of a listed job ambiguous.
   const listed = all.filter((job) => wholeOf(job) === undefined);
   const found = listed.length > 0 ? listed : all;
-  const ops = found.filter((job) => String(job['id']).startsWith(id));
+  const ops = found.filter((job) => job.id.startsWith(id));
   if (ops.length > 0) return ops.map((op) => entryOf([{ ...op, session_id: undefined, session: undefined }]));
   if (found.length > 0) return [entryOf(found)];
   // Only its session knows the gateway's id of a job.
-  const sessions = await client.inspect('sessions', { id, limit: AT_ONCE });
-  const each = await inBatches(listOf(sessions.data).map(fieldsOf), (session) =>
-    jobsOf(client, String(session['session_id'])),
-  );
+  const sessions = await inspect(client, 'sessions', { id, limit: AT_ONCE });
+  const each = await inBatches(sessions.data, (session) => jobsOf(client, session.session_id));
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
 }
 
 /** The job that this one is a part of, such as the video of a chunk. */
-function wholeOf(job: Fields): string | undefined {
-  return wholeOfQueue(textOf(job['queue']) ?? '');
+function wholeOf(job: JobView): string | undefined {
+  return wholeOfQueue(job.queue);
 }
 
 /** A gateway's job is a session here. */
-function keyOf(job: Fields): string {
-  return textOf(job['session_id']) ?? String(job['id']);
+function keyOf(job: JobView): string {
+  return job.session_id || job.id;
 }
 
-async function* newestJobs(client: Broker, missing: () => number, state?: string): AsyncGenerator<Fields[]> {
+async function* newestJobs(client: Broker, missing: () => number, state?: string): AsyncGenerator<readonly JobView[]> {
   let each = 1;
   for (let cursor: string | null | undefined; cursor !== null; each *= PAGE_GROWTH) {
-    const page = await client.inspect('jobs', { limit: Math.min(PAGE, missing() * each), cursor, state });
-    yield listOf(page.data).filter(isFields);
+    const page = await inspect(client, 'jobs', { limit: Math.min(PAGE, missing() * each), cursor, state });
+    yield page.data;
     cursor = page.nextCursor;
   }
 }
 
 /** The jobs of a session, or those whose id begins with `id`; newest first. */
-async function jobsOf(client: Broker, id: string): Promise<Fields[]> {
-  return listOf((await client.inspect('jobs', { id, limit: PAGE })).data).filter(isFields);
+async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
+  return (await inspect(client, 'jobs', { id, limit: PAGE })).data;
 }
 
 /** @param jobs those of one session, or a single one; newest first */
-function entryOf(jobs: readonly Fields[]): JobEntry {
+function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
-  const { id, task, title, queue, session_id, session } = jobs[0] ?? {};
-  const jobId = textOf(fieldsOf(fieldsOf(session)['labels'])['jobId']);
-  const jobType = jobTypeOfTask(String(task));
+  const { id = '', task = '', title, queue, session_id, session } = jobs[0] ?? {};
+  const jobId = textOf(session?.labels['jobId']);
+  const jobType = jobTypeOfTask(task);
   const isBencher = queue === 'bencher';
   const counted = ops.filter((_, at) => !foundNothing(jobs.at(-1 - at) ?? {}));
   const failed = counted.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => counted.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
   // Between two ops nothing runs, and the job goes on all the same.
-  const state = found !== 'waiting' && fieldsOf(session)['state'] === 'open' ? 'running' : found;
+  const state = found !== 'waiting' && session?.state === 'open' ? 'running' : found;
   const isOver = state !== 'running' && state !== 'waiting';
   return {
-    id: jobId ?? textOf(session_id) ?? String(id),
+    id: jobId ?? (session_id || id),
     from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
-    what:
-      (session_id !== undefined && jobType) ||
-      ((task === LOCAL_RUN_TASK || isBencher) && textOf(title)) ||
-      String(task),
+    what: (session_id !== undefined && jobType) || ((task === LOCAL_RUN_TASK || isBencher) && title) || task,
     state,
     createdAt: ops[0]?.createdAt ?? '',
     startedAt: ops[0]?.startedAt ?? null,
@@ -236,8 +230,8 @@ function entryOf(jobs: readonly Fields[]): JobEntry {
 }
 
 /** An engine learns whether a path exists by listing or reading it. The answer "no" is no failure of its job. */
-function foundNothing({ op, errors }: Fields): boolean {
-  return (op === 'listFiles' || op === 'readFile') && fieldsOf(listOf(errors)[0])['type'] === 'not_found';
+function foundNothing({ op, errors }: Partial<JobView>): boolean {
+  return (op === 'listFiles' || op === 'readFile') && errors?.[0]?.type === 'not_found';
 }
 
 const STATES: Readonly<Record<string, JobState>> = {
@@ -250,30 +244,23 @@ const STATES: Readonly<Record<string, JobState>> = {
   cancelled: 'cancelled',
 };
 
-function opOf(job: Fields): OpEntry {
-  const reason = textOf(job['failure']);
-  const { stage, percent, detail } = fieldsOf(job['progress']);
+function opOf({ progress, ...job }: JobView): OpEntry {
+  const reason = job.failure || null;
   return {
-    id: String(job['id']),
-    op: textOf(job['op']),
+    id: job.id,
+    op: job.op || null,
     // A program that failed ends a completed job.
-    state: reason === null ? (STATES[String(job['state'])] ?? 'waiting') : 'failed',
-    createdAt: timeOf(job['created_at']) ?? '',
-    startedAt: timeOf(job['started_at']),
-    endedAt: timeOf(job['completed_at']),
+    state: reason === null ? (STATES[job.state] ?? 'waiting') : 'failed',
+    createdAt: timeOf(job.created_at) ?? '',
+    startedAt: timeOf(job.started_at),
+    endedAt: timeOf(job.completed_at),
     reason,
-    errorType: textOf(fieldsOf(listOf(job['errors'])[0])['type']) ?? undefined,
-    waiting: waitingOf(job['waiting']),
-    progress:
-      job['progress'] === undefined
-        ? null
-        : { stage: textOf(stage), percent: numberOf(percent), detail: textOf(detail) },
+    errorType: job.errors[0]?.type || undefined,
+    waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
+    progress: progress
+      ? { stage: progress.stage || null, percent: progress.percent, detail: progress.detail || null }
+      : null,
   };
-}
-
-function timeOf(value: unknown): string | null {
-  const at = numberOf(value);
-  return at === null ? null : new Date(at).toISOString();
 }
 
 /** Maps with a bounded number of requests at once. */

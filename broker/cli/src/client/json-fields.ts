@@ -25,6 +25,11 @@ export function numberOf(value: unknown): number | null {
   return typeof value === 'number' && Number.isFinite(value) ? value : null;
 }
 
+/** Unix milliseconds as RFC 3339; null for anything else. */
+export function timeOf(value: unknown): string | null {
+  return typeof value === 'number' ? new Date(value).toJSON() : null;
+}
+
 /** A list; an empty one for anything else. */
 export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];

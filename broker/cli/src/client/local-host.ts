@@ -16,9 +16,9 @@ import { type HostPaths, type PathOptions, runningHost } from '../config/paths.j
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
-import { codeOf, connect } from './connection.js';
+import { codeOf, connect, inspect } from './connection.js';
 import { HostLog, readHostLog } from './host-log.js';
-import { fieldsOf, listOf, numberOf, textOf } from './json-fields.js';
+import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
 import { reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
@@ -157,9 +157,8 @@ export function watchIdle(socket: string, onIdle: () => void): () => void {
   let busyAt = Date.now();
   const look = async (): Promise<void> => {
     const { stats } = await readBrokerStatus(socket);
-    const jobs = fieldsOf(fieldsOf(fieldsOf(stats)['journal'])['jobs']);
     const live = ['scheduled', 'available', 'executing', 'retryable'];
-    const isIdle = stats !== null && live.every((state) => (numberOf(jobs[state]) ?? 0) === 0);
+    const isIdle = stats !== null && live.every((state) => !stats.journal.jobs[state]);
     const schedules = isIdle ? await askBroker(socket, ANSWER_WITHIN_MS, readSchedules).catch(() => null) : null;
     if (schedules?.length !== 0) busyAt = Date.now();
     else if (Date.now() - busyAt > IDLE_MS) onIdle();
@@ -203,10 +202,9 @@ function executorOf(stateDir: string): { isUnusable: boolean; lastError: string 
 }
 
 async function canRun(client: BrokerClient): Promise<'ready' | 'not yet' | 'lost'> {
-  const answer = await client.inspect('runtimes').catch(() => undefined);
+  const answer = await inspect(client, 'runtimes').catch(() => undefined);
   if (answer === undefined) return 'lost';
-  const runtimes = listOf(answer.data).map(fieldsOf);
-  return runtimes.some((runtime) => LOCAL_RUN_TASK in fieldsOf(runtime['tasks'])) ? 'ready' : 'not yet';
+  return answer.data.some(({ tasks }) => LOCAL_RUN_TASK in tasks) ? 'ready' : 'not yet';
 }
 
 /** How a host that was started has ended; undefined while it runs. */

@@ -1,6 +1,5 @@
 /** Which running jobs a stop or a restart waits for before it sends SIGTERM. The others get `stop_sec`. */
 import type { BrokerStatus, HeldJob } from './broker-status.js';
-import { numberOf } from './json-fields.js';
 
 /** `unrepeatable`: the jobs that would fail for good if they were interrupted. */
 export type Patience = 'all' | 'unrepeatable' | 'none';
@@ -25,7 +24,7 @@ export function awaitedJobs(
   if (patience === 'none') return [];
   // After a broker restart, executions are back before their executors.
   const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
-  if (stats === null || (numberOf(stats['in_flight']) ?? 0) > accounted) return null;
+  if (stats === null || stats.in_flight > accounted) return null;
   return connected
     .filter(({ name, runtimeId }) => executors.includes(name ?? runtimeId))
     .flatMap(({ jobs }) => jobs)

@@ -1,6 +1,7 @@
 /** Reads the schedules of a broker. */
-import type { BrokerClient } from '@reelhost/sdk';
-import { type Fields, fieldsOf, listOf, numberOf, textOf } from './json-fields.js';
+import type { ScheduleView } from '@reelhost/protocol/internal';
+import { type Broker, inspect } from './connection.js';
+import { timeOf } from './json-fields.js';
 
 /** Times are RFC 3339, UTC. */
 export interface ScheduleEntry {
@@ -19,29 +20,31 @@ export interface ScheduleEntry {
 }
 
 /** Those that were not removed, by id. */
-export async function readSchedules(client: BrokerClient): Promise<ScheduleEntry[]> {
-  const found: Fields[] = [];
+export async function readSchedules(client: Broker): Promise<ScheduleEntry[]> {
+  const found: ScheduleView[] = [];
   for (let cursor: string | null | undefined; cursor !== null; ) {
-    const page = await client.inspect('schedules', { cursor });
-    found.push(...listOf(page.data).map(fieldsOf));
+    const page = await inspect(client, 'schedules', { cursor });
+    found.push(...page.data);
     cursor = page.nextCursor;
   }
-  return found.filter((schedule) => schedule['cancelled_at'] === null).map(entryOf);
+  return found.filter((schedule) => schedule.cancelled_at === null).map(entryOf);
 }
 
-function entryOf(schedule: Fields): ScheduleEntry {
-  const time = (value: unknown): string | null => (typeof value === 'number' ? new Date(value).toJSON() : null);
-  return {
-    id: String(schedule['id']),
-    task: String(schedule['task']),
-    args: schedule['args'] ?? null,
-    cron: textOf(schedule['cron']),
-    everyMs: numberOf(schedule['every_ms']),
-    timezone: String(schedule['timezone']),
-    overlap: String(schedule['overlap']),
-    catchUp: String(schedule['catch_up']),
-    nextAt: time(schedule['next_at']),
-    lastAt: time(schedule['last_at']),
-    lastJobId: textOf(schedule['last_job_id']),
-  };
+function entryOf(schedule: ScheduleView): ScheduleEntry {
+  const {
+    id,
+    task,
+    args = null,
+    cron = null,
+    every_ms: everyMs = null,
+    timezone,
+    overlap,
+    catch_up: catchUp,
+  } = schedule;
+  const [nextAt, lastAt, lastJobId] = [
+    timeOf(schedule.next_at),
+    timeOf(schedule.last_at),
+    schedule.last_job_id ?? null,
+  ];
+  return { id, task, args, cron, everyMs, timezone, overlap, catchUp, nextAt, lastAt, lastJobId };
 }

@@ -2,7 +2,6 @@
 
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
-import { isFields, numberOf } from './json-fields.js';
 
 export interface Waiting {
   /** The broker's code, such as `resource` or `dependency`; `no_host` while no host runs. */
@@ -11,14 +10,6 @@ export interface Waiting {
   readonly message: string;
   /** RFC 3339, if the job waits for a time. */
   readonly until: string | null;
-}
-
-/** Reads the `waiting` of an inspected job, and keeps its further fields. */
-export function waitingOf(value: unknown): Waiting | undefined {
-  if (!isFields(value)) return undefined;
-  const at = numberOf(value['until']);
-  const until = at === null ? null : new Date(at).toJSON();
-  return { ...value, reason: String(value['reason']), message: String(value['message']), until };
 }
 
 /** "waiting for resource gpu, held by job 1a2b3c4d". Times are local. */

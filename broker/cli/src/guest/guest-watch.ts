@@ -9,7 +9,6 @@ import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from
 import { readLiveBridges } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
-import { numberOf } from '../client/json-fields.js';
 import type { UpConfig } from '../config/config.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { keepsAwake, NO_GUEST, whyClosed } from '../core/guest.js';
@@ -104,5 +103,5 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
 
 async function hasWork({ socket, stateDir }: UpConfig): Promise<boolean> {
   const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
-  return (numberOf(stats?.['in_flight']) ?? 0) > 0 || bridges.some(({ jobs }) => jobs.length > 0);
+  return (stats?.in_flight ?? 0) > 0 || bridges.some(({ jobs }) => jobs.length > 0);
 }

@@ -7,15 +7,14 @@ import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
+import { inspect } from '../client/connection.js';
 import type { JobEntry } from '../client/history.js';
 import { findJobs, shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
-import { fieldsOf } from '../client/json-fields.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
-/** Longest wait for the end of a cancelled job, in milliseconds. */
 /** A bridge lists a session in its status file some time after it has opened it. */
 const STATUS_LAG_MS = 500;
 
@@ -87,6 +86,6 @@ async function isHeld({ id }: JobEntry, stateDir: string): Promise<boolean> {
 }
 
 async function closeSession(client: BrokerClient, { ops }: JobEntry): Promise<{ readonly stopped: boolean }> {
-  const { data } = await client.inspect('job', { id: ops[0]?.id });
-  return client.closeSession(String(fieldsOf(data)['session_id']));
+  const { data } = await inspect(client, 'job', { id: ops[0]?.id });
+  return client.closeSession(String(data.session_id));
 }

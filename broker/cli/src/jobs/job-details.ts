@@ -1,6 +1,7 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { type Fields, fieldsOf, isFields, listOf, numberOf, textOf } from '../client/json-fields.js';
+import { inspect } from '../client/connection.js';
+import { type Fields, fieldsOf, textOf } from '../client/json-fields.js';
 
 export interface JobDetails {
   readonly task: string;
@@ -26,23 +27,23 @@ export interface JobDetails {
 /** Undefined if the broker has just forgotten the job. */
 export async function readDetails(client: BrokerClient, id: string): Promise<JobDetails | undefined> {
   try {
-    const job = fieldsOf((await client.inspect('job', { id })).data);
-    const completed = job['state'] === 'completed' ? await client.result(id) : undefined;
-    const error = completed === undefined && isFields(job['error']) ? job['error'] : null;
+    const job = (await inspect(client, 'job', { id })).data;
+    const completed = job.state === 'completed' ? await client.result(id) : undefined;
+    const error = completed === undefined ? (job.error ?? null) : null;
     const { stderrTail, stderr } = fieldsOf(completed?.result ?? error?.['details']);
     return {
-      task: String(job['task']),
-      args: job['args'],
-      queue: String(job['queue']),
-      attempt: Number(job['attempt']),
-      maxAttempts: Number(job['max_attempts']),
-      interruptions: Number(job['interruptions']),
-      timeoutMs: Number(job['timeout_ms']),
-      priority: numberOf(job['priority']) ?? 0,
-      after: listOf(job['after']).map(String),
-      uses: fieldsOf(job['uses']),
-      exclusive: job['exclusive'] === true,
-      cwd: textOf(job['cwd']),
+      task: job.task,
+      args: job.args,
+      queue: job.queue,
+      attempt: job.attempt,
+      maxAttempts: job.max_attempts,
+      interruptions: job.interruptions ?? 0,
+      timeoutMs: job.timeout_ms ?? 0,
+      priority: job.priority ?? 0,
+      after: job.after ?? [],
+      uses: job.uses ?? {},
+      exclusive: job.exclusive === true,
+      cwd: job.cwd || null,
       resultJson: completed?.resultJson ?? null,
       error,
       stderr: textOf(stderrTail) ?? textOf(stderr),

@@ -9,7 +9,7 @@ import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
-import { fieldsOf, isFields, numberOf, textOf } from '../client/json-fields.js';
+import { isFields, numberOf, textOf } from '../client/json-fields.js';
 import { unconnected, upTroubles, upWarnings } from '../client/part-troubles.js';
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
@@ -112,16 +112,15 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
   }
   const troubles: Trouble[] = [...broker.faults];
   const { space, journal } = broker.stats ?? {};
-  if (fieldsOf(space)['low'] === true) {
-    const reserve = formatBytes(numberOf(fieldsOf(space)['reserve_bytes']) ?? 0);
-    const message = `less than ${reserve} are free on the disk of the state directory`;
+  if (space?.low) {
+    const message = `less than ${formatBytes(space.reserve_bytes)} are free on the disk of the state directory`;
     troubles.push({ code: 'disk_low', message, fix: 'free some space: until then no new work is taken' });
   }
-  const { degraded } = fieldsOf(journal);
-  if (isFields(degraded)) {
-    const message = `broker: ${String(degraded['message'] ?? degraded['code'])}`;
+  const degraded = journal?.degraded;
+  if (degraded) {
+    const message = `broker: ${degraded.message || degraded.code}`;
     const fix =
-      degraded['code'] === 'disk_full'
+      degraded.code === 'disk_full'
         ? 'free some space on the disk of the state directory'
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
@@ -139,8 +138,8 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
 }
 
 function journalWarnings({ stats }: BrokerStatus): Trouble[] {
-  const size = numberOf(fieldsOf(stats?.['journal'])['wal_bytes']) ?? 0;
-  const limit = numberOf(fieldsOf(stats?.['limits'])['max_wal_bytes']) ?? Number.POSITIVE_INFINITY;
+  const size = stats?.journal.wal_bytes ?? 0;
+  const limit = numberOf(stats?.limits['max_wal_bytes']) ?? Number.POSITIVE_INFINITY;
   if (size < limit * WAL_WARNING_SHARE) return [];
   const message = `the journal's log has grown to ${formatBytes(size)}; at ${formatBytes(limit)} no new work is taken`;
   return [{ code: 'journal_grows', message, fix: 'end the process that reads broker.sqlite (a copy, an SQL shell)' }];
@@ -150,7 +149,7 @@ function journalWarnings({ stats }: BrokerStatus): Trouble[] {
 function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
   const missing = executors
     .flatMap(({ tasks }) => Object.values(tasks))
-    .map((task) => fieldsOf(fieldsOf(task)['attributes'])['sandboxMissing'])
+    .map(({ attributes }) => attributes['sandboxMissing'])
     .find(isFields);
   if (missing === undefined) return [];
   const message = `no sandbox can start, so ffmpeg runs unconfined (${textOf(missing['reason'])})`;

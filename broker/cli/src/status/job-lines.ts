@@ -3,7 +3,6 @@
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import type { JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
-import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
 import type { Colors } from '../terminal/terminal.js';
@@ -31,9 +30,8 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
   for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
     if (!ending && op !== 'running') lines.push(`${head({ id: jobId, from: 'bencher' }, jobType)}${op ?? 'waiting'}`);
   }
-  const jobs = fieldsOf(fieldsOf(broker.stats?.['journal'])['jobs']);
-  const waiting = WAITING.reduce((sum, state) => sum + (numberOf(jobs[state]) ?? 0), 0);
-  const free = numberOf(fieldsOf(broker.stats?.['space'])['free_bytes']);
+  const waiting = WAITING.reduce((sum, state) => sum + (broker.stats?.journal.jobs[state] ?? 0), 0);
+  const free = broker.stats?.space?.free_bytes ?? null;
   const facts = [
     ...(lines.length === 0 ? ['nothing runs'] : []),
     ...(waiting === 0 ? [] : [`${count(waiting, 'job')} waiting`]),

@@ -8,7 +8,6 @@ import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { temporaryName } from '@reelhost/daemon/internal';
 import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
-import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { expandHome, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { version } from '../version.js';
@@ -41,8 +40,7 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
 /** The text. A value that is not known now is left out. */
 export function metricsOf({ state, troubles, broker, bridge, bencher, up, work, resources }: HostStatus): string {
   const { stats } = broker;
-  const jobs = fieldsOf(fieldsOf(stats?.['journal'])['jobs']);
-  const counters = Object.entries(fieldsOf(stats?.['counters']));
+  const counters = Object.entries(stats?.counters ?? {});
   const gauge = (name: string, help: string, ...samples: Sample[]): string => known(name, 'gauge', help, samples);
   const counter = (name: string, help: string, ...samples: Sample[]): string =>
     known(`${name}_total`, 'counter', help, samples);
@@ -67,22 +65,20 @@ export function metricsOf({ state, troubles, broker, bridge, bencher, up, work, 
     gauge('slots', 'Jobs of the gateway that fit here at once.', [bridge.alive ? bridge.slots : 0]),
     gauge('slots_free', 'Further jobs that the gateway may assign now.', [bridge.alive ? bridge.freeSlots : 0]),
     gauge('executors', 'Connected executors.', [broker.executors.length]),
-    gauge('executions', 'Programs of jobs that run now.', [numberOf(stats?.['in_flight']) ?? 0]),
+    gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? 0]),
     gauge(
       'jobs',
       'Jobs in the journal. Finished ones are forgotten after a while.',
-      ...JOB_STATES.map((name): Sample => [stats === null ? null : (numberOf(jobs[name]) ?? 0), ['state', name]]),
+      ...JOB_STATES.map((name): Sample => [stats === null ? null : (stats.journal.jobs[name] ?? 0), ['state', name]]),
     ),
     gauge('resource_capacity', 'Units of a resource.', ...perResource('capacity')),
     gauge('resource_used', 'Units that jobs hold.', ...perResource('used')),
     gauge('resource_waiting', 'Jobs that wait for a resource.', ...perResource('waiting')),
-    gauge('disk_free_bytes', 'Free space on the disk of the state directory.', [
-      numberOf(fieldsOf(stats?.['space'])['free_bytes']),
-    ]),
+    gauge('disk_free_bytes', 'Free space on the disk of the state directory.', [stats?.space?.free_bytes ?? null]),
     counter(
       'broker_events',
       'What the broker did since its start.',
-      ...counters.map(([name, value]): Sample => [numberOf(value), ['event', name]]),
+      ...counters.map(([name, value]): Sample => [value, ['event', name]]),
     ),
     counter(
       'part_restarts',

@@ -1,12 +1,11 @@
 /** Who holds and awaits the host's resources, and which schedules fire next. */
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
-import type { BrokerClient } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { fieldsOf, listOf, numberOf } from '../client/json-fields.js';
+import { inspect } from '../client/connection.js';
+import { readSchedules } from '../client/schedule-list.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import type { Colors } from '../terminal/terminal.js';
 
-const PAGE = 100;
 const SHOWN = 3;
 const INDENT = ' '.repeat(10);
 
@@ -31,24 +30,14 @@ const NOTHING: Sharing = { resources: [], wholeHost: { holders: [], waiting: 0, 
 /** Never throws. */
 export function readSharing(socket: string): Promise<Sharing> {
   return askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
-    const [{ data }, schedules] = await Promise.all([client.inspect('resources'), readSchedules(client)]);
-    const { resources, host } = data as unknown as ResourcesView;
-    return { resources, wholeHost: host, schedules };
+    const [{ data }, all] = await Promise.all([inspect(client, 'resources'), readSchedules(client)]);
+    const schedules = all.flatMap(({ id, task, nextAt }) => (nextAt ? [{ id, task, nextAt: Date.parse(nextAt) }] : []));
+    return {
+      resources: data.resources,
+      wholeHost: data.host,
+      schedules: schedules.sort((a, b) => a.nextAt - b.nextAt),
+    };
   }).catch(() => NOTHING);
-}
-
-async function readSchedules(client: BrokerClient): Promise<ScheduleStatus[]> {
-  const active: ScheduleStatus[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await client.inspect('schedules', { limit: PAGE, ...(cursor !== undefined && { cursor }) });
-    for (const { id, task, next_at } of listOf(page.data).map(fieldsOf)) {
-      const nextAt = numberOf(next_at);
-      if (nextAt !== null) active.push({ id: String(id), task: String(task), nextAt });
-    }
-    cursor = page.nextCursor ?? undefined;
-  } while (cursor !== undefined);
-  return active.sort((a, b) => a.nextAt - b.nextAt);
 }
 
 /** The lines for `reelhost status`. */

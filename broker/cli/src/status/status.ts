@@ -2,7 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { BRIDGES, type BridgeName, type BridgeStatus } from '../client/bridge-status.js';
 import type { ExecutorStatus } from '../client/broker-status.js';
-import { fieldsOf, listOf, numberOf } from '../client/json-fields.js';
+import { listOf } from '../client/json-fields.js';
 import { describeGate } from '../client/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import type { PathOptions } from '../config/paths.js';
@@ -84,12 +84,12 @@ function describe(found: HostStatus, colors: Colors): string[] {
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
   lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found[name], colors)));
-  if (broker.answers) {
-    const { uptime_ms, sessions_open, in_flight } = broker.stats ?? {};
+  if (broker.stats !== null) {
+    const { uptime_ms, sessions_open, in_flight } = broker.stats;
     const facts = [
-      `running for ${formatDuration(numberOf(uptime_ms) ?? 0)}`,
-      count(numberOf(sessions_open) ?? 0, 'session'),
-      count(numberOf(in_flight) ?? 0, 'execution'),
+      `running for ${formatDuration(uptime_ms)}`,
+      count(sessions_open, 'session'),
+      count(in_flight, 'execution'),
     ];
     lines.push('', `${colors.bold('broker')}    ${facts.join(', ')}`);
   }
@@ -159,8 +159,7 @@ function workLines({ work, guest }: HostStatus, colors: Colors): string[] {
 
 /** The sandboxes and containers that an executor declares. */
 function wallsOf({ tasks }: ExecutorStatus): string[] {
-  const found = Object.values(tasks).flatMap((task) => {
-    const attributes = fieldsOf(fieldsOf(task)['attributes']);
+  const found = Object.values(tasks).flatMap(({ attributes }) => {
     const { sandbox, sandboxNetwork: network, container, containerMode, containerReason } = attributes;
     const { gpu, gpuEncoders, containerCaveat } = attributes;
     if (typeof containerReason === 'string') return [`containers: none, ${containerReason}`];

@@ -4,7 +4,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { type Fields, fieldsOf, listOf } from '../client/json-fields.js';
+import { inspect } from '../client/connection.js';
+import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus } from '../client/status-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -64,15 +65,14 @@ export async function withTaskHost<T>(options: HostChoice, use: (client: BrokerC
 /** Waits a little for executors that have just started. */
 export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
   for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
-    const runtimes = listOf((await client.inspect('runtimes')).data).map(fieldsOf);
-    const tasksOf = (runtime: Fields): [string, unknown][] => Object.entries(fieldsOf(runtime['tasks']));
-    const served = new Map(runtimes.flatMap(tasksOf));
+    const { data: runtimes } = await inspect(client, 'runtimes');
+    const served = new Map(runtimes.flatMap(({ tasks }) => Object.entries(tasks)));
     if (served.has(task)) {
-      const { required, placeholders } = fieldsOf(fieldsOf(served.get(task))['attributes']);
+      const { required, placeholders } = served.get(task)?.attributes ?? {};
       return { isUnknown: false, required: placeholders === undefined ? [] : listOf(required).map(String) };
     }
     const parts = readUpStatus(stateDirOf(client))?.parts ?? [];
-    const ready = runtimes.filter((runtime) => tasksOf(runtime).length > 0).map(({ name }) => name);
+    const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
     const absent = parts.filter(({ executor }) => executor && !ready.includes(executor));
     const isLoading = absent.length > 0;
     const isNew = ({ since, restarts }: UpPartStatus): boolean =>

@@ -31,7 +31,6 @@ const LOOK_SHARE = 0.05;
 const HELD_MS = 60_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
 const HELD = '/';
-/** The exit code after a second Ctrl-C. */
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {

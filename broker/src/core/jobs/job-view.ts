@@ -3,6 +3,7 @@
  */
 
 import { isWithin, quote } from '@reelhost/protocol';
+import type { JobView } from '@reelhost/protocol/internal';
 import { resultOf } from '../lookup.js';
 import { isFinal, type Job, type JobError, lastAttempt } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -32,13 +33,24 @@ export function fitsPlainClient(core: Core, text: string, maxLevels: number, gro
   return !isLarge(core, text.length + growth) && isWithin(text, maxLevels, MAX_PLAIN_ENTRIES);
 }
 
+/** Members of a job, each after a comma. Undefined ones are left out. */
+export function jobMembers(members: { [K in keyof JobView]?: JobView[K] | undefined }): string {
+  const text = JSON.stringify(members);
+  return text === '{}' ? '' : `,${text.slice(1, -1)}`;
+}
+
+/** A member whose JSON text exists already, and keeps its bytes. */
+export function rawJobMember(name: keyof JobView, text: string): string {
+  return `,"${name}":${text}`;
+}
+
 /** The `job` object for a peer. `full` includes the arguments, unless they are too large for the peer. */
 export function jobText(core: Core, peer: Peer, job: Job, full: boolean): string {
   let args = '';
   if (full || !peer.extension) {
     const text = job.args ?? core.archive.readArgs(job);
     const fits = peer.extension ? isWithin(text, JOB_ARGS_LEVELS) : fitsPlainClient(core, text, JOB_ARGS_LEVELS);
-    args = fits ? `,"args":${text}` : ',"args":null';
+    args = rawJobMember('args', fits ? text : 'null');
   }
   return viewText(job, args, peer.extension ? '' : ',"durability":"persistent"');
 }
@@ -48,33 +60,37 @@ export function jobText(core: Core, peer: Peer, job: Job, full: boolean): string
  * why it failed. `members` are further ones.
  */
 export function jobSummary(core: Core, job: Job, members: string): string {
-  let more = courseFields(job) + members;
   const { op, title } = namesOf(core, job);
-  if (op !== '') more += `,"op":${JSON.stringify(op)}`;
-  if (title !== '') more += `,"title":${JSON.stringify(title)}`;
-  return viewText(job, '', more);
+  return viewText(
+    job,
+    '',
+    courseFields(job) + members + jobMembers({ op: op || undefined, title: title || undefined }),
+  );
 }
 
 /** When a job began, how far it is, and why it failed. */
 export function courseFields(job: Job): string {
-  let text = `,"created_at":${job.createdAt},"started_at":${job.startedAt}`;
-  if (job.failure !== null) text += `,"failure":${JSON.stringify(job.failure)}`;
-  if (job.state === 'executing' && job.progress !== null) text += `,"progress":${job.progress.latest}`;
-  return text;
+  const text = jobMembers({ created_at: job.createdAt, started_at: job.startedAt, failure: job.failure ?? undefined });
+  return job.state === 'executing' && job.progress !== null
+    ? text + rawJobMember('progress', job.progress.latest)
+    : text;
 }
 
 export function needsFields(needs: Needs | null): string {
   if (needs === null) return '';
-  const uses = Object.keys(needs.uses).length === 0 ? '' : `,"uses":${JSON.stringify(needs.uses)}`;
-  return needs.exclusive ? `${uses},"exclusive":true` : uses;
+  const uses = Object.keys(needs.uses).length === 0 ? undefined : needs.uses;
+  return jobMembers({ uses, exclusive: needs.exclusive || undefined });
 }
 
 function viewText(job: Job, args: string, more: string): string {
   const scheduledAt = job.state === 'executing' || isFinal(job.state) ? null : (job.dueAt ?? job.createdAt);
-  let text = `{"id":"${job.id}","task":${quote(job.definition.task)}${args}`;
-  text += `,"state":"${job.state}","attempt":${job.attempt},"max_attempts":${lastAttempt(job)},"queue":${quote(job.definition.queue)}`;
-  text += `,"scheduled_at":${scheduledAt},"completed_at":${job.completedAt},"errors":${errorsText(job.error)}${more}`;
-  if (job.definition.sessionId !== null) text += `,"session_id":${quote(job.definition.sessionId)}`;
+  const { task, queue, sessionId } = job.definition;
+  let text = `{"id":"${job.id}"${rawJobMember('task', quote(task))}${args}`;
+  text += jobMembers({ state: job.state, attempt: job.attempt, max_attempts: lastAttempt(job) });
+  text +=
+    rawJobMember('queue', quote(queue)) + jobMembers({ scheduled_at: scheduledAt, completed_at: job.completedAt });
+  text += rawJobMember('errors', errorsText(job.error)) + more;
+  if (sessionId !== null) text += rawJobMember('session_id', quote(sessionId));
   return `${text}}`;
 }
 

@@ -1,5 +1,6 @@
 /** A durable schedule and its wire format. Tay's local executor protocol v1, section 3.3. */
 import { type EnqueueOptions, isWithin } from '@reelhost/protocol';
+import type { ScheduleView } from '@reelhost/protocol/internal';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
@@ -57,7 +58,7 @@ export function scheduleText(schedule: Schedule): string {
     next_at: schedule.cancelledAt === null ? schedule.nextAt : null,
     last_at: schedule.lastAt,
     cancelled_at: schedule.cancelledAt,
-  });
+  } satisfies ScheduleView);
 }
 
 /** A page has up to 500 schedules, and their arguments lie three levels deep. */
@@ -66,7 +67,11 @@ const LISTED_ARGS = { length: 4096, levels: 30 };
 /** A schedule with its definition, for `inspect`. */
 export function scheduleDetails(schedule: Schedule): string {
   const { kind, cron, everyMs, args, options } = schedule.definition;
-  const more = { ...(kind === 'cron' ? { cron } : { every_ms: everyMs }), options, last_job_id: schedule.lastJobId };
+  const more: Partial<ScheduleView> = {
+    ...(kind === 'cron' ? { cron } : { every_ms: everyMs }),
+    options,
+    last_job_id: schedule.lastJobId,
+  };
   const fits = args.length <= LISTED_ARGS.length && isWithin(args, LISTED_ARGS.levels);
   return `${scheduleText(schedule).slice(0, -1)},"args":${fits ? args : null},${JSON.stringify(more).slice(1)}`;
 }

@@ -4,6 +4,7 @@
  */
 
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
+import type { RuntimeView } from '@reelhost/protocol/internal';
 import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
@@ -84,7 +85,11 @@ function jobsText(core: Core, peer: Peer): string {
     (each) => each.connection === peer && each.phase !== 'detached' && !core.coordinators.has(each),
   );
   return JSON.stringify(
-    running.map((each) => ({ job_id: each.job.id, task: each.job.definition.task, repeatable: isRepeatable(each) })),
+    running.map((each) => ({
+      job_id: each.job.id,
+      task: each.job.definition.task,
+      repeatable: isRepeatable(each),
+    })) satisfies RuntimeView['jobs'],
   );
 }
 
@@ -103,7 +108,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     in_flight: takenSlots(core, peer),
     extension: peer.extension,
     silent_ms: peer.silentSince === null ? null : Math.round(core.now.mono - peer.silentSince),
-  });
+  } satisfies Omit<RuntimeView, 'tasks'>);
   return `${head.slice(0, -1)},"tasks":{${tasks.join(',')}}}`;
 }
 

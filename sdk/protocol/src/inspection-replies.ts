@@ -1,0 +1,130 @@
+/**
+ * The replies of `inspect`. Each shape is both the type that the broker writes and a reader that never throws: a missing
+ * or mistyped member becomes empty, and unknown members stay. zod would take longer to load than `reelhost status` runs.
+ */
+import type { DemandView, ResourcesView, WaitingView } from './inspection-views.js';
+
+type Reader<T> = (value: unknown) => T;
+type Fields = Readonly<Record<string, unknown>>;
+type Members<Shape> = { readonly [K in keyof Shape]: Shape[K] extends Reader<infer T> ? T : never };
+
+const text: Reader<string> = (value) => (typeof value === 'string' ? value : '');
+const number: Reader<number> = (value) => (Number.isFinite(value) ? (value as number) : 0);
+const flag: Reader<boolean> = (value) => value === true;
+const fields: Reader<Fields> = (value) =>
+  typeof value === 'object' && !Array.isArray(value) && value ? { ...value } : {};
+const any: Reader<unknown> = (value) => value;
+
+function list<T>(read: Reader<T>): Reader<readonly T[]> {
+  return (value) => (Array.isArray(value) ? value.map(read) : []);
+}
+
+function record<T>(read: Reader<T>): Reader<Readonly<Record<string, T>>> {
+  return (value) => Object.fromEntries(Object.entries(fields(value)).map(([name, each]) => [name, read(each)]));
+}
+
+function orNull<T>(read: Reader<T>): Reader<T | null> {
+  return (value) => {
+    const found = read(value);
+    return value !== null && typeof found === typeof value ? found : null;
+  };
+}
+
+/** `optional` has the members that are left out at times, or that older brokers lack. */
+function object<
+  A extends Record<string, Reader<unknown>>,
+  B extends Record<string, Reader<unknown>> = Record<never, never>,
+>(required: A, optional?: B): Reader<Members<A> & { readonly [K in keyof B]?: Members<B>[K] | undefined }> {
+  return (value) => {
+    const found: Record<string, unknown> = fields(value);
+    for (const name in required) found[name] = required[name]?.(found[name]);
+    for (const name in optional) if (name in found) found[name] = optional[name]?.(found[name]);
+    return found as never;
+  };
+}
+
+const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
+const demand = {
+  holders: list(
+    object({
+      job_id: text,
+      task: text,
+      executor: text,
+      pid: maybeNumber,
+      count: number,
+      since: number,
+      stopping: flag,
+    }),
+  ),
+  waiting: number,
+  waiters: list(object({ job_id: text, task: text, count: number, priority: number })),
+};
+const resources: Reader<ResourcesView> = object({
+  resources: list(object({ name: text, capacity: number, used: number, ...demand })),
+  host: object(demand) satisfies Reader<DemandView>,
+});
+
+const stats = object(
+  {
+    ...{ version: text, generation: any, uptime_ms: number, durability: text, connections: number, runtimes: number },
+    ...{ in_flight: number, sessions_open: number, counters: record(number), limits: record(any) },
+    journal: object({
+      bytes: number,
+      wal_bytes: number,
+      jobs: record(number),
+      degraded: orNull(object({ code: text, message: text })),
+    }),
+  },
+  {
+    space: object({ free_bytes: maybeNumber, reserve_bytes: number, low: flag }),
+    ...{ host_taken: flag, host_busy: flag, awaited_tasks: list(text) },
+  },
+);
+
+const runtime = object(
+  {
+    ...{ runtime_id: text, mode: maybeText, software: maybeText, pid: maybeNumber, extension: flag },
+    ...{ max_concurrency: number, in_flight: number, tasks: record(object({ attributes: fields })) },
+  },
+  {
+    name: text,
+    silent_ms: maybeNumber,
+    tasks_omitted: number,
+    jobs: list(object({ job_id: text, task: text, repeatable: flag })),
+  },
+);
+
+const job = object(
+  {
+    ...{ id: text, task: text, state: text, queue: text, attempt: number, max_attempts: number },
+    ...{ scheduled_at: maybeNumber, completed_at: maybeNumber, errors: list(object({ type: text })) },
+  },
+  {
+    ...{ created_at: maybeNumber, started_at: maybeNumber, failure: text, op: text, title: text, session_id: text },
+    ...{ priority: number, after: list(text), uses: fields, exclusive: flag, cwd: text, umask: number },
+    ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields) },
+    session: object({ state: text, opened_at: maybeNumber, labels: fields }),
+    progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),
+    waiting: object({ reason: text, message: text }, { until: number }) as Reader<WaitingView>,
+  },
+);
+
+const schedule = object(
+  {
+    ...{ id: text, task: text, kind: text, timezone: text, overlap: text, catch_up: text },
+    ...{ next_at: maybeNumber, last_at: maybeNumber, cancelled_at: maybeNumber },
+  },
+  { args: any, cron: text, every_ms: number, options: any, last_job_id: maybeText },
+);
+
+/** By `what`. Of a session, only the id is read. */
+export const INSPECT_READERS = {
+  ...{ stats, resources, job, jobs: list(job), runtimes: list(runtime), schedules: list(schedule) },
+  sessions: list(object({ session_id: text })),
+};
+
+export type InspectReplies = Members<typeof INSPECT_READERS>;
+export type StatsView = InspectReplies['stats'];
+export type JobView = InspectReplies['job'];
+export type RuntimeView = InspectReplies['runtimes'][number];
+export type ScheduleView = InspectReplies['schedules'][number];
