@@ -13,7 +13,8 @@ import type { Runners } from '../runners/runners.js';
 import type { NewFailure } from '../store/failures.js';
 import type { JobFilter, ListedJob } from '../store/history.js';
 import type { DetailedJob, Job } from '../store/rows.js';
-import { type HttpAnswer, HttpError, type HttpRequest, json } from './http-answer.js';
+import { bad } from './body-fields.js';
+import { type HttpAnswer, type HttpRequest, json } from './http-answer.js';
 
 interface JobsParts extends Context {
   readonly fleet: FleetWatch;
@@ -146,8 +147,4 @@ export function reportOf({ body = {} }: HttpRequest): NewFailure {
   if (whose !== 'input' && whose !== 'runner') throw bad('class must be input or runner');
   const op = body['op'] == null ? '' : textOf(body, 'op');
   return storable({ op, code: textOf(body, 'code'), fault: whose === 'input' ? 'input' : 'unsuited', message, log });
-}
-
-function bad(message: string): HttpError {
-  return new HttpError(400, 'bad_request', message);
 }

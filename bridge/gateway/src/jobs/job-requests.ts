@@ -13,8 +13,10 @@ import {
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
 import { malformedRequirement, REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';
+import { z } from 'zod';
 import type { GatewayLimits } from '../core/limits.js';
 import type { Lane, Target } from '../core/routing.js';
+import { bad, NO_TEXT, parse, text, texts, whole } from '../http/body-fields.js';
 import { HttpError, type HttpRequest } from '../http/http-answer.js';
 import type { Draft } from '../runners/connection.js';
 import { UNSTORABLE } from '../store/database.js';
@@ -23,11 +25,11 @@ import { assignOf } from './jobs-in-hand.js';
 
 const GIB = 1024 ** 3;
 /** Default caps per job type. Unknown types get the largest. */
-const OUTPUT_CAPS: Readonly<Record<string, number>> = {
-  'remotion.workspace-session': 2 * GIB,
-  'video.compile': 4 * GIB,
-  'video.analyze.extract': GIB / 2,
-};
+const OUTPUT_CAPS = new Map([
+  ['remotion.workspace-session', 2 * GIB],
+  ['video.compile', 4 * GIB],
+  ['video.analyze.extract', GIB / 2],
+]);
 
 export { UNSTORABLE };
 
@@ -38,6 +40,38 @@ const SMALL_SPEC = 100_000;
 /** As long as the longest token: its claims hold an organisation of 256 characters. */
 const LONGEST_TOKEN = 'x'.repeat(2_048);
 
+const NO_OBJECT = 'must be an object';
+const object = z.custom<JsonObject>(isJsonObject, NO_OBJECT).nullish();
+const seconds = (most: number): ReturnType<typeof whole> =>
+  whole(most).refine((sec) => sec !== 0, 'must be at least 1');
+
+const JOB = z.object({
+  executionId: text,
+  stepId: text.optional(),
+  iteration: whole(),
+  purpose: z.union([z.literal(''), text], NO_TEXT),
+  jobType: text,
+  limits: z.object({ idleTimeoutSec: whole(MAX_SESSION_SEC) }, NO_OBJECT).nullish(),
+  timeoutSec: seconds(MAX_SESSION_SEC),
+  spec: object,
+  target: z.enum(['CloudPool', 'OrgRunner'], 'must be CloudPool or OrgRunner'),
+  abandonAfterSec: seconds(MAX_ABANDON_SEC),
+  priority: z.int('must be a whole number; higher goes first').nullish(),
+  name: text.nullish(),
+});
+
+/** ReelBolt's engine states its requirements as `requiredCaps`, where 0 and an empty text require nothing. */
+const pin = z.preprocess((value) => (value === '' ? null : value), text.nullish()).optional();
+const PINS = { ffmpegMajor: whole(MAX_FFMPEG_MAJOR), container: pin, runtimeImageDigest: pin, fontsetVersion: pin };
+const DEMAND = z.object({
+  jobType: text,
+  requiredCaps: z.object({ ...PINS, minOutputBytes: whole() }, NO_OBJECT).nullish(),
+  requires: object,
+  avoidRunners: texts(MAX_AVOIDED).nullish(),
+  orgId: text,
+  limits: z.object({ maxOutputBytes: whole() }, NO_OBJECT).nullish(),
+});
+
 /** `sha256(executionId|stepId|iteration|purpose)` in lower-case hex. */
 export function idempotencyKeyOf(executionId: string, stepId: string, iteration: number, purpose: string): string {
   return hash('sha256', `${executionId}|${stepId}|${iteration}|${purpose}`);
@@ -46,23 +80,16 @@ export function idempotencyKeyOf(executionId: string, stepId: string, iteration:
 /** Checks a creation request. @throws {HttpError} 400 with the name of the field, or 413 */
 export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: number): { job: NewJob; lane: Lane } {
   const body = request.body ?? {};
-  const executionId = textOf(body, 'executionId');
-  const stepId = body['stepId'] === undefined ? '' : textOf(body, 'stepId');
-  const iteration = wholeOf(body, 'iteration', 0, Number.MAX_SAFE_INTEGER);
-  const purpose = body['purpose'] === '' ? '' : textOf(body, 'purpose');
-  const jobType = textOf(body, 'jobType');
+  const given = parse(JOB, body);
+  const { executionId, stepId = '', purpose, jobType } = given;
+  const iteration = given.iteration ?? 0;
   const idempotencyKey = idempotencyKeyOf(executionId, stepId, iteration, purpose);
   if (body['idempotencyKey'] !== undefined && body['idempotencyKey'] !== idempotencyKey) {
     throw bad('idempotencyKey must be sha256(executionId|stepId|iteration|purpose) in hex; it may be left out');
   }
-  const own = objectOf(body, 'limits');
-  const timeoutSec = wholeOf(body, 'timeoutSec', MAX_SESSION_SEC, MAX_SESSION_SEC);
-  if (timeoutSec === 0) throw bad('timeoutSec must be at least 1');
-  const isGiven = Object.keys(objectOf(body, 'spec')).length > 0;
+  const isGiven = Object.keys(given.spec ?? {}).length > 0;
   const spec = (isGiven ? request.memberText('spec') : undefined) ?? defaultSpec(jobType, executionId, stepId);
-  const { lane, requires, maxOutputBytes } = demandOf(body, targetOf(body));
-  const abandonAfterSec = body['abandonAfterSec'] == null ? null : wholeOf(body, 'abandonAfterSec', 0, MAX_ABANDON_SEC);
-  if (abandonAfterSec === 0) throw bad('abandonAfterSec must be at least 1');
+  const { lane, requires, maxOutputBytes } = demandOf(body, given.target);
   const job: NewJob = {
     id: randomUUID(),
     idempotencyKey,
@@ -74,18 +101,18 @@ export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: n
     jobType,
     target: lane.target,
     orgId: lane.orgId,
-    priority: priorityOf(body),
-    timeoutSec,
+    priority: given.priority ?? 0,
+    timeoutSec: given.timeoutSec ?? MAX_SESSION_SEC,
     maxOutputBytes,
-    idleTimeoutSec: Math.max(1, wholeOf(own, 'idleTimeoutSec', DEFAULT_IDLE_TIMEOUT_SEC, MAX_SESSION_SEC)),
+    idleTimeoutSec: Math.max(1, given.limits?.idleTimeoutSec ?? DEFAULT_IDLE_TIMEOUT_SEC),
     isOneShot: limits.oneShotJobTypes.includes(jobType) ? 1 : 0,
     maxAttempts: limits.maxAttempts,
     createdAt: now,
     requires: JSON.stringify(requires),
     spec,
-    name: body['name'] == null ? null : textOf(body, 'name'),
+    name: given.name ?? null,
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
-    abandonAfterSec,
+    abandonAfterSec: given.abandonAfterSec ?? null,
   };
   // All other fields were checked above, so nothing else can keep the assign from being sent.
   const isPlain = job.requires === '{}' && spec.length < SMALL_SPEC;
@@ -107,31 +134,17 @@ export function demandOf(
   body: JsonObject,
   target: Target,
 ): { lane: Lane; requires: JsonObject; maxOutputBytes: number } {
-  const jobType = textOf(body, 'jobType');
-  const pins = objectOf(body, 'requiredCaps');
-  const requires = { ...requirementsOfPins(pins), ...objectOf(body, 'requires') };
+  const { jobType, orgId, avoidRunners, limits, requiredCaps, requires: stated } = parse(DEMAND, body);
+  const { ffmpegMajor, minOutputBytes, ...pins } = requiredCaps ?? {};
+  const requires = {
+    ...Object.fromEntries(Object.entries(pins).filter(([, value]) => value != null)),
+    ...(ffmpegMajor ? { ffmpegVersion: `>=${ffmpegMajor}` } : {}),
+    ...stated,
+  } as JsonObject;
   const flaw = malformedRequirement(requires);
   if (flaw !== undefined) throw bad(flaw);
-  const avoided = body['avoidRunners'] == null ? [] : textsOf(body, 'avoidRunners', MAX_AVOIDED);
-  const cap = OUTPUT_CAPS[jobType] ?? 4 * GIB;
-  return {
-    lane: laneOf(target, textOf(body, 'orgId'), jobType, requires, avoided),
-    requires,
-    maxOutputBytes: Math.max(
-      wholeOf(objectOf(body, 'limits'), 'maxOutputBytes', cap, Number.MAX_SAFE_INTEGER),
-      wholeOf(pins, 'minOutputBytes', 0, Number.MAX_SAFE_INTEGER),
-    ),
-  };
-}
-
-/** ReelBolt's engine states its requirements as `requiredCaps`, where 0 and an empty text require nothing. */
-function requirementsOfPins(pins: JsonObject): JsonObject {
-  const texts = ['container', 'runtimeImageDigest', 'fontsetVersion'].filter((name) => (pins[name] ?? '') !== '');
-  const major = wholeOf(pins, 'ffmpegMajor', 0, MAX_FFMPEG_MAJOR);
-  return {
-    ...Object.fromEntries(texts.map((name) => [name, textOf(pins, name)])),
-    ...(major === 0 ? {} : { ffmpegVersion: `>=${major}` }),
-  };
+  const maxOutputBytes = Math.max(limits?.maxOutputBytes ?? OUTPUT_CAPS.get(jobType) ?? 4 * GIB, minOutputBytes ?? 0);
+  return { lane: laneOf(target, orgId, jobType, requires, avoidRunners ?? []), requires, maxOutputBytes };
 }
 
 /** The lane of a stored job at another target. */
@@ -156,11 +169,11 @@ function laneOf(target: Target, orgId: string, jobType: string, requires: JsonOb
   ]);
   // Lanes with pins alone keep the ids under which they are stored.
   const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
-  const whole = isPlain
+  const full = isPlain
     ? lane
     : { ...lane, needs: { requires: Object.fromEntries(entries), avoidRunners: sorted(avoided) } };
-  const id = hash('sha256', JSON.stringify(whole), 'base64url').slice(0, 22);
-  return { id, ...whole };
+  const id = hash('sha256', JSON.stringify(full), 'base64url').slice(0, 22);
+  return { id, ...full };
 }
 
 function defaultSpec(jobType: string, executionId: string, stepId: string): string {
@@ -171,49 +184,12 @@ function defaultSpec(jobType: string, executionId: string, stepId: string): stri
   return JSON.stringify({ executionId, stepId });
 }
 
-function bad(message: string): HttpError {
-  return new HttpError(400, 'bad_request', message);
-}
-
 /** A text member of a body. @throws {HttpError} 400 */
 export function textOf(body: JsonObject, name: string): string {
-  const value = body[name];
-  if (typeof value !== 'string' || value === '' || value.length > 256 || UNSTORABLE.test(value))
-    throw bad(`${name} must be a text of 1 to 256 characters`);
-  return value;
+  return parse(text, body[name], name);
 }
 
 /** A member that is a list of texts. @throws {HttpError} 400 */
 export function textsOf(body: JsonObject, name: string, most: number): string[] {
-  const list = body[name];
-  if (!Array.isArray(list) || list.length > most) throw bad(`${name} must be a list of at most ${most} texts`);
-  const each = `each of ${name}`;
-  return list.map((value: unknown) => textOf({ [each]: value }, each));
-}
-
-function wholeOf(body: JsonObject, name: string, otherwise: number, most: number): number {
-  const value = body[name] ?? otherwise;
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0 || value > most) {
-    throw bad(`${name} must be a whole number from 0 to ${most}`);
-  }
-  return value;
-}
-
-function priorityOf(body: JsonObject): number {
-  const value = body['priority'] ?? 0;
-  if (typeof value !== 'number' || !Number.isSafeInteger(value))
-    throw bad('priority must be a whole number; higher goes first');
-  return value;
-}
-
-function objectOf(body: JsonObject, name: string): JsonObject {
-  const value = body[name] ?? {};
-  if (!isJsonObject(value)) throw bad(`${name} must be an object`);
-  return value;
-}
-
-function targetOf(body: JsonObject): Target {
-  const target = body['target'];
-  if (target === 'CloudPool' || target === 'OrgRunner') return target;
-  throw bad('target must be CloudPool or OrgRunner');
+  return parse(texts(most), body[name], name);
 }

@@ -1,0 +1,34 @@
+/** The fields of request bodies. Each message continues the name of its field. */
+import { z } from 'zod';
+import { UNSTORABLE } from '../store/database.js';
+import { HttpError } from './http-answer.js';
+
+export const NO_TEXT = 'must be a text of 1 to 256 characters';
+export const text = z.custom<string>(
+  (value) => typeof value === 'string' && value !== '' && value.length <= 256 && !UNSTORABLE.test(value),
+  NO_TEXT,
+);
+
+export function texts(most: number): z.ZodType<string[]> {
+  const isList = (value: unknown): boolean => Array.isArray(value) && value.length <= most;
+  return z.custom<string[]>(isList, `must be a list of at most ${most} texts`).pipe(z.array(text));
+}
+
+/** May be absent or null. */
+export function whole(most: number = Number.MAX_SAFE_INTEGER): z.ZodType<number | null | undefined> {
+  const message = `must be a whole number from 0 to ${most}`;
+  return z.int(message).min(0, message).max(most, message).nullish();
+}
+
+/** `name` stands for a `value` that is one field. @throws {HttpError} 400 for the first wrong field */
+export function parse<T>(schema: z.ZodType<T>, value: unknown, name = ''): T {
+  const { data, error } = schema.safeParse(value);
+  if (error === undefined) return data;
+  const { path = [], message } = error.issues[0] ?? {};
+  const field = path.findLast((key) => typeof key === 'string') ?? name;
+  throw bad(`${typeof path.at(-1) === 'number' ? 'each of ' : ''}${field} ${message}`);
+}
+
+export function bad(message: string): HttpError {
+  return new HttpError(400, 'bad_request', message);
+}
