@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { fitStem } from '@reelhost/media/internal';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
 import { flushFolder, makeFolder } from './folders.js';
 import { type Content, type Digest, download, type Moved, upload } from './transfer.js';
@@ -117,7 +118,7 @@ async function fileAt(path: string): Promise<Content> {
 }
 
 async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
-  const partial = `${path}.${randomUUID().slice(0, 8)}.partial`;
+  const partial = join(dirname(path), `${partialStem(path)}.${randomUUID().slice(0, 8)}.partial`);
   // Hours of work must not end with a missing folder.
   await makeFolder(dirname(path));
   try {
@@ -131,10 +132,15 @@ async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promi
   }
 }
 
+/** The file's name, shortened if the ending of a download would not fit behind it. */
+function partialStem(path: string): string {
+  return fitStem(basename(path), '.01234567.partial');
+}
+
 /** Removes what killed downloads to this path have left. None may be running. */
 export async function removePartial(path: string): Promise<void> {
   for (const name of await readdir(dirname(path)).catch(() => [])) {
-    const isPartial = name.replace(/\.[0-9a-f]{8}\.partial$/, '/') === `${basename(path)}/`;
+    const isPartial = name.replace(/\.[0-9a-f]{8}\.partial$/, '/') === `${partialStem(path)}/`;
     if (isPartial) await rm(join(dirname(path), name), { force: true });
   }
 }
