@@ -34,7 +34,10 @@ export class ChunkHost {
   keepLedger(): void {
     const script = `#!/bin/sh
 for last; do :; done
-case "$last" in *chunk-*) ;; *) exec '${FFMPEG}' "$@" ;; esac
+case "$*" in *'-f concat'*) if [ -e '${this.path('short-audio')}' ]; then
+  for word; do shift; [ "$word" = "$last" ] && set -- "$@" -bsf:a 'noise=drop=gt(n\\,20)'; set -- "$@" "$word"; done
+fi ;; esac
+case "\${last##*/}" in *chunk-*) ;; *) exec '${FFMPEG}' "$@" ;; esac
 n=\${last##*chunk-}; n=\${n%%-*}
 echo "$n $$" >> '${this.path('ledger')}'
 while read -r from < '${this.path('hold')}' && [ "$n" -ge "$from" ]; do sleep 0.1; done

@@ -6,7 +6,12 @@ import type { Lookahead } from './lookahead.js';
 
 /** What happens meanwhile. `label` names the op. */
 export type SessionEvent =
-  | { readonly type: 'waiting'; readonly why: string }
+  | {
+      readonly type: 'waiting';
+      readonly why: string;
+      /** The runners are only busy, so the wait ends by itself. */
+      readonly isBusy?: true;
+    }
   | { readonly type: 'opened'; readonly jobId: string; readonly runnerId: string | undefined }
   | { readonly type: 'warning'; readonly why: string }
   | { readonly type: 'lost'; readonly why: string }

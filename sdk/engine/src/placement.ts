@@ -186,7 +186,7 @@ export class Placement {
     const { onEvent, warn } = this.#context;
     if (why === this.#waitsFor) return;
     this.#waitsFor = why;
-    onEvent?.({ type: 'waiting', why });
+    onEvent?.({ type: 'waiting', why, ...(isOrdinary && { isBusy: true }) });
     if (onEvent === undefined && !isOrdinary) warn(`the work waits: ${why}`);
   }
 

@@ -7,6 +7,7 @@ import { sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
+import { clearFleetOf } from '../client/cancelled-encode.js';
 import { inspect } from '../client/connection.js';
 import type { JobEntry } from '../client/history.js';
 import { findJobs, shortId } from '../client/job-ids.js';
@@ -54,8 +55,10 @@ export async function cancel(
 /** Also closes an idle session that no bridge holds. */
 async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string): Promise<Cancellation> {
   const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
-  if (job.endedAt !== null && job.from === 'local' && (await removeChunks(stateDir, job.id)))
+  if (job.endedAt !== null && job.from === 'local' && (await removeChunks(stateDir, job.id))) {
+    await clearFleetOf(client, stateDir, job.id);
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
+  }
   if (job.endedAt !== null) return refused(`it has ended already (${job.state})`);
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
@@ -67,6 +70,7 @@ async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string):
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, { waitMs: CANCEL_WITHIN_MS })));
     const stopped = replies.every((reply) => reply.stopped !== false);
     if (stopped && job.from === 'local') await removeChunks(stateDir, job.id);
+    if (job.from === 'local') await clearFleetOf(client, stateDir, job.id);
     const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
     return {
       id: job.id,

@@ -1,48 +1,125 @@
-/** `--chunk` and `--gateway` as a user types them, with the sandbox, a real gateway and its private CA. */
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
-import { requires, Scope, spawnReelhost, until } from '@reelhost/fixtures/harness';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+/**
+ * `--chunk` and `--gateway` as a user types them, with the sandbox, a real gateway and its private CA. One suite runs
+ * against both runners of `@reelhost/chunked`. The fleet's runner connects in the first test, and the last one kills the gateway.
+ */
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { requires, Scope, until } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { ChunkFleet } from '../../tests/chunk-fleet.js';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
 const host = new ChunkHost();
+/** Its ffmpeg can be held or made to misbehave. */
+const rigged = new ChunkHost();
 const scope = new Scope();
 const SOURCE = "inbox/it's 50%[a].mp4";
+let fleet: ChunkFleet;
+const shows = (text: string, on = host) => until(async () => (await on.reelhost('status')).out.includes(text), PATIENT);
 
-beforeAll(() => {
+beforeAll(async () => {
   mkdirSync(host.path('inbox'));
   host.makeVideo(SOURCE, 3);
-});
-afterAll(() => scope.close().finally(() => host.close()));
+  rigged.makeVideo('in.mp4', 2);
+  rigged.keepLedger();
+  writeFileSync(rigged.path('ledger'), '');
+  rigged.holdFrom(50);
+  fleet = await ChunkFleet.start(scope, host);
+  for (const { env } of [host, rigged]) env['REELHOST_TOKEN'] = fleet.token;
+}, PATIENT.timeoutMs);
+afterAll(() => scope.close().finally(() => Promise.all([host.close(), rigged.close()])));
 
-withFfmpeg('encodes a preset and a watched file in chunks, frame for frame', async () => {
-  const { out } = await host.reelhost('run --json --chunk 1s --preset web-1080p', SOURCE, 'inbox/../out/a: 1%.mp4');
-  expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3 });
-  expect(await host.differences(SOURCE, 'out/a: 1%.mp4')).toEqual([]);
-  const watched = await host.reelhost(
-    'watch inbox --out out --once --settle 100ms --chunk 1s -- -i {in} -c:v libx264 {out}.mov',
-  );
-  expect(watched).toMatchObject({ code: 0, out: expect.not.stringContaining('one piece') });
-  expect(await host.differences(SOURCE, "out/it's 50%[a].mov")).toEqual([]);
-  expect(host.hidden()).toEqual([]);
-});
-
-withFfmpeg('encodes in chunks from and to names of 255 bytes', async () => {
-  const name = `${'é'.repeat(125)}x.mp4`;
-  copyFileSync(host.path(SOURCE), host.path(name));
-  const { out } = await host.reelhost('run --json --chunk 1s -- -i', name, `out/${name}`);
-  expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3, outputs: [{ path: host.path(`out/${name}`) }] });
-});
-
-withFfmpeg('says once why a command runs in one piece', async () => {
-  const { code, err } = await host.reelhost(
-    'run --chunk 1s -- -v error -i',
+withFfmpeg('a fleet job says why it waits, and encodes nothing again after a failed or killed delivery', async () => {
+  const { out: id } = await host.reelhost(
+    `run ${fleet.flags} --detach --chunk 1s --preset web-1080p`,
     SOURCE,
-    ...'-c:v libx264 -vf reverse out/b.mp4'.split(' '),
+    'out/c.mp4',
   );
-  expect({ code, err }).toEqual({
-    code: 0,
-    err: expect.stringMatching(/^note: encoding in one piece: .*reverse.*\n$/),
+  await shows('waiting for the fleet: no runner');
+  // The delivery needs this name.
+  const obstacle = host.path(`out/.reelhost-${id.slice(0, 8)}.mp4`);
+  mkdirSync(obstacle);
+  const { out: unchunked } = await rigged.reelhost(`run ${fleet.flags} --detach -- -i in.mp4 out/u.mp4`);
+  await shows('waiting for the fleet: no runner', rigged);
+  // A whole-host job holds the delivery back.
+  await rigged.reelhost('run --detach --exclusive -- -i in.mp4 chunk-50-.mp4');
+  await rigged.untilStarted(50);
+  fleet.connectRunner();
+
+  expect((await host.reelhost(`wait ${id}`)).code).toBe(1);
+  rmdirSync(obstacle);
+  const { out } = await host.reelhost(`retry --wait --json ${id}`);
+  const notices = [{ code: 'resumed', message: 'resumed with 3 of 3 chunks finished' }];
+  expect(JSON.parse(out)).toMatchObject({ state: 'done', result: { chunks: 3, notices } });
+  expect(await host.differences(SOURCE, 'out/c.mp4')).toEqual([]);
+
+  await shows('waiting for the host', rigged);
+  rigged.kill('executor');
+  rigged.holdFrom(99);
+  expect((await rigged.reelhost(`wait --json ${unchunked}`)).out).toContain('resumed with the finished output');
+  expect(await rigged.differences('in.mp4', 'out/u.mp4')).toEqual([]);
+  expect((await fleet.list('jobs')).filter(({ name }) => name === 'in.mp4')).toHaveLength(1);
+  expect([host.hidden(), rigged.hidden(), await fleet.list('files')]).toEqual([[], [], []]);
+});
+
+describe.runIf(requires('system-ffmpeg')).each([
+  ['this host', 'here'],
+  ['a fleet', 'fleet'],
+])('on %s', (_name, key) => {
+  const on = (verb: string): string => (key === 'fleet' ? `${verb} ${fleet.flags}` : verb);
+  beforeAll(() => fleet.connectRunner());
+
+  it('encodes a preset and a watched file in chunks, frame for frame', async () => {
+    const output = `out/${key}: 1%.mp4`;
+    const { out } = await host.reelhost(
+      `${on('run')} --json --chunk 1s --preset web-1080p`,
+      SOURCE,
+      `inbox/../${output}`,
+    );
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3 });
+    expect(await host.differences(SOURCE, output)).toEqual([]);
+    const watched = await host.reelhost(
+      `${on('watch')} inbox --out out/${key} --once --settle 100ms --chunk 1s -- -i {in} -c:v libx264 {out}.mov`,
+    );
+    expect(watched).toMatchObject({ code: 0, out: expect.not.stringContaining('one piece') });
+    expect(await host.differences(SOURCE, `out/${key}/it's 50%[a].mov`)).toEqual([]);
+    expect([...host.hidden(), ...host.hidden(`out/${key}`)]).toEqual([]);
+  });
+
+  it('encodes in chunks from and to names of 255 bytes', async () => {
+    const name = `${'é'.repeat(125)}${key[0]}.mp4`;
+    copyFileSync(rigged.path('in.mp4'), host.path(name));
+    const { out } = await host.reelhost(`${on('run')} --json --chunk 1s -- -i`, name, `out/${name}`);
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 2, outputs: [{ path: host.path(`out/${name}`) }] });
+  });
+
+  it('says once why a command runs in one piece', async () => {
+    const options = `-c:v libx264 -vf reverse out/b-${key}.mp4`.split(' ');
+    const { code, err } = await host.reelhost(`${on('run')} --chunk 1s -- -v error -i`, SOURCE, ...options);
+    expect({ code, err }).toEqual({
+      code: 0,
+      err: expect.stringMatching(/^note: encoding in one piece: .*reverse.*\n$/),
+    });
+  });
+
+  it('falls back when the joined output of a preset fails its verification', async () => {
+    writeFileSync(rigged.path('short-audio'), '');
+    const { out } = await rigged
+      .reelhost(`${on('run')} --json --chunk 1s --preset web-1080p in.mp4 out/${key}.mp4`)
+      .finally(() => rmSync(rigged.path('short-audio')));
+    const notices = [{ code: 'one_piece', message: expect.stringContaining('audio') }];
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', notices });
+    expect(await rigged.differences('in.mp4', `out/${key}.mp4`)).toEqual([]);
+    expect(rigged.hidden()).toEqual([]);
   });
 });
 
@@ -55,59 +132,46 @@ withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
     expect(text.match(/would \w+/g)).toEqual(['would write']);
 });
 
-withFfmpeg(
-  'encodes on the fleet, says why it waits, keeps the chunks until the delivery, and leaves the token in no file',
-  async () => {
-    const env = { REELHOST_HOME: host.path('r') };
-    const gateway = spawnReelhost(
-      scope,
-      ['gateway', '--port', '0', '--tls-own', '--public-host', '127.0.0.1', '--state-dir', host.path('g')],
-      { env },
-    );
-    const url = String((await gateway.event('gateway.ready', PATIENT))['url']);
-    const fleet = `--gateway ${url} --ca-file g/authority.pem`;
-    const token = readFileSync(host.path('g/internal-token'), 'utf8').trim();
-    host.env['REELHOST_TOKEN'] = token;
-    const shows = (text: string) => until(async () => (await host.reelhost('status')).out.includes(text), PATIENT);
-    const { out: id } = await host.reelhost(`run ${fleet} --detach --chunk 1s --preset web-1080p`, SOURCE, 'out/c.mp4');
-    await shows('waiting for the fleet: no runner');
-    // The delivery needs this name.
-    const obstacle = host.path(`out/.reelhost-${id.slice(0, 8)}.mp4`);
-    mkdirSync(obstacle);
-    spawnReelhost(scope, ['up', '--config', host.path('g/worker.toml')], { env });
-    expect((await host.reelhost(`wait ${id}`)).code).toBe(1);
-    rmdirSync(obstacle);
-    const { out } = await host.reelhost(`retry --wait --json ${id}`);
-    const notices = [{ code: 'resumed', message: 'resumed with 3 of 3 chunks finished' }];
-    expect(JSON.parse(out)).toMatchObject({ state: 'done', result: { chunks: 3, notices } });
-    expect(await host.differences(SOURCE, 'out/c.mp4')).toEqual([]);
+withFfmpeg.each(['running', 'killed'])('a cancelled %s fleet job leaves nothing at the gateway', async (state) => {
+  const { out: id } = await rigged.reelhost(`run ${fleet.flags} --org nobody --detach -- -i in.mp4 out/never.mp4`);
+  const unfinished = async () => (await fleet.list('jobs')).filter(({ finishedAt }) => !finishedAt);
+  await until(async () => (await unfinished()).length === 1, PATIENT);
+  expect(await fleet.list('files')).toHaveLength(1);
+  if (state === 'killed') {
+    // The pause keeps the job from starting again.
+    await rigged.reelhost('pause');
+    rigged.kill('executor');
+  }
+  expect((await rigged.reelhost(`cancel ${id}`)).code).toBe(0);
+  if (state === 'killed') await rigged.reelhost('resume');
+  await until(async () => (await fleet.list('files')).length === 0, PATIENT);
+  expect([await unfinished(), rigged.hidden()]).toEqual([[], []]);
+});
 
-    const watch = `watch inbox --out out --once --settle 100ms ${fleet} --token-file g/internal-token -- -i {in} {out}.mp4`;
-    expect(await host.reelhost(watch)).toMatchObject({ code: 0 });
-    expect(await host.differences(SOURCE, "out/it's 50%[a].mp4")).toEqual([]);
+withFfmpeg('a fleet job names a wrong token, CA or encoder, and leaves the token in no file', async () => {
+  const { url, gateway, token } = fleet;
+  fleet.connectRunner();
+  writeFileSync(host.path('wrong'), 'not-the-token');
+  const refused = await host.reelhost(`run ${fleet.flags} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('does not accept the token') });
+  const untrusted = await host.reelhost(`run --gateway ${url} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
+  expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
 
-    writeFileSync(host.path('wrong'), 'not-the-token');
-    const refused = await host.reelhost(`run ${fleet} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
-    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('does not accept the token') });
-    const untrusted = await host.reelhost(`run --gateway ${url} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
-    expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
+  const run = `run ${fleet.flags} --token-file g/internal-token`;
+  const long = `${'映'.repeat(83)}xy.mp4`;
+  copyFileSync(host.path(SOURCE), host.path(long));
+  expect(await host.reelhost(`${run} --preset small-720p`, long, 'out/')).toMatchObject({ code: 0 });
+  const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
+  expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
+  const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
+  await shows('no runner with ffmpeg is connected for nobody');
+  await gateway.kill();
+  await shows('waiting for the fleet: the gateway is unavailable');
+  expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
+  await until(() => host.hidden().length === 0, PATIENT);
 
-    const run = `run ${fleet} --token-file g/internal-token`;
-    const long = `${'映'.repeat(83)}xy.mp4`;
-    copyFileSync(host.path(SOURCE), host.path(long));
-    expect(await host.reelhost(`${run} --preset small-720p`, long, 'out/')).toMatchObject({ code: 0 });
-    const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
-    expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
-    const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
-    await shows('no runner with ffmpeg is connected for nobody');
-    await gateway.kill();
-    await shows('waiting for the fleet: the gateway is unavailable');
-    expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
-    await until(() => host.hidden().length === 0, PATIENT);
-
-    await host.reelhost('stop');
-    const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));
-    expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(token))).toEqual([]);
-    expect(host.hidden()).toEqual([]);
-  },
-);
+  await host.reelhost('stop');
+  const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));
+  expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(token))).toEqual([]);
+  expect(host.hidden()).toEqual([]);
+});

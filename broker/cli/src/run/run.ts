@@ -10,6 +10,7 @@ import { jobFile } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
+import { clearFleetOf } from '../client/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { openHost, untilLost } from '../client/local-host.js';
@@ -131,7 +132,10 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     }
     const { outcome, isCancelled } = ended;
     // A job that waited for its next start has no handler to clean up.
-    if (isCancelled && outcome.state === 'cancelled') await removeChunks(stateDir, id);
+    if (isCancelled && outcome.state === 'cancelled') {
+      await removeChunks(stateDir, id);
+      await clearFleetOf(client, stateDir, id);
+    }
     if (!isCancelled && !(await pipes.drained()) && outcome.state === 'completed')
       throw new CommandError(
         ExitCode.unhealthy,

@@ -59,6 +59,8 @@ export class InputChanged extends Error {
 const FORMAT = 2;
 /** The output's size is unknown at first, so the first check assumes at most 2 Mbit/s. The one before the join is exact. */
 const ASSUMED_BYTES_PER_SEC = 250_000;
+/** Of a step, once it has been checked in full. It goes into the record. */
+const MAX_LOG_CHARACTERS = 64 * 1024;
 
 /** @throws NotChunkable, InputChanged, an Error with the code ENOSPC, and whatever the callbacks throw */
 export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResult> {
@@ -170,6 +172,6 @@ class Pipeline {
     expectSuccess(`the ${kind} step`, end);
     await this.expectUnchanged();
     this.order.checkLog?.(end.stderrTail);
-    return end.stderrTail;
+    return end.stderrTail.slice(-MAX_LOG_CHARACTERS);
   }
 }

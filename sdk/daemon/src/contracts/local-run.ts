@@ -58,6 +58,8 @@ export interface LocalRunOrder {
   readonly terms?: StepTerms | undefined;
   /** This job is a step of a chunked encode. It runs only while that job has its folder, and the input this mark. */
   readonly step?: { readonly of: string; readonly input: string; readonly mark: string } | undefined;
+  /** Nothing is encoded: this job removes what the cancelled job with this id has left at `gateway`. */
+  readonly clears?: string | undefined;
 }
 
 /** The fleet that encodes. */

@@ -14,6 +14,7 @@ import {
   verifyChunk,
   verifyPart,
 } from '@reelhost/chunked';
+import { type ChunkSource, shareOfChunk } from '@reelhost/chunked/internal';
 import { expectSuccess, type LoggedChunk, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { SessionEvent } from '../context.js';
 import { GatewayAway, ProgramFailed } from '../errors.js';
@@ -24,15 +25,8 @@ import { type Fleet, type GroupOptions, JobGroup } from './job-group.js';
 import type { LocalTools } from './local-tools.js';
 import { requirementsOf, SessionNames } from './remote-command.js';
 
-interface ChunkRunnerOptions extends GroupOptions {
-  readonly input: string;
-  /** An existing folder for parts and chunks. */
-  readonly workDir: string;
+interface ChunkRunnerOptions extends GroupOptions, ChunkSource {
   readonly tools: LocalTools;
-  /** Part of the chunks' names. It must change with the command and the input. */
-  readonly stamp: string;
-  /** May throw to reject a chunk before its download. */
-  readonly checkLog?: ((log: string) => void) | undefined;
 }
 
 interface CutPart {
@@ -129,7 +123,7 @@ export class FleetChunkRunner implements PipelineRunner {
     signal.throwIfAborted();
     expectSuccess(
       `cutting part ${chunk.index + 1}`,
-      await tools.ffmpeg(cutArgv(this.#plan, chunk, { input, output }), signal),
+      await tools.ffmpeg(cutArgv(this.#plan, chunk, { input, output }), signal, 'cut'),
     );
     return await verifyPart(this.#plan, chunk, output, this.#ffprobe(signal));
   }
@@ -148,7 +142,7 @@ export class FleetChunkRunner implements PipelineRunner {
       const header = await verifyChunk(this.#plan, chunk, path, this.#ffprobe(signal));
       return { index: chunk.index, file, host, log, header };
     } catch (error) {
-      if (error instanceof ProgramFailed) this.options.checkLog?.(error.output);
+      if (error instanceof ProgramFailed) this.options.checkLog(error.output);
       else if (!(error instanceof NotChunkable)) throw error;
       await rm(this.#absolute(path), { force: true });
       const avoid = [...attempt.avoid, host];
@@ -174,9 +168,8 @@ export class FleetChunkRunner implements PipelineRunner {
       if (event.type === 'opened') attempt.onStart(event.runnerId ?? '');
       if (event.type !== 'progress' || event.label !== ENCODE) return;
       // Older runners report only frames.
-      const frames = Number(/\bframe (\d+)/.exec(event.detail ?? '')?.[1] ?? 0);
       attempt.onProgress(
-        event.percent === undefined ? Math.min(1, frames / frameCount(plan, chunk)) : event.percent / 100,
+        event.percent === undefined ? (shareOfChunk(plan, chunk, event.detail) ?? 0) : event.percent / 100,
       );
     };
     const work = async (session: MediaSession): Promise<string> => {
@@ -184,7 +177,7 @@ export class FleetChunkRunner implements PipelineRunner {
       await session.stage(this.#absolute(part.path), files.input);
       for (const [name, path] of this.#names.inputs) await session.stage(path, name);
       const log = await session.ffmpegFor(argvFor, { label: ENCODE });
-      this.options.checkLog?.(log);
+      this.options.checkLog(log);
       await session.publish(files.output, this.#absolute(to), { isLast: true });
       return log;
     };

@@ -5,14 +5,14 @@
 import { randomUUID } from 'node:crypto';
 import type { SessionEvent } from '../context.js';
 import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
-import { type FileStore, listAll } from '../file-store.js';
+import type { FileStore } from '../file-store.js';
 import type { GatewayApi, Patience } from '../gateway-api.js';
 import { ABANDONED } from '../job.js';
 import { ABANDON_AFTER_SEC } from '../keepalive.js';
 import type { MediaSession } from '../media-session.js';
 import type { Route } from '../routing.js';
 import type { WorkOptions } from '../work-options.js';
-import { cancelStaleJobs, unfetchedResults } from './leftovers.js';
+import { cancelStaleJobs, unfetchedResults, uploads } from './leftovers.js';
 
 /** What an encode needs of its engine. */
 export interface Fleet {
@@ -31,8 +31,11 @@ export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'stepId'
   readonly cwd?: string;
   /** The events of every job. `part` is, for example, `chunk 3 of 12`. */
   readonly onEvent?: (event: SessionEvent, part: string) => void;
-  /** Hears before any upload what the connected runners lack, such as `encoders: libx256`. It may throw to give up. */
-  readonly onUnmet?: (requirements: string) => void;
+  /**
+   * Hears before any upload what the connected runners lack, such as `encoders: libx256`. `missing` has each required name
+   * that none of them offers, with its list. It may throw to give up.
+   */
+  readonly onUnmet?: (requirements: string, missing?: readonly { list: string; name: string }[]) => void;
 }
 
 const FIRST_ANSWER_WITHIN_MS = 600_000;
@@ -52,6 +55,17 @@ function maySleepExplain(error: unknown): error is Error {
 function wasKilled(error: unknown): error is Error {
   if (error instanceof ProgramFailed) return SIGNALLED.includes(error.exitCode);
   return error instanceof OpFailed && error.reason === 'memory_limit';
+}
+
+/** Cancels the jobs of a group whose caller is gone, and removes their stored files. @throws EngineError */
+export async function clearGroup(
+  { api, files }: Pick<Fleet, 'api' | 'files'>,
+  { group, projectId = group, signal }: Pick<GroupOptions, 'projectId' | 'signal'> & { readonly group: string },
+  withinMs: number = FIRST_ANSWER_WITHIN_MS,
+): Promise<void> {
+  const prefix = `${group}:`;
+  await cancelStaleJobs(api, prefix, { until: Date.now() + withinMs, signal });
+  await files.remove([...(await unfetchedResults(api, files, prefix)), ...(await uploads(files, projectId, prefix))]);
 }
 
 export class JobGroup {
@@ -115,9 +129,8 @@ export class JobGroup {
     const { api, files } = this.fleet;
     if (this.#opened === undefined || api.outage !== undefined) return;
     const prefix = `${this.#id}:`;
-    const project = encodeURIComponent(this.options.projectId ?? this.#id);
     try {
-      const keys = await listAll(files, `projects/${project}/sources/${encodeURIComponent(prefix)}`);
+      const keys = await uploads(files, this.options.projectId ?? this.#id, prefix);
       if (keys.length > 0 || this.#wasInterrupted)
         await files.remove([...(await unfetchedResults(api, files, prefix)), ...keys]);
     } catch {
@@ -131,6 +144,21 @@ export class JobGroup {
     this.#wasInterrupted = await cancelStaleJobs(this.fleet.api, `${this.#id}:`, patience);
     await this.sweep();
     const { unmet } = await this.fleet.route(this.optionsFor({}), patience);
-    if (typeof unmet === 'string') onUnmet?.(unmet);
+    if (typeof unmet === 'string') onUnmet?.(unmet, await this.#missing(patience));
+  }
+
+  /** The gateway names what is unmet only in a text, so each name is routed alone. */
+  async #missing(patience: Patience): Promise<{ list: string; name: string }[]> {
+    const options = this.optionsFor({});
+    const isUnmet = async (requires: NonNullable<WorkOptions['requires']>): Promise<boolean> =>
+      (await this.fleet.route({ ...options, requires }, patience)).reason === 'unmet';
+    const missing: { list: string; name: string }[] = [];
+    if (await isUnmet({})) return missing;
+    for (const [list, names] of Object.entries(options.requires ?? {}))
+      for (const name of Array.isArray(names) ? names : [])
+        if (await isUnmet({ [list]: [name] })) missing.push({ list, name });
+    // The latest route is the one that explains the wait (waits.ts).
+    await isUnmet(options.requires ?? {});
+    return missing;
   }
 }

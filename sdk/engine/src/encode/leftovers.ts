@@ -20,6 +20,10 @@ export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience:
   return count > 0;
 }
 
+export function uploads(files: FileStore, projectId: string, prefix: string): Promise<string[]> {
+  return listAll(files, `projects/${encodeURIComponent(projectId)}/sources/${encodeURIComponent(prefix)}`);
+}
+
 /** Results that runners have published and nobody has fetched. Their keys name only the job. */
 export async function unfetchedResults(api: GatewayApi, files: FileStore, prefix: string): Promise<string[]> {
   const keys: string[] = [];

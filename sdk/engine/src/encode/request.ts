@@ -24,7 +24,7 @@ export interface EncodeProgress {
 
 /** All have defaults. */
 export interface EncodeOptions extends GroupOptions {
-  /** The length of a chunk, from 1. Default: 60 for a preset on an input over ten minutes, otherwise `'off'`. */
+  /** The length of a chunk, from 1. Default: 60 for a preset that plans over ten minutes of video, otherwise `'off'`. */
   readonly chunkSec?: number | 'off' | undefined;
   /** Finished chunks stay in a subfolder of it until the output is complete, so that the same call resumes. Default: none stay. */
   readonly workDir?: string;

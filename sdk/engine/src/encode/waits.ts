@@ -2,33 +2,42 @@
 import type { SessionEvent } from '../context.js';
 import type { Fleet } from './job-group.js';
 
+export interface Wait {
+  readonly why: string;
+  /** The runners are only busy, so the wait ends by itself. */
+  readonly isBusy: boolean;
+}
+
 const LOOK_EVERY_MS = 500;
 
 /** Runs `work` on an observed fleet, and reports each change of the reason. */
 export async function withWaits<T>(
   fleet: Fleet,
-  onWaiting: (why: string | undefined) => void,
+  onWaiting: (wait: Wait | undefined) => void,
   work: (fleet: Fleet) => Promise<T>,
 ): Promise<T> {
-  const jobs = new Set<{ runs?: boolean; why?: string | undefined }>();
+  const jobs = new Set<{ runs?: boolean; wait?: Wait | undefined }>();
   /** Known before the first upload, which may take hours. */
-  let unserved: string | undefined;
+  let unserved: Wait | undefined;
   let told: string | undefined;
-  const reason = (): string | undefined => {
-    if (fleet.api.outage !== undefined) return `the gateway is unavailable: ${fleet.api.outage}`;
+  const reason = (): Wait | undefined => {
+    if (fleet.api.outage !== undefined)
+      return { why: `the gateway is unavailable: ${fleet.api.outage}`, isBusy: false };
     if (jobs.size === 0 || [...jobs].some(({ runs }) => runs)) return undefined;
-    return unserved ?? [...jobs].find(({ why }) => why !== undefined)?.why;
+    return unserved ?? [...jobs].find(({ wait }) => wait !== undefined)?.wait;
   };
   const route: Fleet['route'] = async (options, patience) => {
     const found = await fleet.route(options, patience);
-    unserved = found.reason === 'busy' || found.reason === 'avoided' ? undefined : found.message;
+    unserved =
+      found.reason === 'busy' || found.reason === 'avoided' ? undefined : { why: found.message, isBusy: false };
     return found;
   };
   const media: Fleet['media'] = (session, options) => {
     const job = {};
     const onEvent = (event: SessionEvent): void => {
       if (event.type === 'waiting' || event.type === 'opened') {
-        Object.assign(job, event.type === 'opened' ? { runs: true } : { runs: false, why: event.why });
+        const wait = event.type === 'waiting' ? { why: event.why, isBusy: event.isBusy === true } : undefined;
+        Object.assign(job, { runs: wait === undefined, wait });
         unserved = undefined;
       }
       options.onEvent?.(event);
@@ -37,9 +46,10 @@ export async function withWaits<T>(
     return fleet.media(session, { ...options, onEvent }).finally(() => jobs.delete(job));
   };
   const timer = setInterval(() => {
-    if (reason() === told) return;
-    told = reason();
-    onWaiting(told);
+    const wait = reason();
+    if (wait?.why === told) return;
+    told = wait?.why;
+    onWaiting(wait);
   }, LOOK_EVERY_MS);
   return await work({ ...fleet, route, media }).finally(() => clearInterval(timer));
 }

@@ -1,7 +1,6 @@
 /**
- * The life of a local job that leaves its encoding to other jobs, here (local-chunks.ts) or on the fleet (fleet-run.ts).
- * It starts as an ordinary job and gives up its slot with its first step. Its folder of chunks survives everything that
- * a second try could cure.
+ * The life of a local job that leaves its encoding to other jobs, here (host-runner.ts) or on the fleet (fleet-run.ts).
+ * Its modes are in modes.ts. Its folder of chunks survives every failure that a retry could fix.
  */
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -12,7 +11,7 @@ import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
-import { OwnWork } from './own-work.js';
+import { Modes } from './modes.js';
 import { Reporter } from './reporter.js';
 import { sandboxedProbe } from './sandboxed-probe.js';
 import { StepJobs } from './step-jobs.js';
@@ -20,6 +19,8 @@ import { StepJobs } from './step-jobs.js';
 /** The chunks are of no more use. */
 const FINAL = /^(?:output_mismatch|input_(?!missing)\w+)$/;
 const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
+/** See fleet-outputs.ts. */
+const OUTPUT = /^output-\d+-[0-9a-f]{16}(?:\.[^.]*)?$/;
 const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
 
@@ -32,7 +33,7 @@ export interface Workplace {
 export class Coordinator {
   readonly reporter: Reporter;
   readonly steps: StepJobs;
-  readonly ownWork: OwnWork;
+  readonly modes: Modes;
   /** For the job's result. */
   readonly notices: JsonObject[] = [];
   /** What `reelhost run` shows at once. */
@@ -41,8 +42,11 @@ export class Coordinator {
 
   constructor(readonly job: LocalJob) {
     this.reporter = new Reporter(job.context);
-    this.steps = new StepJobs(job, this.reporter);
-    this.ownWork = new OwnWork(this.reporter, () => this.steps.inspect(job.context.jobId));
+    this.steps = new StepJobs(job, this.reporter, () => this.modes.delegate());
+    this.modes = new Modes(this.reporter, {
+      inspect: () => this.steps.inspect(job.context.jobId),
+      nextReport: (signal) => this.steps.nextOwnReport(signal),
+    });
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
@@ -81,7 +85,7 @@ export class Coordinator {
 
   probeFor({ run }: PreparedCommand, checkInput: () => void): StreamingFfprobe {
     const ffprobe = sandboxedProbe(this.job.order.cwd, run, checkInput);
-    return (argv, onStdout) => this.ownWork.run(() => ffprobe(argv, onStdout), run.signal);
+    return (argv, onStdout) => this.modes.whileBusy(() => ffprobe(argv, onStdout), run.signal);
   }
 
   /** Says why there are no chunks. */
@@ -118,14 +122,16 @@ export class Coordinator {
 
   async #afterFailure(error: unknown, folder: string): Promise<unknown> {
     await this.steps.cancelAll();
-    const hasChunks = readdirSync(folder, { recursive: true }).some((name) => CHUNK.test(String(name)));
-    if (!hasChunks || (error instanceof TaskError && !error.retryable && FINAL.test(error.code))) {
+    const names = readdirSync(folder, { recursive: true }).map(String);
+    const hasChunks = names.some((name) => CHUNK.test(name));
+    const hasWork = hasChunks || names.some((name) => OUTPUT.test(name));
+    if (!hasWork || (error instanceof TaskError && !error.retryable && FINAL.test(error.code))) {
       await this.discard();
       return error;
     }
     if (!(error instanceof TaskError)) return error;
     const id = this.job.context.jobId.slice(0, 8);
-    const advice = `finished chunks are kept: "reelhost retry ${id}" resumes, "reelhost cancel ${id}" removes them`;
+    const advice = `finished ${hasChunks ? 'chunks' : 'outputs'} are kept: "reelhost retry ${id}" resumes, "reelhost cancel ${id}" removes them`;
     const { code, message, retryable, details } = error;
     return new TaskError(code, `${message}; ${advice}`, { retryable, ...(details && { details }), cause: error });
   }

@@ -1,9 +1,9 @@
 /** Sends a command or a preset to a gateway's runners, and leaves the outputs in the job's work folder. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
-import { extname, join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import type { StepKind } from '@reelhost/chunked/internal';
 import {
   type GatewayOrder,
   jobFile,
@@ -22,14 +22,16 @@ import {
   StoreFailed,
   withCa,
 } from '@reelhost/engine';
+import { discardEncode } from '@reelhost/engine/internal';
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { failure } from '../local/refusals.js';
-import { type PresetEnd, presetFailure } from '../preset/preset-run.js';
+import { type PresetEnd, presetFailure, reportOf } from '../preset/preset-run.js';
 import type { Coordinator, Workplace } from './coordinator.js';
+import { FleetOutputs } from './fleet-outputs.js';
 import { SIGNALLED, type StepEnd } from './step-jobs.js';
 
 export interface FleetJob {
@@ -47,6 +49,8 @@ const UNAUTHORIZED = 401;
 const TRY_AGAIN_MS = 5_000;
 /** Exists once a runner has taken work, so address and token were right. */
 const REACHED = 'reached';
+/** A cut only copies packets, and a scan precedes all chunks. In the queue they would keep runners idle. */
+const AT_ONCE: readonly (StepKind | undefined)[] = ['cut', 'scan'];
 
 /** @throws TaskError */
 export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
@@ -55,29 +59,41 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
   const { verdict, renamed, run } = command;
   const startedAt = performance.now();
   const place = coordinator.open(command);
-  const paths = verdict.outputs.map((name) => realPath(renamed.names, name));
-  const placed = new Map<string, string>();
-  const placeOutput = (path: string): string => {
-    const at = paths.indexOf(path);
-    const name = verdict.outputs[at];
-    if (name === undefined)
-      throw new TaskError('refused', `${path} cannot be written by a runner; name it by a plain path`);
-    const temporary = join(place.folder, `output-${at}${extname(name)}`);
-    // That of a killed run would take the space of the join.
-    rmSync(temporary, { force: true });
-    placed.set(temporary, name);
-    return temporary;
-  };
-  const files = { input: realPath(renamed.names, verdict.inputs[0] ?? ''), output: paths[0] ?? '' };
-  const request =
-    preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
-  const result = await encodePatiently(fleet, place, request, { ...optionsOf(fleet, place), placeOutput });
+  const outputs = await FleetOutputs.open(place.folder, command);
+  let result = outputs.recover();
+  if (result === undefined) {
+    const [input, output] = [verdict.inputs, verdict.outputs].map(([name = '']) => realPath(renamed.names, name));
+    const files = { input: input ?? '', output: output ?? '' };
+    const request =
+      preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
+    const placeOutput = (path: string): string => outputs.place(path);
+    result = await encodePatiently(fleet, place, request, { ...optionsOf(fleet, place), placeOutput });
+    outputs.record(result);
+  } else {
+    if (result.fallback !== undefined) coordinator.inOnePiece(result.fallback);
+    // The kill may have come before the store was cleared. The delivery does not depend on the gateway.
+    await clearFleet(coordinator.job, fleet.gateway, coordinator.job.context.jobId).catch(() => undefined);
+  }
+  await coordinator.modes.deliver(run.signal);
   fleet.checkInput();
-  for (const path of result.outputs) await rename(path, join(run.sessionDir, placed.get(path) ?? ''));
+  await outputs.handOver(result);
   coordinator.log.write(Buffer.from(result.log));
-  const notices = result.notices.map(({ code, message }) => ({ code, message }));
-  const report = { notices, ...(result.chunks > 1 && { chunks: result.chunks }) };
+  const report = { ...reportOf(result.notices), ...(result.chunks > 1 && { chunks: result.chunks }) };
   return { exitCode: 0, stderrTail: result.log, durationMs: Math.round(performance.now() - startedAt), report };
+}
+
+/** Ends the work of the job `of` at the gateway, and removes its files from the store. @throws TaskError */
+export async function clearFleet({ stateDir, context }: LocalJob, gateway: GatewayOrder, of: string): Promise<void> {
+  try {
+    await withCa(gateway.ca, () => discardEncode(accessOf(stateDir, of, gateway), of, context.signal));
+  } catch (error) {
+    throw error instanceof EngineError ? asTaskError(error) : error;
+  }
+}
+
+function accessOf(stateDir: string, jobId: string, gateway: GatewayOrder): Parameters<typeof discardEncode>[0] {
+  const { url, org, tokenFile = jobFile(stateDir, jobId, 'token') } = gateway;
+  return { gateway: url, token: tokenIn(tokenFile), ...(org !== undefined && { orgId: org }) };
 }
 
 /** A fleet that has worked is waited for: after a reboot or a sleep, the network comes later than this job. */
@@ -88,12 +104,11 @@ async function encodePatiently(
   options: EncodeOptions,
 ): Promise<EncodeResult> {
   const { job } = fleet.coordinator;
-  const { url, ca, org } = fleet.gateway;
   for (;;) {
-    const access = { gateway: url, token: tokenOf(job, fleet.gateway), ...(org !== undefined && { orgId: org }) };
+    const access = accessOf(job.stateDir, job.context.jobId, fleet.gateway);
     try {
       fleet.checkInput();
-      return await withCa(ca, () => new Engine(access).encode(request, options));
+      return await withCa(fleet.gateway.ca, () => new Engine(access).encode(request, options));
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
@@ -113,14 +128,17 @@ function hasReachedRunner({ folder }: Workplace): boolean {
   return existsSync(join(folder, REACHED));
 }
 
-function showWait({ reporter }: Coordinator, why: string | undefined): void {
+function showWait({ reporter, modes }: Coordinator, why: string | undefined): void {
   reporter.waitingForFleet = why && `the fleet: ${why}`;
-  reporter.begin();
+  modes.delegate();
 }
 
 /** A runner with the missing encoder or filter may come. If this host does not know the name either, it is a typo. */
-function refuseUnknown({ services: { capabilities } }: LocalJob, unmet: string): void {
-  for (const [, list, name = ''] of unmet.matchAll(/\b(encoders|hardwareEncoders|filters): ([^,]{1,64})/g)) {
+function refuseUnknown(
+  { services: { capabilities } }: LocalJob,
+  missing: readonly { list: string; name: string }[],
+): void {
+  for (const { list, name } of missing) {
     const [kind, known] = list === 'filters' ? ['filter', capabilities.filters] : ['encoder', capabilities.encoders];
     if (known.length === 0 || known.includes(name)) continue;
     const message = `neither a connected runner nor this host has the ${kind} ${name}; check its spelling, or connect a runner that has it`;
@@ -130,7 +148,7 @@ function refuseUnknown({ services: { capabilities } }: LocalJob, unmet: string):
 
 function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
   const { coordinator, command, checkInput } = fleet;
-  const { job, reporter, steps, ownWork } = coordinator;
+  const { job, reporter, steps, modes } = coordinator;
   const { cwd, chunkSec } = job.order;
   const { signal, jobId } = job.context;
   return {
@@ -139,23 +157,22 @@ function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
     keepChunks: true,
     tools: {
       ffprobe: coordinator.probeFor(command, checkInput),
-      // A cut only copies packets. In the queue it would keep a runner idle.
-      ffmpeg: (argv, stop = signal) =>
-        argv.includes('-frames:v') || argv.at(-1) === '-'
-          ? ownWork.run(() => runAtOnce(fleet, place.orderOf(argv), stop), stop)
+      ffmpeg: (argv, stop = signal, kind) =>
+        AT_ONCE.includes(kind)
+          ? modes.whileBusy(() => runAtOnce(fleet, place.orderOf(argv), stop), stop)
           : steps.run(place.orderOf(argv), stop),
     },
     onFallback: (why) => coordinator.inOnePiece(why),
     onProgress(progress) {
       reporter.showChunks(progress);
-      reporter.begin();
+      modes.delegate();
     },
     onWaiting: (why) => showWait(coordinator, why),
-    onUnmet(unmet) {
-      if (!hasReachedRunner(place)) refuseUnknown(job, unmet);
+    onUnmet(_text, missing = []) {
+      if (!hasReachedRunner(place)) refuseUnknown(job, missing);
     },
     onEvent(event) {
-      reporter.begin();
+      modes.delegate();
       if (event.type !== 'opened') return;
       reporter.waitingForFleet = undefined;
       renewLocalOrder(job.stateDir, jobId);
@@ -182,10 +199,7 @@ async function runAtOnce(
   }
 }
 
-function tokenOf(
-  { stateDir, context }: LocalJob,
-  { tokenFile = jobFile(stateDir, context.jobId, 'token') }: GatewayOrder,
-): string {
+function tokenIn(tokenFile: string): string {
   try {
     const token = readFileSync(tokenFile, 'utf8').trim();
     // An error about a bad header would quote it.

@@ -26,14 +26,10 @@ export class Reporter {
 
   constructor(private readonly context: LocalJob['context']) {}
 
-  /** From then on the job has no slot, and must leave heavy work to steps. */
-  get isCoordinating(): boolean {
-    return this.#timer !== undefined;
-  }
-
-  begin(): void {
-    if (this.isCoordinating) return;
-    this.#timer = setInterval(() => void this.#tick().catch(() => undefined), REPORT_EVERY_MS);
+  /** Starts the reports that give up the slot. `busy` is the period of the job's own work, if any; see modes.ts. */
+  coordinate(busy: number | undefined): void {
+    this.#busy = busy;
+    this.#timer ??= setInterval(() => void this.#tick().catch(() => undefined), REPORT_EVERY_MS);
     this.#report();
   }
 
@@ -42,22 +38,14 @@ export class Reporter {
     [this.#share, this.#text] = [share, text];
   }
 
-  /** See own-work.ts. */
-  showBusy(period: number | undefined): void {
-    if (period === this.#busy) return;
-    this.#busy = period;
-    if (this.isCoordinating) this.#report();
-  }
-
   showChunks({ share, finished, chunks }: { share: number; finished: number; chunks: number }): void {
     if (chunks === 1) this.show(share, 'on the fleet');
     else this.show(share, finished === chunks ? 'audio and join' : `${finished} of ${chunks} chunks`);
   }
 
-  /** The slot is given up only now that a step is queued, or the next video would take it. */
+  /** Shows why the step waits. The broker pushes no such reason, so each report asks for it. */
   awaitStep(inspect: () => Promise<JobView>): { end(): void } {
     this.#steps.add(inspect);
-    this.begin();
     return { end: () => this.#steps.delete(inspect) };
   }
 

@@ -4,6 +4,7 @@
  * does a later job that has taken over the folder of a failed one.
  */
 import { createHash } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import {
@@ -52,11 +53,13 @@ export function digest(value: unknown): string {
 /** The steps of one job. */
 export class StepJobs {
   #client: Promise<BrokerClient> | undefined;
+  #ownReports: EventEmitter | undefined;
   readonly #list: string;
 
   constructor(
     private readonly job: LocalJob,
     private readonly reporter: Reporter,
+    private readonly onQueued: () => void,
   ) {
     this.#list = jobFile(job.stateDir, job.context.jobId, 'steps');
   }
@@ -95,6 +98,25 @@ export class StepJobs {
 
   async inspect(id: string): Promise<JobView> {
     return (await (await this.#broker()).inspect('job', { id })).data as JobView;
+  }
+
+  /** Resolves when the broker next pushes a report of the coordinator itself, or on an abort. */
+  async nextOwnReport(signal: AbortSignal): Promise<void> {
+    if (this.#ownReports === undefined) {
+      const reports = new EventEmitter().setMaxListeners(0);
+      this.#ownReports = reports;
+      void (async () => {
+        const handle = (await this.#broker()).attach(this.job.context.jobId);
+        handle.outcome.catch(() => undefined);
+        for await (const _ of handle.progress()) reports.emit('report');
+      })().catch(() => undefined);
+    }
+    // A derived signal: each probe waits here, and an AbortSignal warns of more than ten listeners.
+    await once(this.#ownReports, 'report', { signal: AbortSignal.any([signal]) }).catch(() => undefined);
+  }
+
+  async hasEnded(id: string): Promise<boolean> {
+    return (await (await this.#broker()).status(id)).completedAt !== null;
   }
 
   /** An abort alone does not tell: the broker also gives up an execution that was away too long, and starts another. */
@@ -170,6 +192,7 @@ export class StepJobs {
     onProgress?: (report: ProgressReport) => void,
   ): Promise<JobOutcome> {
     const step = this.reporter.awaitStep(() => this.inspect(handle.jobId));
+    this.onQueued();
     void (async () => {
       for await (const report of handle.progress()) onProgress?.(report);
     })().catch(() => undefined);

@@ -37,7 +37,7 @@ import type { LocalContext } from '@reelhost/session-ops/serve';
 import { folderFiles } from '@reelhost/session-ops/session/folder-files';
 import { judgeArgv } from '../argv-judge.js';
 import { Coordinator, refuseStaleStep } from '../chunked/coordinator.js';
-import { LocalChunks } from '../chunked/local-chunks.js';
+import { onThisHost } from '../chunked/host-runner.js';
 import { EXIT_OPTIONS } from '../core/argv/command-line.js';
 import { releaseOf } from '../core/argv/version.js';
 import { isDiskFull } from '../core/disk-full.js';
@@ -48,7 +48,7 @@ import { JobTurns } from './job-turns.js';
 import { realPath } from './local-names.js';
 import { type RenamedArgv, renameFiles, withTypedNames } from './names.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './own-command.js';
-import { failure, guardedOutputs, refusal, refuseTakenOutputs } from './refusals.js';
+import { failure, guardedOutputs, otherProgram, refusal, refuseTakenOutputs } from './refusals.js';
 import { existing, madeFiles, prepareFolder } from './work-folder.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
@@ -76,6 +76,13 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   // One at a time: a sweep that is still removing this job's old folder would also remove the new one.
   await turns.run('sweep', () => sweepWorkFolders(stateDir));
   refuseStaleStep(job);
+  if (order.clears !== undefined && order.gateway !== undefined) {
+    const { clears, gateway } = order;
+    const { clearFleet } = await import('../chunked/fleet-run.js');
+    // A retry clears its own leftovers. One that starts now waits for its turn, or it would lose its new jobs.
+    if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
+    return {};
+  }
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
     if (order.unchecked && typeof order.chunkSec === 'number')
       coordinator.inOnePiece('--unchecked runs the command as typed');
@@ -174,13 +181,19 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
     return runOnFleet({ coordinator, command, gateway, checkInput, runHere: runJob });
   }
   const { verdict, renamed, shown, run } = command;
-  const chunks = new LocalChunks(coordinator, command, checkInput);
+  const chunks = onThisHost(coordinator, command, checkInput);
   const files = { names: renamed.names, input: verdict.inputs[0] ?? '', output: verdict.outputs[0] ?? '', shown };
-  const end =
-    preset === undefined
-      ? ((await chunks.encodeCommand()) ?? (await runOwnCommand(job, command)))
-      : await runPreset({ preset, ...files, run, checkInput, chunks });
-  return chunks.count === undefined ? end : { ...end, report: { ...end.report, chunks: chunks.count } };
+  if (preset !== undefined) return await runPreset({ preset, ...files, run, checkInput, chunks });
+  return await chunks.encode(
+    { argv: job.order.argv },
+    {
+      run: () => runOwnCommand(job, command),
+      async judge({ log, ...end }) {
+        coordinator.log.write(Buffer.from(log));
+        return { ...end, report: { notices: otherProgram(job.order, job.services.programs.ffmpeg) } };
+      },
+    },
+  );
 }
 
 /** @returns the report, with the outputs and the notices of their delivery */

@@ -43,11 +43,19 @@ export interface PresetJob {
   readonly chunks: PresetChunks;
 }
 
-/** Takes the encode over if chunks are wanted. Both get the real paths. */
+/** Encodes in chunks if they are wanted. Both get the real paths. */
 export interface PresetChunks {
-  /** Undefined: encode it here. */
-  encodePreset(request: PlanRequest, plan: Plan): Promise<Encoded | undefined>;
-  foretell(plan: Plan): Promise<void>;
+  encode(request: PlanRequest | { readonly argv: readonly string[] }, onePass: OnePass): Promise<PresetEnd>;
+  /** @returns fields for the report of a dry run */
+  foretell(plan: Plan): Promise<JsonObject>;
+}
+
+/** The unchunked encode of a job. */
+export interface OnePass {
+  /** Encodes in the job's own slot. */
+  run(): Promise<PresetEnd>;
+  /** Finishes what a step has encoded, because the job had given up its slot. The output is in the work folder. */
+  judge(encoded: Encoded): Promise<PresetEnd>;
 }
 
 /** How the encode ended. `report` goes into the job's result. */
@@ -88,19 +96,26 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
     const real = { ...request, input: realPath(names, input), output: realPath(names, output) };
     if (preset.dryRun === true) return await dryRun(real, job);
     const plan = planPreset(request);
-    const { log, ...end } = (await job.chunks.encodePreset(real, plan)) ?? (await encodeAll(plan, job));
-    stderrTail = end.stderrTail;
-    if (end.exitCode !== 0) {
-      const fault = plan.allowDamaged || isDiskFull(end.exitCode, stderrTail) ? undefined : inputFault(plan, log);
-      if (fault !== undefined) throw fault;
-      return { ...end, report: {} };
-    }
-    const found = PLAYLIST.test(output) ? verifyLog(plan, log) : verifyOutput(plan, await probeWritten(job), log);
-    return { ...end, report: reportOf([...plan.notices, ...found]) };
+    const judge: OnePass['judge'] = (encoded) => {
+      stderrTail = encoded.stderrTail;
+      return verified(plan, encoded, job);
+    };
+    return await job.chunks.encode(real, { run: async () => judge(await encodeAll(plan, job)), judge });
   } catch (error) {
     if (!(error instanceof MediaError)) throw error;
     throw presetFailure(error, stderrTail);
   }
+}
+
+/** @throws MediaError */
+async function verified(plan: Plan, { log, ...end }: Encoded, job: PresetJob): Promise<PresetEnd> {
+  if (end.exitCode !== 0) {
+    const fault = plan.allowDamaged || isDiskFull(end.exitCode, end.stderrTail) ? undefined : inputFault(plan, log);
+    if (fault !== undefined) throw fault;
+    return { ...end, report: {} };
+  }
+  const found = PLAYLIST.test(job.output) ? verifyLog(plan, log) : verifyOutput(plan, await probeWritten(job), log);
+  return { ...end, report: reportOf([...plan.notices, ...found]) };
 }
 
 /** The error of a job whose preset rejects its input or output. */
@@ -114,7 +129,7 @@ export function presetFailure(error: MediaError, stderrTail: string): TaskError 
 async function dryRun(request: PlanRequest, job: PresetJob): Promise<PresetEnd> {
   const paths = { input: request.input, output: request.output };
   const planned = planPreset(request);
-  await job.chunks.foretell(planned);
+  const chunks = await job.chunks.foretell(planned);
   const { argv, before, notices, expected } = planned;
   const plan = {
     ...paths,
@@ -123,10 +138,10 @@ async function dryRun(request: PlanRequest, job: PresetJob): Promise<PresetEnd> 
     streams: expected.streams.map(({ type, codec }) => ({ type, codec })),
     durationSec: expected.durationSec || null,
   };
-  return { exitCode: 0, stderrTail: '', durationMs: 0, report: { ...reportOf(notices), plan } };
+  return { exitCode: 0, stderrTail: '', durationMs: 0, report: { ...reportOf(notices), plan, ...chunks } };
 }
 
-function reportOf(notices: readonly Notice[]): JsonObject {
+export function reportOf(notices: readonly Notice[]): { notices: JsonObject[] } {
   return { notices: notices.map(({ code, message }) => ({ code, message })) };
 }
 

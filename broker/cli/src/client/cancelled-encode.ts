@@ -1,0 +1,20 @@
+/** Cleans up after a cancelled `run`. Its own handler cannot if it was killed or is waiting for its next start. */
+import { randomBytes } from 'node:crypto';
+import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
+import { type BrokerClient, partsQueue } from '@reelhost/sdk';
+
+/** Queues a step that ends the job's work at its gateway and removes its stored files. It outlasts a stopped host. */
+export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId: string): Promise<void> {
+  const order = readLocalOrder(stateDir, jobId);
+  if (order?.gateway === undefined) return;
+  const { schema, cwd, umask, gateway } = order;
+  const id = randomBytes(16).toString('hex');
+  const args = { title: `a step of job ${jobId.slice(0, 8)}` };
+  try {
+    // An executor of 0.2.0 ignores `clears` and runs the command, so that must do nothing.
+    writeLocalOrder(stateDir, id, { schema, cwd, umask, gateway, argv: ['-version'], unchecked: false, clears: jobId });
+    await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args });
+  } catch {
+    // A full disk must not fail the cancel. The store's own expiry then removes the files.
+  }
+}

@@ -1,0 +1,13 @@
+/** Shared between the packages of reelhost. It may change in any release. */
+export {
+  type ChunkSource,
+  chunkSecFor,
+  type EncodeOrder,
+  type EncodeRunner,
+  encodeOn,
+  type Fallback,
+  type Joined,
+} from './pipeline/encode.js';
+export type { Recipe } from './pipeline/recipe.js';
+export { stampOf } from './pipeline/stamp.js';
+export { type Programs, type StepKind, shareOfChunk } from './pipeline/step-kinds.js';

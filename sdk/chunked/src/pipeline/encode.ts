@@ -1,0 +1,159 @@
+/**
+ * Decides how to encode: whether in chunks, by which recipe, and when to fall back. A runner decides only where the
+ * programs run. Order of events: chunk length → recipe → plan, chunks, audio, join → verification. `NotChunkable` at
+ * any point leads to one unchunked encode.
+ */
+import { basename } from 'node:path';
+import {
+  type Ffprobe,
+  MediaError,
+  type Notice,
+  numberOf,
+  type Plan,
+  type PlanRequest,
+  planPreset,
+  probeCopiedAudio,
+  probeMedia,
+} from '@reelhost/media';
+import { readCommand } from '../command.js';
+import { NotChunkable } from '../not-chunkable.js';
+import { type ChunkPlan, DEFAULT_CHUNK_SEC, PRESET_CHUNKS_FROM_SEC } from '../plan.js';
+import { expectSuccess } from './disk.js';
+import { encodeInChunks, type PipelineOrder, type PipelineRunner } from './index.js';
+import { commandRecipe, presetRecipe, type Recipe } from './recipe.js';
+import type { Programs } from './step-kinds.js';
+
+type UnprobedPreset = Omit<PlanRequest, 'probe' | 'capabilities'>;
+
+export interface EncodeOrder extends Pick<PipelineOrder, 'cwd' | 'signal' | 'onProgress'> {
+  /** A command, or a preset. A caller that has probed the preset's input passes the whole `PlanRequest`. */
+  readonly request: { readonly argv: readonly string[] } | UnprobedPreset | PlanRequest;
+  /** Default: see {@link chunkSecFor}. */
+  readonly chunkSec: number | 'off' | undefined;
+}
+
+/** Where an encode runs: on this host or on a fleet. The encode ends in either `joined` or `unchunked`. */
+export interface EncodeRunner<Result> extends Programs {
+  /** Prepares the folder from which the encode resumes. Called only if chunks are tried. */
+  open(): Promise<Pick<PipelineOrder, 'workDir' | 'output' | 'alsoReads'>>;
+  /** @throws NotChunkable */
+  chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner;
+  /** Takes over the verified output. */
+  joined(joined: Joined): Promise<Result>;
+  /** Discards any chunks and encodes in one pass. There is a `fallback` if chunks were wanted. */
+  unchunked(fallback?: Fallback): Promise<Result>;
+}
+
+export interface ChunkSource extends Pick<Recipe, 'checkLog'> {
+  readonly input: string;
+  readonly workDir: string;
+  /** Changes with the command and the input. */
+  readonly stamp: string;
+}
+
+export interface Joined {
+  readonly path: string;
+  readonly chunks: number;
+  readonly notices: readonly Notice[];
+  readonly log: string;
+}
+
+export interface Fallback {
+  /** A clause for the user. */
+  readonly reason: string;
+  /** Undefined if a preset's input could not be probed. */
+  readonly recipe: Recipe | undefined;
+}
+
+/** The join reads a concat list, and the validator accepts this many entries in one. */
+const MAX_CHUNKS = 10_000;
+
+/** @throws MediaError if a preset rejects the input, those of `encodeInChunks` except NotChunkable, and the runner's */
+export async function encodeOn<Result>(runner: EncodeRunner<Result>, order: EncodeOrder): Promise<Result> {
+  let choice: Choice | undefined;
+  let joined: Joined | undefined;
+  try {
+    choice = await choose(runner, order);
+    joined = choice && (await inChunks(runner, order, choice));
+  } catch (error) {
+    if (!(error instanceof NotChunkable)) throw error;
+    order.signal?.throwIfAborted();
+    return await runner.unchunked({ reason: error.message, recipe: choice?.recipe });
+  }
+  return await (joined === undefined ? runner.unchunked() : runner.joined(joined));
+}
+
+/** The length of a chunk, or undefined for none. By default only a preset that plans a long video has chunks. */
+export function chunkSecFor(wanted: EncodeOrder['chunkSec'], preset?: Pick<Plan, 'expected'>): number | undefined {
+  if (wanted !== undefined) return wanted === 'off' ? undefined : wanted;
+  const { durationSec = 0, streams = [] } = preset?.expected ?? {};
+  const isLongVideo = durationSec > PRESET_CHUNKS_FROM_SEC && streams.some(({ type }) => type === 'video');
+  return isLongVideo ? DEFAULT_CHUNK_SEC : undefined;
+}
+
+interface Choice {
+  readonly chunkSec: number;
+  readonly recipe: Recipe;
+}
+
+async function choose(programs: Programs, order: EncodeOrder): Promise<Choice | undefined> {
+  const { request, chunkSec: wanted, signal } = order;
+  if (wanted === 'off') return undefined;
+  if ('argv' in request) {
+    const chunkSec = chunkSecFor(wanted);
+    return chunkSec === undefined ? undefined : { chunkSec, recipe: commandRecipe(request.argv) };
+  }
+  const ffprobe: Ffprobe = async (argv) => {
+    const pieces: string[] = [];
+    return { ...(await programs.ffprobe(argv, (text) => pieces.push(text))), stdout: pieces.join('') };
+  };
+  if ('probe' in request) {
+    const chunkSec = chunkSecFor(wanted, planPreset(request));
+    return chunkSec === undefined ? undefined : { chunkSec, recipe: presetRecipe(request, ffprobe) };
+  }
+  const { input, preset } = request;
+  // Routing finds runners with the encoders and filters, and each chunk gets the options of its runner's version.
+  const capabilities = { version: '', encoders: [], filters: [] };
+  const probed = { ...request, capabilities, probe: await probeMedia(input, ffprobe, basename(input)) };
+  const chunkSec = wanted ?? defaultChunkSec(probed);
+  if (chunkSec === undefined) return undefined;
+  const ffmpeg = async (argv: string[]): Promise<string> => (await programs.ffmpeg('scan', argv, signal)).stderrTail;
+  const probe = await probeCopiedAudio(input, probed.probe, preset, { ffprobe, ffmpeg });
+  return { chunkSec, recipe: presetRecipe({ ...probed, probe }, ffprobe) };
+}
+
+/** A short input that cannot be planned here is left to the host that encodes it, whose ffmpeg may be newer. */
+function defaultChunkSec(request: PlanRequest): number | undefined {
+  try {
+    return chunkSecFor(undefined, planPreset(request));
+  } catch (error) {
+    if (!(error instanceof MediaError) || numberOf(request.probe.format.duration) > PRESET_CHUNKS_FROM_SEC) throw error;
+    return undefined;
+  }
+}
+
+async function inChunks<Result>(runner: EncodeRunner<Result>, order: EncodeOrder, choice: Choice): Promise<Joined> {
+  const { chunkSec, recipe } = choice;
+  const { isPreset, checkLog } = recipe;
+  const { cwd, signal, onProgress } = order;
+  // Before `open`, so that a command that cannot be chunked leaves no folder.
+  const { input } = readCommand(recipe.commandsIn('.').argv);
+  const place = await runner.open();
+  const { covers, argv } = recipe.commandsIn(place.workDir);
+  const { plan, log, notices } = await encodeInChunks({
+    ...{ ...place, argv, isPreset, chunkSec, checkLog, cwd, signal, onProgress },
+    ffprobe: runner.ffprobe,
+    async step(kind, words, stop) {
+      for (const cover of kind === 'join' ? covers : [])
+        expectSuccess('extracting the cover', await runner.ffmpeg('cover', cover, stop));
+      return await runner.ffmpeg(kind, words, stop);
+    },
+    runner(planned, stamp) {
+      if (planned.chunks.length > MAX_CHUNKS)
+        throw new NotChunkable(`${MAX_CHUNKS} chunks can be joined; try longer ones`);
+      return runner.chunks(planned, { input, workDir: place.workDir, stamp, checkLog });
+    },
+  });
+  const found = await recipe.verify(place.output, log);
+  return { path: place.output, chunks: plan.chunks.length, notices: [...notices, ...found], log };
+}

@@ -1,0 +1,27 @@
+/** The programs of an encode, by what they do. A runner places a step by its kind, never by its arguments. */
+import type { Chunk } from '../boundaries.js';
+import { frameCount } from '../clock.js';
+import type { StreamingFfprobe } from '../packets.js';
+import type { ChunkPlan } from '../plan.js';
+import type { StepEnd } from './disk.js';
+
+/**
+ * - `scan` reads an audio track for a preset's plan, and writes nothing.
+ * - `cut` copies the packets of one chunk, for another host.
+ * - `audio` encodes all audio, once.
+ * - `cover` extracts cover art for the join.
+ * - `join` writes the output.
+ */
+export type StepKind = 'scan' | 'cut' | 'audio' | 'cover' | 'join';
+
+/** ffmpeg and ffprobe on the host that has the input. */
+export interface Programs {
+  readonly ffprobe: StreamingFfprobe;
+  ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd>;
+}
+
+/** From 0 to 1. Released executors report the frame count only in the `detail` of their progress. */
+export function shareOfChunk(plan: ChunkPlan, chunk: Chunk, detail = ''): number | undefined {
+  const frames = /\bframe (\d+)/.exec(detail)?.[1];
+  return frames === undefined ? undefined : Math.min(1, Number(frames) / frameCount(plan, chunk));
+}

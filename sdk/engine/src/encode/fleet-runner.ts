@@ -1,0 +1,100 @@
+/** The runner of `@reelhost/chunked` for a fleet. Its runners encode; this host plans, cuts, verifies and joins. */
+import { createHash, randomUUID } from 'node:crypto';
+import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, extname, join, resolve } from 'node:path';
+import { type ChunkPlan, NotChunkable, type StreamingFfprobe } from '@reelhost/chunked';
+import type { ChunkSource, EncodeRunner, Fallback, Joined, StepKind } from '@reelhost/chunked/internal';
+import type { PipelineRunner, StepEnd } from '@reelhost/chunked/pipeline';
+import { flushFolder, makeFolder } from '../folders.js';
+import { FleetChunkRunner } from './chunk-runner.js';
+import { clearGroup, type Fleet } from './job-group.js';
+import { type LocalTools, localTools, ToolMissing } from './local-tools.js';
+import type { EncodeOptions, EncodeResult } from './request.js';
+import { encodeWhole, type WholeEncode } from './whole.js';
+
+export class FleetRunner implements EncodeRunner<EncodeResult> {
+  readonly #tools: LocalTools;
+  readonly #output: string;
+  readonly #workDir: string;
+  readonly #joined: string;
+  #group: string | undefined;
+  #isOpen = false;
+
+  constructor(
+    private readonly fleet: Fleet,
+    private readonly whole: WholeEncode,
+    private readonly options: EncodeOptions,
+  ) {
+    const { cwd = '.', tools = localTools({ cwd }) } = options;
+    const named = [...whole.names.outputs.values()].at(-1) ?? '';
+    const hidden = `.reelhost-${createHash('sha256').update(named).digest('hex').slice(0, 16)}`;
+    this.#tools = tools;
+    this.#output = options.placeOutput?.(named) ?? named;
+    this.#workDir = resolve(cwd, options.workDir ?? dirname(this.#output), `${hidden}-chunks`);
+    this.#joined = join(dirname(this.#output), `${hidden}${extname(named)}`);
+  }
+
+  readonly ffprobe: StreamingFfprobe = (argv, onStdout) =>
+    unlessMissing(this.#tools.ffprobe(argv, onStdout, this.options.signal));
+
+  ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd> {
+    return unlessMissing(this.#tools.ffmpeg(argv, signal, kind));
+  }
+
+  async open(): ReturnType<EncodeRunner<EncodeResult>['open']> {
+    const workDir = this.#workDir;
+    this.#isOpen = true;
+    await makeFolder(workDir);
+    for (const name of await readdir(workDir)) if (/^part-|\.partial$/.test(name)) await rm(join(workDir, name));
+    this.#group = await this.#takeOverGroup();
+    return { workDir, output: this.#joined, alsoReads: [...this.whole.names.inputs.values()].slice(1) };
+  }
+
+  chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner {
+    const tools: LocalTools = {
+      ffmpeg: (...call) => unlessMissing(this.#tools.ffmpeg(...call)),
+      ffprobe: (...call) => unlessMissing(this.#tools.ffprobe(...call)),
+    };
+    const group = this.#group === undefined ? {} : { group: this.#group };
+    return new FleetChunkRunner(this.fleet, plan, { ...this.options, ...source, ...group, tools });
+  }
+
+  async joined({ path, chunks, notices }: Joined): Promise<EncodeResult> {
+    await rename(path, this.#output);
+    await flushFolder(dirname(this.#output));
+    return { outputs: [this.#output], notices, log: '', chunks };
+  }
+
+  async unchunked(fallback?: Fallback): Promise<EncodeResult> {
+    await this.close({ keepsChunks: false });
+    if (fallback !== undefined) this.options.onFallback?.(fallback.reason);
+    const result = await encodeWhole(this.fleet, this.whole, this.options);
+    return fallback === undefined ? result : { ...result, fallback: fallback.reason };
+  }
+
+  /** Removes the temporary files. */
+  async close({ keepsChunks }: { keepsChunks: boolean }): Promise<void> {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    await rm(this.#joined, { force: true });
+    if (!keepsChunks) await rm(this.#workDir, { recursive: true, force: true });
+  }
+
+  /** The folder names the group of its jobs, so that the next call finds what a killed one left at the gateway. */
+  async #takeOverGroup(): Promise<string> {
+    const file = join(this.#workDir, 'group');
+    const earlier = await readFile(file, 'utf8').catch(() => '');
+    const group = this.options.group ?? (earlier || randomUUID());
+    if (group === earlier) return group;
+    if (earlier !== '') await clearGroup(this.fleet, { ...this.options, group: earlier });
+    await writeFile(file, group, { flush: true });
+    return group;
+  }
+}
+
+/** Only chunks need ffmpeg on this host. */
+function unlessMissing(end: Promise<StepEnd>): Promise<StepEnd> {
+  return end.catch((error: unknown) => {
+    throw error instanceof ToolMissing ? new NotChunkable(error.message) : error;
+  });
+}

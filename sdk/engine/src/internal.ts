@@ -1,0 +1,20 @@
+/** Shared between the packages of reelhost. It may change in any release. */
+import { clearGroup } from './encode/job-group.js';
+import { gatewayFiles } from './file-store.js';
+import { GatewayApi } from './gateway-api.js';
+
+const ANSWER_WITHIN_MS = 10_000;
+
+/** Cancels the jobs of an encode that will not resume, and removes their files from the store. @throws EngineError */
+export async function discardEncode(
+  { gateway, token, orgId }: { readonly gateway: string; readonly token: string; readonly orgId?: string },
+  group: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const api = new GatewayApi(gateway, token);
+  await clearGroup(
+    { api, files: gatewayFiles(api, orgId, ANSWER_WITHIN_MS, signal) },
+    { group, signal },
+    ANSWER_WITHIN_MS,
+  );
+}

@@ -1,0 +1,73 @@
+/**
+ * The outputs of a fleet job, in its folder of chunks. A download gets its name only when it is complete and flushed, and
+ * that name has the stamp of the inputs. So a job that was killed before its delivery finds them and does not encode again.
+ */
+import { constants, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { copyFile, link, rename } from 'node:fs/promises';
+import { extname, join } from 'node:path';
+import { stampOf } from '@reelhost/chunked/internal';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import type { EncodeResult } from '@reelhost/engine';
+import { TaskError } from '@reelhost/sdk';
+import { realPath } from '../local/local-names.js';
+import type { PreparedCommand } from '../local/own-command.js';
+
+const RESUMED = { code: 'resumed', message: 'resumed with the finished output' };
+
+export class FleetOutputs {
+  readonly #paths: string[];
+  readonly #record: string;
+
+  private constructor(
+    private readonly folder: string,
+    private readonly command: PreparedCommand,
+    stamp: string,
+  ) {
+    this.#paths = command.verdict.outputs.map((name, at) => join(folder, `output-${at}-${stamp}${extname(name)}`));
+    this.#record = join(folder, `result-${stamp}.json`);
+  }
+
+  /** The folder belongs to one command, so only the inputs need a stamp. */
+  static async open(folder: string, command: PreparedCommand): Promise<FleetOutputs> {
+    const { verdict, renamed, shown } = command;
+    const read = [...verdict.inputs.map((name) => realPath(renamed.names, name)), ...shown.map(({ path }) => path)];
+    const files = [...new Set(read)].filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+    return new FleetOutputs(folder, command, (await stampOf([], files)).slice(0, 16));
+  }
+
+  /** The result of an earlier run, if all its outputs are here. Otherwise it removes them, for their space. */
+  recover(): EncodeResult | undefined {
+    if (this.#paths.length === 0 || !this.#paths.every((path) => existsSync(path))) {
+      for (const name of readdirSync(this.folder))
+        if (/^(?:output|result)-/.test(name)) rmSync(join(this.folder, name));
+      return undefined;
+    }
+    // A kill between the download and the record costs only the log and the notices.
+    const saved = existsSync(this.#record) ? (JSON.parse(readFileSync(this.#record, 'utf8')) as EncodeResult) : {};
+    const result = { log: '', chunks: 1, notices: [], ...saved, outputs: this.#paths };
+    return { ...result, notices: [RESUMED, ...result.notices] };
+  }
+
+  /** Where the engine must put the output that the command names. @throws TaskError */
+  place(path: string): string {
+    const { verdict, renamed } = this.command;
+    const placed = this.#paths[verdict.outputs.findIndex((name) => realPath(renamed.names, name) === path)];
+    if (placed !== undefined) return placed;
+    throw new TaskError('refused', `${path} cannot be written by a runner; name it by a plain path`);
+  }
+
+  record(result: EncodeResult): void {
+    writeWhole(this.#record, JSON.stringify(result));
+  }
+
+  /** Brings them into the job's work folder, which no restart survives. Chunks can be joined again; other outputs stay. */
+  async handOver({ outputs, chunks }: EncodeResult): Promise<void> {
+    const { verdict, run } = this.command;
+    for (const path of outputs) {
+      const to = join(run.sessionDir, verdict.outputs[this.#paths.indexOf(path)] ?? '');
+      if (chunks > 1) await rename(path, to);
+      // Not every file system has hard links.
+      else await link(path, to).catch(() => copyFile(path, to, constants.COPYFILE_FICLONE));
+    }
+  }
+}

@@ -1,0 +1,170 @@
+/** The runner of `@reelhost/chunked` for this host. Each step is a local job. The output ends in the job's work folder. */
+
+import { statSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { extname, join } from 'node:path';
+import {
+  type ChunkPlan,
+  encodeArgv,
+  NotChunkable,
+  planChunks,
+  readCommand,
+  type StreamingFfprobe,
+  verifyChunk,
+} from '@reelhost/chunked';
+import {
+  type ChunkSource,
+  chunkSecFor,
+  type EncodeOrder,
+  type EncodeRunner,
+  encodeOn,
+  type Fallback,
+  type Joined,
+  type Recipe,
+  type StepKind,
+  shareOfChunk,
+} from '@reelhost/chunked/internal';
+import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
+import type { Plan } from '@reelhost/media';
+import type { JsonObject } from '@reelhost/sdk';
+import type { PreparedCommand } from '../local/own-command.js';
+import { otherProgram } from '../local/refusals.js';
+import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../preset/preset-run.js';
+import type { Coordinator, Workplace } from './coordinator.js';
+import { digest, type StepEnd } from './step-jobs.js';
+
+/** Filters such as loudnorm and volumedetect log their measurements. */
+const MEASURING = /print_format|detect\b|\b(?:astats|ebur128|drmeter|replaygain)\b/;
+const LOG_CHARACTERS = 4_000;
+
+/** How a job encodes on this host, or would. */
+export function onThisHost(coordinator: Coordinator, command: PreparedCommand, checkInput: () => void): PresetChunks {
+  const { order, context } = coordinator.job;
+  const ffprobe = coordinator.probeFor(command, checkInput);
+  const onProgress: EncodeOrder['onProgress'] = (progress) => coordinator.reporter.showChunks(progress);
+  const terms = { chunkSec: order.chunkSec, cwd: order.cwd, signal: context.signal, onProgress };
+  return {
+    encode: (request, onePass) =>
+      encodeOn(new HostRunner(coordinator, command, ffprobe, onePass), { ...terms, request }),
+    foretell: (plan) => foretell(coordinator, plan, ffprobe),
+  };
+}
+
+async function foretell({ job, notices }: Coordinator, plan: Plan, ffprobe: StreamingFfprobe): Promise<JsonObject> {
+  const chunkSec = chunkSecFor(job.order.chunkSec, plan);
+  if (chunkSec === undefined) return {};
+  try {
+    const { chunks } = await planChunks({ argv: plan.argv, chunkSec, isPreset: true }, ffprobe);
+    const message = `would encode in ${chunks.length} chunks of about ${chunkSec} s; the command shown is that of --chunk off`;
+    notices.push({ code: 'chunks', message });
+    return { chunks: chunks.length };
+  } catch (error) {
+    if (!(error instanceof NotChunkable)) throw error;
+    notices.push({ code: 'one_piece', message: `would encode in one piece: ${error.message}` });
+    return {};
+  }
+}
+
+class HostRunner implements EncodeRunner<PresetEnd> {
+  readonly #startedAt = performance.now();
+  readonly #output: string;
+  #opened: Workplace | undefined;
+
+  constructor(
+    private readonly coordinator: Coordinator,
+    private readonly command: PreparedCommand,
+    readonly ffprobe: StreamingFfprobe,
+    private readonly onePass: OnePass,
+  ) {
+    this.#output = command.verdict.outputs[0] ?? '';
+  }
+
+  get #place(): Workplace {
+    this.#opened ??= this.coordinator.open(this.command);
+    return this.#opened;
+  }
+
+  async open(): ReturnType<EncodeRunner<PresetEnd>['open']> {
+    const workDir = this.#place.folder;
+    this.coordinator.job.context.progress({ stage: 'planning chunks' });
+    const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
+    return { workDir, output: join(workDir, `joined${extname(this.#output)}`), alsoReads };
+  }
+
+  async ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd> {
+    const { steps, job, log } = this.coordinator;
+    const end = await steps.run(this.#place.orderOf(argv), signal ?? job.context.signal);
+    if (kind === 'audio' && job.order.preset === undefined) {
+      const { options } = readCommand(job.order.argv);
+      if (options.some(({ name, value }) => name === 'filter' && MEASURING.test(value)))
+        log.write(Buffer.from(end.stderrTail));
+    }
+    return end;
+  }
+
+  /** It reports no free slot and no start, so two chunks are under way at a time. An encoder uses many cores itself. */
+  chunks(plan: ChunkPlan, { input, workDir, stamp, checkLog }: ChunkSource): PipelineRunner {
+    const { steps, job } = this.coordinator;
+    return {
+      capacity: async (avoid) => ({ hosts: avoid.length === 0 ? 1 : 0, freeSlots: 0 }),
+      encode: async ({ chunk, signal, onProgress }) => {
+        const { version, ffmpeg } = job.services.programs;
+        const build = [version, statSync(ffmpeg, { throwIfNoEntry: false })?.mtimeMs];
+        const file = `chunk-${chunk.index}-${digest([stamp, build]).slice(0, 8)}.${plan.chunkExtension}`;
+        const output = join(workDir, file);
+        const argv = encodeArgv(plan, chunk, { input, output, version });
+        // ffmpeg's own share counts from the length of the whole input.
+        const end = await steps.run(this.#place.orderOf(argv), signal, ({ detail }) => {
+          const share = shareOfChunk(plan, chunk, detail);
+          if (share !== undefined) onProgress(share);
+        });
+        expectSuccess(`chunk ${chunk.index + 1}`, end);
+        checkLog(end.stderrTail);
+        const header = await verifyChunk(plan, chunk, output, this.ffprobe);
+        return { index: chunk.index, host: 'local', file, log: end.stderrTail.slice(-LOG_CHARACTERS), header };
+      },
+    };
+  }
+
+  async joined({ path, chunks, notices, log }: Joined): Promise<PresetEnd> {
+    const { order, services } = this.coordinator.job;
+    const end = await this.#handOver({ exitCode: 0, stderrTail: log }, path);
+    const others = order.preset === undefined ? otherProgram(order, services.programs.ffmpeg) : [];
+    return { ...end, report: { notices: [...reportOf(notices).notices, ...others], chunks } };
+  }
+
+  async unchunked(fallback?: Fallback): Promise<PresetEnd> {
+    const { coordinator, onePass } = this;
+    if (fallback === undefined) return await onePass.run();
+    coordinator.inOnePiece(fallback.reason);
+    await coordinator.discard();
+    this.#opened = undefined;
+    if (coordinator.modes.hasSlot || fallback.recipe === undefined) return await onePass.run();
+    const output = join(this.#place.folder, `whole${extname(this.#output)}`);
+    const end = await this.#inOneStep(fallback.recipe, output);
+    return await onePass.judge({ ...(await this.#handOver(end, output)), log: end.stderrTail });
+  }
+
+  async #inOneStep(recipe: Recipe, output: string): Promise<StepEnd> {
+    const { steps, reporter, job } = this.coordinator;
+    const { argv, covers } = recipe.commandsIn(this.#place.folder);
+    const options = argv.toSpliced(argv.lastIndexOf(readCommand(argv).output), 1).filter((word) => word !== '-n');
+    let end: StepEnd = { exitCode: 0, stderrTail: '' };
+    reporter.show(0, 'in one piece');
+    for (const words of [...covers, ['-y', ...options, output]]) {
+      end = await steps.run(this.#place.orderOf(words), job.context.signal, ({ percent = 0 }) =>
+        reporter.show(percent / 100, 'in one piece'),
+      );
+      if (end.exitCode !== 0) break;
+    }
+    return end;
+  }
+
+  async #handOver({ exitCode, stderrTail }: StepEnd, path: string): Promise<Omit<PresetEnd, 'report'>> {
+    const { signal, sessionDir } = this.command.run;
+    await this.coordinator.modes.deliver(signal);
+    if (exitCode === 0) await rename(path, join(sessionDir, this.#output));
+    const durationMs = Math.round(performance.now() - this.#startedAt);
+    return { exitCode, stderrTail: stderrTail.slice(-LOG_CHARACTERS), durationMs };
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * The modes of a coordinator, and what leaves each:
+ *
+ * - `planning`: an ordinary job with a slot. It leaves when its first step is queued or the fleet has its request. If it
+ *   gave the slot up earlier, the next video would take it.
+ * - `waiting`: for steps or the fleet, without a slot. It leaves for a probe, a cut or the delivery.
+ * - `busy`: probes and cuts run. They are too short for the queue, where they would leave runners idle. No whole-host
+ *   job starts meanwhile. It leaves shortly after the last one.
+ * - `delivering`: as `busy`, until the job ends or has to start over.
+ *
+ * Order of events for own work: report `busy` → the broker has that report and runs no whole-host job → work.
+ */
+import type { JobView, Reporter } from './reporter.js';
+
+type Mode = 'planning' | 'waiting' | 'busy' | 'delivering';
+
+/** The coordinator's own job at the broker. */
+export interface OwnJob {
+  inspect(): Promise<JobView>;
+  /** Resolves when the broker next pushes a report of the job, or on an abort. */
+  nextReport(signal: AbortSignal): Promise<void>;
+}
+
+/** Programs that follow each other share one period. */
+const LINGER_MS = 200;
+
+export class Modes {
+  #mode: Mode = 'planning';
+  #programs = 0;
+  /** Unique among the job's executions, so that an old report is never taken for the current one. */
+  #period = Date.now();
+  #linger: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly reporter: Reporter,
+    private readonly own: OwnJob,
+  ) {}
+
+  /** Without it, the job must leave heavy work to steps. */
+  get hasSlot(): boolean {
+    return this.#mode === 'planning';
+  }
+
+  /** Other jobs do the encoding from now on. */
+  delegate(): void {
+    if (this.#mode === 'planning' || this.#mode === 'delivering') this.#enter(this.#programs > 0 ? 'busy' : 'waiting');
+  }
+
+  /** Runs a short program of the coordinator itself. */
+  async whileBusy<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    clearTimeout(this.#linger);
+    this.#programs += 1;
+    try {
+      if (this.#mode === 'waiting') this.#enter('busy');
+      await this.#untilHostIsFree(signal);
+      return await work();
+    } finally {
+      this.#programs -= 1;
+      if (this.#programs === 0) this.#linger = setTimeout(() => this.#rest(), LINGER_MS).unref();
+    }
+  }
+
+  /** A job that still has its slot delivers in it. */
+  async deliver(signal: AbortSignal): Promise<void> {
+    if (!this.hasSlot) this.#enter('delivering');
+    await this.#untilHostIsFree(signal);
+  }
+
+  #rest(): void {
+    if (this.#mode === 'busy') this.#enter('waiting');
+  }
+
+  #enter(mode: Exclude<Mode, 'planning'>): void {
+    this.#mode = mode;
+    if (mode === 'waiting') {
+      this.#period += 1;
+      this.reporter.waitingForHost = undefined;
+    }
+    this.reporter.coordinate(mode === 'waiting' ? undefined : this.#period);
+  }
+
+  /** The broker pushes each report back, but not the end of a whole-host job. So that is checked with each report. */
+  async #untilHostIsFree(signal: AbortSignal): Promise<void> {
+    while (!this.hasSlot) {
+      signal.throwIfAborted();
+      const reported = this.own.nextReport(signal);
+      const view = await this.own.inspect().catch(() => undefined);
+      this.reporter.waitingForHost = view?.waiting?.message;
+      if (view?.waiting === undefined && view?.progress?.busy === this.#period) return;
+      await reported;
+    }
+  }
+}
