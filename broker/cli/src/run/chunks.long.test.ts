@@ -22,7 +22,9 @@ const host = new ChunkHost();
 /** Its ffmpeg can be held or made to misbehave. */
 const rigged = new ChunkHost();
 const scope = new Scope();
-const SOURCE = "inbox/it's 50%[a].mp4";
+/** With an extension it has 255 bytes. */
+const STEM = `it's 50%[a]${'é'.repeat(120)}`;
+const SOURCE = `inbox/${STEM}.mp4`;
 let fleet: ChunkFleet;
 const shows = (text: string, on = host) => until(async () => (await on.reelhost('status')).out.includes(text), PATIENT);
 
@@ -78,28 +80,21 @@ describe.runIf(requires('system-ffmpeg')).each([
   const on = (verb: string): string => (key === 'fleet' ? `${verb} ${fleet.flags}` : verb);
   beforeAll(() => fleet.connectRunner());
 
-  it('encodes a preset and a watched file in chunks, frame for frame', async () => {
-    const output = `out/${key}: 1%.mp4`;
+  it('encodes a preset and a watched file in chunks, frame for frame, from and to names of 255 bytes', async () => {
+    const output = `out/${key[0]}: 1%${'é'.repeat(123)}.mp4`;
     const { out } = await host.reelhost(
       `${on('run')} --json --chunk 1s --preset web-1080p`,
       SOURCE,
       `inbox/../${output}`,
     );
-    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3 });
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 3, outputs: [{ path: host.path(output) }] });
     expect(await host.differences(SOURCE, output)).toEqual([]);
     const watched = await host.reelhost(
       `${on('watch')} inbox --out out/${key} --once --settle 100ms --chunk 1s -- -i {in} -c:v libx264 {out}.mov`,
     );
     expect(watched).toMatchObject({ code: 0, out: expect.not.stringContaining('one piece') });
-    expect(await host.differences(SOURCE, `out/${key}/it's 50%[a].mov`)).toEqual([]);
+    expect(await host.differences(SOURCE, `out/${key}/${STEM}.mov`)).toEqual([]);
     expect([...host.hidden(), ...host.hidden(`out/${key}`)]).toEqual([]);
-  });
-
-  it('encodes in chunks from and to names of 255 bytes', async () => {
-    const name = `${'é'.repeat(125)}${key[0]}.mp4`;
-    copyFileSync(rigged.path('in.mp4'), host.path(name));
-    const { out } = await host.reelhost(`${on('run')} --json --chunk 1s -- -i`, name, `out/${name}`);
-    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 2, outputs: [{ path: host.path(`out/${name}`) }] });
   });
 
   it('says once why a command runs in one piece', async () => {
