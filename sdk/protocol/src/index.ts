@@ -49,7 +49,7 @@ export {
   type TaskPolicy,
   usesFault,
 } from './host-policy.js';
-export type { DemandView, HolderView, ResourcesView, WaiterView, WaitingView } from './inspection-views.js';
+export type { DemandView, HolderView, ResourcesView, WaiterView, WaitingView } from './inspection-replies.js';
 export { isJobId, occurrenceJobId, partsQueue, submissionJobId, wholeOfQueue } from './job-ids.js';
 export { sameJson } from './json/equality.js';
 export {

@@ -1,8 +1,31 @@
 /**
  * The replies of `inspect`. Each shape is both the type that the broker writes and a reader that never throws: a missing
  * or mistyped member becomes empty, and unknown members stay. zod would take longer to load than `reelhost status` runs.
+ * Times are UTC milliseconds.
  */
-import type { DemandView, ResourcesView, WaitingView } from './inspection-views.js';
+
+/** Why a job has not started. */
+export interface WaitingView {
+  readonly reason:
+    | 'time'
+    | 'retry'
+    | 'dependency'
+    | 'secrets'
+    | 'paused'
+    | 'stopping'
+    | 'executor'
+    | 'slot'
+    | 'queue'
+    | 'resource'
+    | 'host'
+    | 'broker';
+  /** For people. It continues "waits for". */
+  readonly message: string;
+  readonly until?: number;
+  /** The jobs in its way, at most ten. */
+  readonly jobs?: readonly string[];
+  readonly resources?: readonly string[];
+}
 
 type Reader<T> = (value: unknown) => T;
 type Fields = Readonly<Record<string, unknown>>;
@@ -44,25 +67,11 @@ function object<
 }
 
 const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
-const demand = {
-  holders: list(
-    object({
-      job_id: text,
-      task: text,
-      executor: text,
-      pid: maybeNumber,
-      count: number,
-      since: number,
-      stopping: flag,
-    }),
-  ),
-  waiting: number,
-  waiters: list(object({ job_id: text, task: text, count: number, priority: number })),
-};
-const resources: Reader<ResourcesView> = object({
-  resources: list(object({ name: text, capacity: number, used: number, ...demand })),
-  host: object(demand) satisfies Reader<DemandView>,
-});
+const claim = { job_id: text, task: text, count: number };
+const holder = object({ ...claim, executor: text, pid: maybeNumber, since: number, stopping: flag });
+const demand = { holders: list(holder), waiting: number, waiters: list(object({ ...claim, priority: number })) };
+const resource = object({ name: text, capacity: number, used: number, ...demand });
+const resources = object({ resources: list(resource), host: object(demand) });
 
 const stats = object(
   {
@@ -128,3 +137,14 @@ export type StatsView = InspectReplies['stats'];
 export type JobView = InspectReplies['job'];
 export type RuntimeView = InspectReplies['runtimes'][number];
 export type ScheduleView = InspectReplies['schedules'][number];
+/** `data` of `inspect` `resources`. */
+export type ResourcesView = InspectReplies['resources'];
+/** Who has something, and who wants it. `waiters` are the first ten, in order. */
+export type DemandView = ResourcesView['host'];
+/**
+ * An execution that holds a resource or the whole host. `executor` is the name in the policy, or else the runtime id.
+ * `stopping`: the job has ended or was requeued, but this work may still run.
+ */
+export type HolderView = DemandView['holders'][number];
+/** A job that is due and needs a resource or the whole host. */
+export type WaiterView = DemandView['waiters'][number];
