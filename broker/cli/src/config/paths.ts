@@ -2,7 +2,7 @@
  * Decides where configuration, state and socket are by default: XDG on Linux, Library on macOS, /etc and /var/lib for
  * root. REELHOST_HOME overrides all of them. Creates nothing.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
@@ -116,4 +116,8 @@ export function expandHome(path: string, from: string = process.cwd()): string {
   if (path === '~') return homedir();
   if (path.startsWith('~/')) return join(homedir(), path.slice(2));
   return resolve(from, path);
+}
+
+export function isFolder(path: string): boolean {
+  return existsSync(path) && statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }

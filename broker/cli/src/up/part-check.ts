@@ -6,6 +6,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { PartPlan } from '../config/part.js';
+import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
 
@@ -69,10 +70,6 @@ export function missingProgram({ file, env, workingDir = '.' }: PartPlan): strin
   const places = file.includes('/') ? [workingDir] : (env['PATH'] ?? '').split(delimiter);
   if (places.some((folder) => isProgram(resolve(folder, file)))) return null;
   return file.includes('/') ? `${file} is not a program that this user can run` : `there is no ${file} on PATH`;
-}
-
-function isFolder(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
 function isProgram(file: string): boolean {

@@ -1,10 +1,10 @@
 /** The options and folders of a watch. */
 
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { makeFolder } from '@reelhost/daemon/internal';
-import { expandHome } from '../config/paths.js';
+import { expandHome, isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
 import type { Voice } from './voice.js';
@@ -56,12 +56,4 @@ export async function findPlaces(
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
   }
   return places;
-}
-
-export function isFolder(path: string): boolean {
-  try {
-    return statSync(path).isDirectory();
-  } catch {
-    return false;
-  }
 }

@@ -15,13 +15,14 @@ import { asCommandError } from '../client/broker-access.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
+import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
 import type { Film } from './folder.js';
 import { digest } from './identity.js';
-import { findPlaces, isFolder, type Setup, SOON_MS, type WatchOptions } from './setup.js';
+import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
 
 const LOOK_EVERY_MS = 2_000;
