@@ -22,8 +22,9 @@ const DOCKER_DEFAULT = new URL('../seccomp/default.json', import.meta.url);
 /** Calls that our copy allows, by the first major version of Docker whose releases all do. */
 const ALLOWED_SINCE = {
   25: 'cachestat fchmodat2 futex_requeue futex_wait futex_wake map_shadow_stack',
-  29: 'getxattrat listmount listxattrat mseal removexattrat riscv_hwprobe setxattrat statmount uretprobe',
 };
+/** Unix, IPv4, IPv6, netlink and packet. Our copy allows all but vsock, where later Dockers refuse more, such as AF_ALG. */
+const SOCKET_FAMILIES = [1, 2, 10, 16, 17];
 
 export function optedInCalls(options: Pick<Options, 'allow-perf-events' | 'allow-io-uring'>): string[] {
   return [
@@ -41,19 +42,20 @@ export async function benchmarkProfile(
   // Podman's profile has rules that refuse calls by name, and they would win.
   const base = without(await engineProfile(found, signal), calls);
   const added: Rule[] = [
-    { names: ['personality'], action: ALLOW, args: [{ index: 0, value: ADDR_NO_RANDOMIZE, op: 'SCMP_CMP_EQ' }] },
+    allowedWith('personality', ADDR_NO_RANDOMIZE),
     ...calls.map((name) => ({ names: [name], action: ALLOW })),
   ];
-  return JSON.stringify({ ...base, syscalls: [...(base.syscalls ?? []), ...added] });
+  return JSON.stringify(withRules(base, added));
 }
 
 async function engineProfile(found: FoundEngine, signal: AbortSignal): Promise<Profile> {
   const path = found.container === 'podman' ? await podmanProfilePath(found, signal) : dockerProfilePath(found);
   if (path === undefined) {
     const later = Object.entries(ALLOWED_SINCE).filter(([major]) => Number.parseInt(found.version, 10) < Number(major));
-    return without(
-      await read(DOCKER_DEFAULT),
-      later.flatMap(([, names]) => names.split(' ')),
+    const base = without(await read(DOCKER_DEFAULT), ['socket', ...later.flatMap(([, names]) => names.split(' '))]);
+    return withRules(
+      base,
+      SOCKET_FAMILIES.map((family) => allowedWith('socket', family)),
     );
   }
   if (!path.startsWith('/') || found.containerMode === 'vm') throw new Error('it is not a file on this host');
@@ -91,4 +93,13 @@ function without(profile: Profile, calls: readonly string[]): Profile {
     .map((rule) => (rule.names ? { ...rule, names: rule.names.filter((name) => !calls.includes(name)) } : rule))
     .filter(({ names }) => names?.length !== 0);
   return { ...profile, syscalls };
+}
+
+function withRules(profile: Profile, rules: readonly Rule[]): Profile {
+  return { ...profile, syscalls: [...(profile.syscalls ?? []), ...rules] };
+}
+
+/** Allows a call only with this first argument. */
+function allowedWith(name: string, value: number): Rule {
+  return { names: [name], action: ALLOW, args: [{ index: 0, value, op: 'SCMP_CMP_EQ' }] };
 }
