@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -27,6 +28,12 @@ beforeEach(() => {
 afterEach(async () => {
   await home.close();
 });
+
+/** A running broker may create a file during a recursive removal, which then fails. */
+function removeAtOnce(directory: string): void {
+  renameSync(directory, `${directory}.removed`);
+  rmSync(`${directory}.removed`, { recursive: true });
+}
 
 test('five starters at once over a stale socket leave exactly one, which is reachable; all others exit 5', async () => {
   const first = await home.start();
@@ -155,7 +162,7 @@ test('a removed directory of the socket comes back private, with lock and socket
   const socket = join(directory, 's.sock');
   const broker = await home.start(['--socket', socket]);
   const early = await RawPeer.client(socket);
-  rmSync(directory, { recursive: true });
+  removeAtOnce(directory);
   await broker.event('lock.restored', { timeoutMs: 20_000 });
   await broker.event('socket.restored', { timeoutMs: 20_000 });
   expect((await early.request('heartbeat')).type).toBe('heartbeat_ok');
@@ -169,7 +176,7 @@ test('without its state directory the broker takes no more work, says so, stays 
   const broker = await home.start();
   const client = await RawPeer.client(home.socket);
   await until(() => existsSync(join(home.stateDir, 'space-reserve')), { what: 'the space reserve' });
-  rmSync(home.stateDir, { recursive: true });
+  removeAtOnce(home.stateDir);
   expect(await broker.event('broker.degraded', { timeoutMs: 20_000 })).toMatchObject({ code: 'journal_error' });
   const refused = await client.request('enqueue', { task: 't', args: {} });
   expect(refused['error']).toMatchObject({
