@@ -1,6 +1,5 @@
 /** A program as a task. A job ends only when the program and everything that it started are gone. */
 
-import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { watchChanges } from '@reelhost/daemon/internal';
@@ -12,28 +11,19 @@ import {
   type TaskDefinition,
   TaskError,
 } from '@reelhost/sdk';
-import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
-import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { Capture } from './capture.js';
+import { type CommandTemplate, type Launch, launchOf } from './launch.js';
 import { flushRun } from './output-flush.js';
 import { openPipes } from './output-pipes.js';
-import { StderrLog } from './stderr-log.js';
 
-export interface CommandTask {
-  /** An absolute path, or a name to find on `PATH`. */
-  readonly program: string;
-  readonly templates: readonly string[];
-  readonly defaults: Values;
-  /** Default: the submitter's directory. */
-  readonly workingDir: string | undefined;
+export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
   readonly maxStdoutBytes: number;
   readonly idempotent: boolean;
-  /** Templates of the files to flush. Undefined: whole file systems. */
-  readonly outputs: readonly string[] | undefined;
 }
 
 /** What all jobs of the executor share. */
@@ -45,8 +35,6 @@ export interface CommandHost {
   nextMarker(): string;
 }
 
-/** Kept of each stream in a failure. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
-const FAILURE_TAIL_BYTES = 1_280;
 const KILL_AFTER_MS = 5_000;
 /** The SDK gives a handler 3 s once the executor's grace period is over. */
 const KILL_AFTER_STOPPING_MS = 2_000;
@@ -76,58 +64,40 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
 }
 
 async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): Promise<JsonObject> {
-  const name = basename(task.program);
-  const cwd = task.workingDir ?? job.cwd ?? process.cwd();
-  const values = { ...task.defaults, ...parseValues(job.rawArgs) };
-  const argv = fillArguments(task.templates, values, job.cwd ?? cwd);
-  const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
-  if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
-    throw new TaskError('command_failed', `${name} cannot start: its working directory ${cwd} is not accessible`);
-  }
-  const stdout = new HeadBuffer(task.maxStdoutBytes);
-  const stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
-  const stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
-  const log = new StderrLog(job.log.info);
+  const launch = await launchOf(task, host.env, job);
+  const name = basename(launch.program);
+  const capture = new Capture(task.maxStdoutBytes, job);
   let isHeld = false;
   const progress = (report: ProgressReport): void => {
     isHeld = report.held === true;
     job.progress(report);
   };
   const isChanged = watchChanges();
-  const outcome = await supervise(host, job, progress, {
-    program: task.program,
-    argv,
-    cwd,
-    onStdout(chunk) {
-      stdout.feed(chunk);
-      stdoutTail.feed(chunk);
-    },
+  const outcome = await supervise(host, job, progress, launch, {
+    onStdout: (chunk) => capture.stdout(chunk),
     onStderr(chunk) {
-      stderrTail.feed(chunk);
-      log.feed(chunk);
+      capture.stderr(chunk);
       // Output that was still in the pipe must not restart the clock of a suspended job.
-      if (!isHeld) progress(progressOf(name, log.latest));
+      if (!isHeld) progress(progressOf(name, capture.latestLine));
     },
   });
-  log.end();
+  capture.end();
   if (outcome.kind === 'not_started') {
     const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
-    throw new TaskError('command_failed', `${task.program} cannot start: ${problem}`);
+    throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`);
   }
   if (!outcome.treeGone) job.log.warn(`a process of ${name} survived SIGKILL`);
   // A program may answer SIGTERM with exit code 0, although its work is incomplete.
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal } = outcome;
-  const stderr = redactLine(decode(alignStart(stderrTail.bytes())));
   if (exitCode === 0) {
-    const words = [...argv, ...placeholdersOf(task.templates).map((name) => String(values[name]))];
-    await flushRun({ cwd, words, outputs, isChanged }, job);
-    if (!stdout.truncated) return { exitCode, stdout: decode(stdout.bytes()), stderr };
-    return { exitCode, stdout: decode(alignEnd(stdout.bytes())), stdoutTruncated: true, stderr };
+    await flushRun({ ...launch, isChanged }, job);
+    return { exitCode, ...capture.result() };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
-  throw new TaskError('command_failed', `${name} ${how}${log.latest === '' ? '' : `: ${log.latest}`}`, {
-    details: { exitCode, ...(signal !== null && { signal }), stdout: decode(alignStart(stdoutTail.bytes())), stderr },
+  const { latestLine } = capture;
+  throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}`, {
+    details: { exitCode, ...(signal !== null && { signal }), ...capture.tails() },
   });
 }
 
@@ -136,14 +106,18 @@ async function supervise(
   host: CommandHost,
   job: TaskContext,
   progress: TaskContext['progress'],
-  program: Required<Pick<ChildRequest, 'program' | 'argv' | 'cwd' | 'onStdout' | 'onStderr'>>,
+  { program, argv, cwd, env, umask }: Launch,
+  readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
 ): Promise<ChildOutcome> {
   let release: (() => void) | undefined;
-  const [stdout, stderr] = await openPipes([program.onStdout, program.onStderr], job.log.warn);
+  const [stdout, stderr] = await openPipes([readers.onStdout, readers.onStderr], job.log.warn);
   const request: ChildRequest = {
-    ...program,
-    env: { ...host.env, PWD: program.cwd, REELHOST_JOB_ID: job.jobId },
-    umask: job.umask,
+    ...readers,
+    program,
+    argv,
+    cwd,
+    env,
+    umask,
     marker: host.nextMarker(),
     stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
     signal: job.signal,
@@ -155,7 +129,7 @@ async function supervise(
         yieldToOthers(pid, host.priority);
         yieldSessions([pid], host.priority);
       }
-      release = host.hold.attend(tree, { timeLimitMs: Number.POSITIVE_INFINITY, sessionDir: program.cwd, progress });
+      release = host.hold.attend(tree, { timeLimitMs: Number.POSITIVE_INFINITY, sessionDir: cwd, progress });
     },
   };
   const outcome = await runChild(request, host.guardian);
@@ -167,8 +141,4 @@ async function supervise(
 function progressOf(stage: string, line: string): ProgressReport {
   const percent = Number(/(?<![\d.])(\d{1,3}(?:\.\d{1,6})?) ?%/.exec(line)?.[1]);
   return { stage, detail: redactLine(line).slice(0, 200), ...(percent <= 100 && { percent }) };
-}
-
-function decode(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString();
 }
