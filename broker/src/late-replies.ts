@@ -14,7 +14,7 @@ import type { Connection } from './socket/connection.js';
 /** Replies to requests that changed something: the change may still become durable. */
 const CHANGED: ReadonlySet<string> = new Set(['enqueued', 'cancelled', 'scheduled', 'schedule_cancelled']);
 /** Replies to requests that can simply be repeated. */
-const ASKED: ReadonlySet<string> = new Set(['status', 'result', 'error']);
+const ASKED: ReadonlySet<string> = new Set(['status', 'result', 'schedules', 'schedule_status', 'error']);
 
 export class LateReplies {
   /** Replies whose requests were answered with an error meanwhile. */

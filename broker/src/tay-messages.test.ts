@@ -153,7 +153,7 @@ test('a job as it is shown: scheduled, available, cancelled', async () => {
     job: { state: 'cancelled', scheduled_at: null },
   });
   expect(await peer.request('cancel', { job_id: id })).toMatchObject({ type: 'cancelled' });
-  expect(code(await peer.request('result', { job_id: id }))).toBe('job_cancelled');
+  expect(code(await peer.request('result', { job_id: id }))).toBe('task_cancelled');
 });
 
 test('jobs that are not there, or named badly', async () => {
@@ -271,6 +271,44 @@ test('the message of a failed task is kept and shown', async () => {
     status: 'discarded',
     job: { errors: [{ code: 1, version: 1, type: 'ValueError', message: 'no such clip', traceback: 'line 1' }] },
   });
+});
+
+test.each([
+  [{ stack: 'at f' }, 'at f'],
+  [{ stack: 'at f', traceback: 'line 1' }, 'line 1'],
+  [{ stack: 7, message: null, traceback: null }, undefined],
+])('the trace of the failure %j is %j', async (fields, traceback) => {
+  await peer.request('register_tasks', { tasks: ['traced'] });
+  const { job_id } = await peer.request('enqueue', { task: 'traced', args: {} });
+  await peer.request('failed', { ...(await peer.execute()).ids, error: { type: 'TypeError', ...fields } });
+  const { error } = await peer.request('result', { job_id });
+  expect(error.error).toEqual({ type: 'TypeError', message: '', retryable: false, traceback });
+});
+
+test('schedules are listed by code point, 50 at a time, and in pages that fit a frame', async () => {
+  const declare = (declaration_id, args = {}) =>
+    peer.request('schedule', { task: 'unserved', cron: '0 0 30 2 *', declaration_id, args });
+  const pagesAfter = async (cursor, limit?) => {
+    const { schedules, next_cursor } = await peer.request('schedules', { cursor, limit });
+    return [schedules.map(({ id }) => id), ...(next_cursor === null ? [] : await pagesAfter(next_cursor, limit))];
+  };
+  const ids = [...Array.from({ length: 50 }, (_, n) => `z${n + 10}`), 'z\uFB01', 'z\u{1F600}', 'z\u{1F601}'];
+  await Promise.all(ids.toReversed().map((id) => declare(id)));
+  expect(await pagesAfter('z')).toEqual([ids.slice(0, 50), ids.slice(50)]);
+  expect(await pagesAfter('z59', 1)).toEqual(ids.slice(50).map((id) => [id]));
+  expect(await pagesAfter('z', 100)).toEqual([ids]);
+
+  const args = { text: 'x'.repeat(250_000) };
+  for (const id of ids.slice(0, 5)) await declare(id, args);
+  expect((await pagesAfter('z')).flat()).toEqual(ids);
+  expect(Math.max(...peer.texts.slice(-6).map((text) => text.length))).toBeLessThan(1_048_576);
+  expect(await peer.request('schedule_status', { schedule_id: 'z10' })).toMatchObject({
+    schedule: { args, expression: '0 0 30 2 *', revision: 2 },
+  });
+  // In a page, these arguments would have 34 levels.
+  await declare('z10', JSON.parse(`${'{"a":'.repeat(30)}1${'}'.repeat(30)}`));
+  expect(await peer.request('schedules', { cursor: 'z', limit: 1 })).toMatchObject({ schedules: [{ args: null }] });
+  expect(code(await peer.request('schedule_status', { schedule_id: 'nope' }))).toBe('schedule_not_found');
 });
 
 test('schedules over the wire, and their refusals', async () => {

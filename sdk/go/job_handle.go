@@ -286,11 +286,14 @@ func (h *JobHandle) ask(ctx context.Context) error {
 	outcome, err := h.client.request(ctx, &core.Request{Kind: "result", Fields: map[string]any{"job_id": h.ID}}, 0)
 	if err != nil {
 		var refused *BrokerError
-		if !errors.As(err, &refused) || outcome == nil || outcome.Error == nil {
+		// A completed job has not failed just because its result is not to be had, as with Tay's `result_missing`.
+		if info.State == "completed" || !errors.As(err, &refused) || outcome == nil || outcome.Error == nil {
 			return err
 		}
 		fault := outcome.Error.Error
-		if fault == nil {
+		if fault == nil && info.State == "cancelled" {
+			fault = &core.Fault{Type: "cancelled", Message: "the job was cancelled"}
+		} else if fault == nil {
 			fault = &core.Fault{Type: outcome.Error.Code, Message: outcome.Error.Message}
 		}
 		outcome = &core.Message{Error: fault}

@@ -17,11 +17,11 @@ import {
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
-import { scheduleDetails } from './model/schedule.js';
 import { sessionText } from './model/session.js';
 import { spaceView } from './new-work.js';
 import { runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
+import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
@@ -77,13 +77,8 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
       const sessions = current.map((session) => sessionText(session, core.identity));
       return answer(core, peer, request, `[${sessions.join(',')}]`, page.nextCursor);
     }
-    case 'schedules': {
-      const all = [...core.schedules.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-      const left = all.filter(({ id }) => id > (request.cursor ?? ''));
-      const page = left.slice(0, request.limit);
-      const more = left.length > page.length ? (page.at(-1)?.id ?? null) : null;
-      return answer(core, peer, request, `[${page.map(scheduleDetails).join(',')}]`, more);
-    }
+    case 'schedules':
+      return answer(core, peer, request, ...inspectedSchedules(core, request));
   }
 }
 
@@ -193,7 +188,6 @@ export function status(core: Core, peer: Peer, request: RequestOf<'status'>): vo
   reply(core, peer, 'status', request.request_id, `,"status":"${job.state}","job":${jobText(core, peer, job, true)}`);
 }
 
-/** A cancelled job has its own code, also for plain Tay: with `result_not_ready` a client would poll for ever. */
 export function result(core: Core, peer: Peer, request: RequestOf<'result'>): void {
   const job = keptJob(core, peer, request, request.job_id);
   if (job === null) return;
@@ -208,8 +202,11 @@ export function result(core: Core, peer: Peer, request: RequestOf<'result'>): vo
     }
     case 'discarded':
       return refuse(core, peer, request, 'task_failed', job.error?.message || 'the task failed', errorField(job.error));
-    case 'cancelled':
-      return refuse(core, peer, request, 'job_cancelled', 'the job was cancelled', errorField(job.error));
+    case 'cancelled': {
+      // Our released SDKs know only the first code, and Tay's clients only the second.
+      const code = peer.extension ? 'job_cancelled' : 'task_cancelled';
+      return refuse(core, peer, request, code, 'the job was cancelled', errorField(job.error));
+    }
     case 'scheduled':
     case 'available':
     case 'executing':

@@ -294,7 +294,9 @@ test('an idempotent op is run again without anyone noticing, but not for ever', 
 
 test.each([
   [{ type: 'ServerError', message: 'executor capacity exceeded' }],
+  [{ type: 'ServerError', code: 'over_capacity' }],
   [{ type: 'TaskNotRegistered', message: 'no t' }],
+  [{ type: 'TaskNotRegistered' }],
 ])('a refusal without started costs no attempt: %o', (error) => {
   const bench = new CoreBench();
   const client = bench.client();

@@ -21,6 +21,7 @@ import {
   reportUnusable,
 } from './peers/reports.js';
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
+import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
 import { reloadPolicy } from './sharing/policy.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
@@ -86,6 +87,8 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   cancel: cancelJob,
   schedule: declareSchedule,
   cancel_schedule: cancelSchedule,
+  schedules: listSchedules,
+  schedule_status: scheduleStatus,
   started: reportStarted,
   succeeded: reportSucceeded,
   failed: reportFailed,

@@ -95,6 +95,31 @@ test('overlap: skip drops a firing while the last job runs, queue lets it wait, 
   }
 }); // prettier-ignore
 
+test.each(['skip', 'queue'])(
+  'a change from allow to %s minds a job older than the last, also after a restart',
+  (overlap) => {
+    const bench = new CoreBench();
+    const declared = { task: 't', every: { seconds: 10 }, declaration_id: 'd' };
+    let client = bench.client();
+    const shown = () => bench.request(client, 'schedule_status', { schedule_id: 'd' })['schedule'];
+    bench.request(client, 'schedule', { ...declared, overlap: 'allow' });
+    bench.pass(20);
+    const older = shown().active_job_id;
+    bench.pass(10_000);
+    bench.request(client, 'cancel', { job_id: shown().active_job_id });
+    expect(shown()).toMatchObject({ active_job_id: older, revision: 3 });
+    bench.request(client, 'schedule', { ...declared, overlap });
+    bench.crash(0);
+    client = bench.client();
+    bench.pass(20);
+    expect(shown()).toMatchObject({ active_job_id: older, last_at: null, revision: overlap === 'skip' ? 5 : 4 });
+    bench.request(client, 'cancel', { job_id: older });
+    expect(shown().active_job_id).toBeNull();
+    bench.pass(10_000);
+    expect(shown()).toMatchObject({ active_job_id: expect.any(String), last_at: expect.any(Number) });
+  },
+);
+
 test('after a standstill latest fires once, all fires every slot, each with its own stable job id', () => {
   for (const [catchUp, expected] of [
     ['latest', 1],

@@ -94,6 +94,23 @@ export const JOB_CONTROL: readonly Omit<ConformanceCase<BrokerSubject>, 'id'>[] 
     },
   },
   {
+    level: 'v1',
+    title: 'shows a schedule by its id, and lists it after a cursor',
+    async run(subject) {
+      const client = await subject.join('client', 'v1');
+      const [task, cursor] = [subject.fresh('task'), subject.fresh('schedule')];
+      const schedule_id = `${cursor}!`;
+      const declared = { task, args: { a: 1 }, every: { days: 1 }, delay: 86_400, declaration_id: schedule_id };
+      await client.request('schedule', declared);
+      const { schedule } = await client.request('schedule_status', { schedule_id });
+      const { schedules } = await client.request('schedules', { cursor, limit: 1 });
+      await client.request('cancel_schedule', { schedule_id });
+      const { args, expression, active_job_id } = Object(schedule) as Fields;
+      same([args, expression, active_job_id], [{ a: 1 }, 86_400_000, null], 'args, expression and active_job_id');
+      same(schedules, [schedule], 'the page');
+    },
+  },
+  {
     level: 'reelhost.1',
     title: 'follows daylight saving time in a named zone',
     async run(subject) {

@@ -5,7 +5,7 @@
  */
 import type { ResourceCounts } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
-import type { ConnectionMode, ProgressReport } from './request-messages.js';
+import type { ConnectionMode, EnqueueOptions, ProgressReport } from './request-messages.js';
 
 /** The states a job can be in. Never reorder these: the broker's journal stores the index of a state. */
 export const JOB_STATES = [
@@ -71,6 +71,18 @@ export interface ScheduleView {
   readonly next_at: number | null;
   readonly last_at: number | null;
   readonly cancelled_at: number | null;
+  /** Grows with each declaration, firing and cancellation. Brokers up to 0.2.0 send neither this nor the next. */
+  readonly revision?: number;
+  readonly active_job_id?: string | null;
+}
+
+/** A schedule as `schedules` and `schedule_status` show it. */
+export interface DefinedScheduleView extends ScheduleView {
+  /** Null if the peer might not be able to read it. */
+  readonly args: RawJson;
+  /** The cron expression, or the interval in milliseconds. */
+  readonly expression: string | number;
+  readonly options: EnqueueOptions;
 }
 
 /** The states of a session. */
@@ -163,7 +175,7 @@ export interface WireError {
   readonly code: string;
   readonly message?: string;
   readonly reason?: string;
-  /** For `task_failed` and `job_cancelled`: the kept error of the job. */
+  /** For `task_failed`, `task_cancelled` and `job_cancelled`: the kept error of the job. */
   readonly error?: JobError;
 }
 
@@ -215,6 +227,8 @@ export type BrokerMessage =
   | (Base<'cancelled'> & { readonly status: JobState; readonly job: JobView; readonly stopped?: boolean })
   | (Base<'scheduled'> & { readonly schedule_id: string; readonly schedule: ScheduleView })
   | (Base<'schedule_cancelled'> & { readonly schedule_id: string; readonly schedule: ScheduleView })
+  | (Base<'schedule_status'> & { readonly schedule: DefinedScheduleView })
+  | (Base<'schedules'> & { readonly schedules: readonly DefinedScheduleView[]; readonly next_cursor: string | null })
   | Execute
   | CancelExecution
   | (Base<'session_opened'> & { readonly session: SessionView })

@@ -123,7 +123,15 @@ const schedule = object(
     ...{ id: text, task: text, kind: text, timezone: text, overlap: text, catch_up: text },
     ...{ next_at: maybeNumber, last_at: maybeNumber, cancelled_at: maybeNumber },
   },
-  { args: any, cron: text, every_ms: number, options: any, last_job_id: maybeText },
+  {
+    args: any,
+    cron: text,
+    every_ms: number,
+    options: any,
+    last_job_id: maybeText,
+    revision: number,
+    active_job_id: maybeText,
+  },
 );
 
 /** By `what`. Of a session, only the id is read. */

@@ -18,7 +18,10 @@ export function readFailure(envelope: Envelope, extension: boolean): FailureRepo
   const value = envelope.value('error');
   if (value === null || typeof value !== 'object' || Array.isArray(value)) return 'error must be an object';
   const failure: { -readonly [K in keyof FailureReport]: FailureReport[K] } = {};
-  const { type, message, traceback } = value;
+  const type = value['type'] ?? undefined;
+  const message = value['message'] ?? undefined;
+  // Tay's Node client sends its trace as `stack`.
+  const traceback = value['traceback'] ?? (typeof value['stack'] === 'string' ? value['stack'] : undefined);
   if (type !== undefined) {
     if (type !== '' && !isBoundedText(type, MAX_ERROR_TYPE_BYTES))
       return 'error.type must be a string of at most 128 bytes';
@@ -34,6 +37,7 @@ export function readFailure(envelope: Envelope, extension: boolean): FailureRepo
   }
   if (type === undefined && message === undefined && traceback === undefined)
     return 'error needs type, message or traceback';
+  if (typeof value['code'] === 'string') failure.code = value['code'];
   if (value['cancelled'] === true) failure.cancelled = true;
   if (extension) {
     if (value['retryable'] === true) failure.retryable = true;

@@ -149,7 +149,10 @@ export type Failed = Base<'failed'> & ExecutionRef & { readonly error: FailureRe
 export interface FailureReport {
   readonly type?: string;
   readonly message?: string;
+  /** From `traceback`, or else from `stack`. */
   readonly traceback?: string;
+  /** Tay's Node client gives the reason of a refusal here. */
+  readonly code?: string;
   /** Extension: default false. */
   readonly retryable?: boolean;
   /** Extension: the job ends now, even with retries left. */
@@ -197,6 +200,9 @@ export type Request =
   | (Base<'cancel'> & { readonly job_id: string; readonly wait_ms: number })
   | Schedule
   | (Base<'cancel_schedule'> & { readonly schedule_id: string })
+  | (Base<'schedule_status'> & { readonly schedule_id: string })
+  /** `cursor` is the id after which the page begins. */
+  | (Base<'schedules'> & { readonly limit: number; readonly cursor?: string })
   | Started
   | Succeeded
   | Failed

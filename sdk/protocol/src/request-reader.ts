@@ -21,7 +21,7 @@ import {
 import { readFailure } from './report-reader.js';
 import { type Enqueue, type RequestType, SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
-import { readSchedule } from './schedule-reader.js';
+import { readSchedule, readSchedulesPage } from './schedule-reader.js';
 import { readHello, readRegisterTasks, readTaskKeys } from './session-requests.js';
 
 /** How the connection was negotiated. */
@@ -102,12 +102,15 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     }
     case 'schedule':
       return readSchedule(envelope, limits, context.extension);
+    case 'schedules':
+      return readSchedulesPage(envelope);
+    case 'schedule_status':
     case 'cancel_schedule': {
       const schedule_id = envelope.value('schedule_id');
       if (!isBoundedText(schedule_id, MAX_ID_BYTES)) {
         return refuse('invalid_schedule_id', 'schedule_id must have 1 to 128 bytes without NUL');
       }
-      return accept({ type: 'cancel_schedule', request_id, schedule_id });
+      return accept({ type: envelope.type as 'schedule_status' | 'cancel_schedule', request_id, schedule_id });
     }
     case 'open_session':
     case 'close_session':

@@ -1,11 +1,11 @@
 /**
- * Reads `schedule`. The shape is decided here; whether the cron expression means anything is decided by whoever
- * computes its firings.
+ * Reads `schedule` and `schedules`. The shape is decided here; whether the cron expression means anything is decided by
+ * whoever computes its firings.
  */
 import { type OptionsResult, readOptions, secondsToMs } from './enqueue-options.js';
 import { type Envelope, isBoundedText } from './envelope.js';
 import { type JsonValue, RawJson } from './json/raw.js';
-import { MAX_CRON_BYTES, REQUEST_LIMITS, type RequestLimits } from './limits.js';
+import { MAX_CRON_BYTES, MAX_ID_BYTES, REQUEST_LIMITS, type RequestLimits } from './limits.js';
 import type { Schedule } from './request-messages.js';
 import { accept, type RequestResult, refuse } from './request-result.js';
 
@@ -16,6 +16,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   days: 86_400_000,
 };
 const LATEST_MS = 8_640_000_000_000_000;
+/** Schedules in one page, as in Tay. */
+const DEFAULT_PAGE = 50;
+const MAX_PAGE = 100;
 
 function invalid(message: string): RequestResult {
   return refuse('invalid_schedule', message);
@@ -73,6 +76,19 @@ function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits, 
     if (options[name] !== undefined) return `${name} is no option of a schedule: ${NOT_FOR_SCHEDULES[name]}`;
   }
   return options;
+}
+
+/** Reads `schedules`, which asks for a page of them. */
+export function readSchedulesPage(envelope: Envelope): RequestResult {
+  const limit = envelope.value('limit') ?? DEFAULT_PAGE;
+  if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE) {
+    return refuse('invalid_request', `limit must be a whole number in 1..${MAX_PAGE}`);
+  }
+  const page = { type: 'schedules', request_id: envelope.requestId, limit } as const;
+  const cursor = envelope.value('cursor') ?? null;
+  if (cursor === null) return accept(page);
+  if (isBoundedText(cursor, MAX_ID_BYTES)) return accept({ ...page, cursor });
+  return refuse('invalid_request', 'cursor must be next_cursor of the page before');
 }
 
 /** Reads one `schedule`. */

@@ -119,7 +119,8 @@ class Outcomes(unittest.TestCase):
         self.assertEqual(event.error.code, "not_found")
 
     def test_a_plain_tay_broker_is_asked_until_the_job_has_ended(self) -> None:
-        for code, state in (("task_failed", "discarded"), ("job_cancelled", "cancelled"), (None, "completed")):
+        ends = {"task_failed": "discarded", "task_cancelled": "cancelled", "job_cancelled": "cancelled"}
+        for code, state in (*ends.items(), (None, "completed")):
             core, broker = client()
             broker.connect(extension=False)
             broker.send("enqueued", self.enqueue(broker, core), job={"task": "t", "state": "available"})

@@ -1,6 +1,5 @@
-/** A durable schedule and its wire format. Tay's local executor protocol v1, section 3.3. */
-import { type EnqueueOptions, isWithin } from '@reelhost/protocol';
-import type { ScheduleView } from '@reelhost/protocol/internal';
+/** A durable schedule. Tay's local executor protocol v1, section 3.3. */
+import type { EnqueueOptions } from '@reelhost/protocol';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
@@ -29,12 +28,21 @@ export class Schedule {
   lastAt: number | null = null;
   cancelledAt: number | null = null;
   lastJobId: string | null = null;
+  /** Jobs before the last one that were unfinished when it fired, oldest first. */
+  earlierJobIds: readonly string[] = [];
+  /** Grows with each declaration, firing and cancellation. */
+  revision = 1;
   timer: Timer | null = null;
 
   constructor(
     readonly id: string,
     readonly definition: ScheduleDefinition,
   ) {}
+}
+
+/** The jobs of a schedule that may be unfinished, oldest first. */
+export function recentJobIds({ earlierJobIds, lastJobId }: Schedule): readonly string[] {
+  return lastJobId === null ? earlierJobIds : [...earlierJobIds, lastJobId];
 }
 
 export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
@@ -44,34 +52,4 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp, options } = definition;
   return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
-}
-
-export function scheduleText(schedule: Schedule): string {
-  const { task, kind, timezone, overlap, catchUp } = schedule.definition;
-  return JSON.stringify({
-    id: schedule.id,
-    task,
-    kind,
-    timezone,
-    overlap,
-    catch_up: catchUp,
-    next_at: schedule.cancelledAt === null ? schedule.nextAt : null,
-    last_at: schedule.lastAt,
-    cancelled_at: schedule.cancelledAt,
-  } satisfies ScheduleView);
-}
-
-/** A page has up to 500 schedules, and their arguments lie three levels deep. */
-const LISTED_ARGS = { length: 4096, levels: 30 };
-
-/** A schedule with its definition, for `inspect`. */
-export function scheduleDetails(schedule: Schedule): string {
-  const { kind, cron, everyMs, args, options } = schedule.definition;
-  const more: Partial<ScheduleView> = {
-    ...(kind === 'cron' ? { cron } : { every_ms: everyMs }),
-    options,
-    last_job_id: schedule.lastJobId,
-  };
-  const fits = args.length <= LISTED_ARGS.length && isWithin(args, LISTED_ARGS.levels);
-  return `${scheduleText(schedule).slice(0, -1)},"args":${fits ? args : null},${JSON.stringify(more).slice(1)}`;
 }

@@ -156,10 +156,10 @@ function errorOf(report: FailureReport): JobError {
   };
 }
 
-/** Tay's client refuses work without a free slot, or for a withdrawn task, with an ordinary failure. */
-function isRefusal(report: FailureReport): boolean {
-  const { type, message } = report;
-  return type === 'TaskNotRegistered' || (type === 'ServerError' && message === 'executor capacity exceeded');
+/** Tay's clients refuse work without a free slot, or for a withdrawn task, with an ordinary failure. */
+function isRefusal({ type, message, code }: FailureReport): boolean {
+  if (type === 'ServerError') return code === 'over_capacity' || message === 'executor capacity exceeded';
+  return type === 'TaskNotRegistered';
 }
 
 /** Nothing ran, so it costs no attempt: the job goes back to the head of its line. */

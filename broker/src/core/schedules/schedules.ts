@@ -11,15 +11,18 @@ import { admit, createJob } from '../jobs/submission.js';
 import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { Schedule, type ScheduleDefinition, sameSchedule, scheduleText } from '../model/schedule.js';
+import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule } from '../model/schedule.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
+import { activeJobIds, scheduleText } from './views.js';
 import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 
 /** A firing that cannot be enqueued now is tried again after this. */
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
+/** Unfinished jobs that a schedule with overlap `allow` remembers, in case it is declared again with a stricter one. */
+const MAX_EARLIER_JOBS = 100;
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
   const definition = scheduleOf(request);
@@ -42,7 +45,11 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (known !== undefined) unplan(core, known);
   core.endedSchedules.delete(id);
   const schedule = new Schedule(id, definition);
-  schedule.lastJobId = known?.lastJobId ?? null;
+  if (known !== undefined) {
+    schedule.lastJobId = known.lastJobId;
+    schedule.earlierJobIds = known.earlierJobIds;
+    schedule.revision = known.revision + 1;
+  }
   schedule.nextAt = firstFiring(core, request, definition);
   core.schedules.set(id, schedule);
   core.records.schedules.add(schedule);
@@ -72,7 +79,7 @@ function nextCron(definition: ScheduleDefinition, from: number): number | null {
 }
 
 function answer(core: Core, peer: Peer, type: string, requestId: string, schedule: Schedule): void {
-  const fields = `,"schedule_id":${JSON.stringify(schedule.id)},"schedule":${scheduleText(schedule)}`;
+  const fields = `,"schedule_id":${JSON.stringify(schedule.id)},"schedule":${scheduleText(core, schedule)}`;
   reply(core, peer, type, requestId, fields);
 }
 
@@ -83,6 +90,7 @@ export function cancelSchedule(core: Core, peer: Peer, request: RequestOf<'cance
   if (schedule.cancelledAt === null) {
     unplan(core, schedule);
     schedule.cancelledAt = core.now.wall;
+    schedule.revision++;
     core.records.schedules.add(schedule);
     core.endedSchedules.add(schedule.id);
     forgetEnded(core);
@@ -122,20 +130,20 @@ export function restoreSchedule(core: Core, schedule: Schedule): void {
 
 function unplan(core: Core, schedule: Schedule): void {
   schedule.timer?.cancel();
-  // A firing that waits for the last job belongs to the old definition.
-  if (schedule.lastJobId !== null) core.queuedFirings.delete(schedule.lastJobId);
+  // A firing that waits for a job belongs to the old definition.
+  for (const id of recentJobIds(schedule)) core.queuedFirings.delete(id);
 }
 
 function scheduleDue(core: Core, schedule: Schedule): void {
-  const { id, definition, lastJobId, nextAt } = schedule;
+  const { id, definition, nextAt } = schedule;
   if (nextAt === null) return;
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
-  const busy = lastJobId !== null && core.jobs.has(lastJobId);
-  if (busy && definition.overlap === 'queue') {
-    core.queuedFirings.set(lastJobId, () => fireIn(core, schedule, 0));
+  const busy = activeJobIds(core, schedule).at(-1);
+  if (busy !== undefined && definition.overlap === 'queue') {
+    core.queuedFirings.set(busy, () => fireIn(core, schedule, 0));
     return;
   }
-  if (busy && definition.overlap === 'skip') {
+  if (busy !== undefined && definition.overlap === 'skip') {
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt: nextAt });
     return moveOn(core, schedule);
   }
@@ -166,6 +174,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   const id = occurrenceJobId(schedule.id, dueAt);
   schedule.lastAt = dueAt;
   if (findJob(core, id) !== null) return;
+  schedule.earlierJobIds = activeJobIds(core, schedule).slice(-MAX_EARLIER_JOBS);
   schedule.lastJobId = id;
   core.counters.enqueued++;
   admit(core, createJob(core, id, definitionOf(task, options, null), args));
@@ -185,6 +194,7 @@ function moveOn(core: Core, schedule: Schedule): void {
     else if (next > wall || definition.catchUp === 'all') schedule.nextAt = next;
     else schedule.nextAt = next + Math.ceil((wall - next + 1) / definition.everyMs) * definition.everyMs;
   }
+  schedule.revision++;
   core.records.schedules.add(schedule);
   planSchedule(core, schedule);
 }

@@ -280,9 +280,11 @@ class ClientCore(Link):
         for job_id in about:
             if error is None:
                 self._settled(Settled(job_id, "completed", result=message.raw("result")))
-            elif error.code in ("task_failed", "job_cancelled"):
-                state = "cancelled" if error.code == "job_cancelled" else "discarded"
-                self._settled(Settled(job_id, state, error=error.job_error or {"message": str(error)}))
+            elif error.code == "task_failed":
+                self._settled(Settled(job_id, "discarded", error=error.job_error or {"message": str(error)}))
+            elif error.code in ("task_cancelled", "job_cancelled"):
+                cancelled = {"type": "cancelled", "message": "the job was cancelled"}
+                self._settled(Settled(job_id, "cancelled", error=error.job_error or cancelled))
             elif error.code in limits.RETRYABLE:
                 pause = self._pauses[job_id] = min(LONGEST_POLL, self._pauses.get(job_id, FIRST_POLL) * 1.5)
                 self._polls[job_id] = now + pause

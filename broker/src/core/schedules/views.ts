@@ -1,0 +1,98 @@
+/** Shows schedules: in the replies to their requests, and page by page. */
+import { isWithin } from '@reelhost/protocol';
+import type { ScheduleView } from '@reelhost/protocol/internal';
+import { fitsPlainClient, isLarge } from '../jobs/job-view.js';
+import type { Peer } from '../model/peer.js';
+import { recentJobIds, type Schedule } from '../model/schedule.js';
+import { type Core, type RequestOf, refuse, reply } from '../state.js';
+
+/** In a page, the arguments lie three levels deep. */
+const ARGS_LEVELS = 30;
+/** A page of `inspect` has up to 500 schedules. */
+const INSPECTED_ARGS_LENGTH = 4096;
+/** Room for the other fields of a schedule. */
+const FIELDS_LENGTH = 4096;
+
+/** The jobs of a schedule that are unfinished, oldest first. */
+export function activeJobIds(core: Core, schedule: Schedule): string[] {
+  return recentJobIds(schedule).filter((id) => core.jobs.has(id));
+}
+
+/** A schedule without its definition. */
+export function scheduleText(core: Core, schedule: Schedule): string {
+  const { task, kind, timezone, overlap, catchUp } = schedule.definition;
+  return JSON.stringify({
+    id: schedule.id,
+    task,
+    kind,
+    timezone,
+    overlap,
+    catch_up: catchUp,
+    next_at: schedule.cancelledAt === null ? schedule.nextAt : null,
+    last_at: schedule.lastAt,
+    cancelled_at: schedule.cancelledAt,
+    revision: schedule.revision,
+    active_job_id: activeJobIds(core, schedule).at(-1) ?? null,
+  } satisfies ScheduleView);
+}
+
+export function scheduleStatus(core: Core, peer: Peer, request: RequestOf<'schedule_status'>): void {
+  const schedule = core.schedules.get(request.schedule_id);
+  if (schedule === undefined) return refuse(core, peer, request, 'schedule_not_found', 'there is no such schedule');
+  reply(core, peer, 'schedule_status', request.request_id, `,"schedule":${definedText(core, schedule)}`);
+}
+
+/** Handles `schedules`. A page ends early where a plain Tay client could not read more. */
+export function listSchedules(core: Core, peer: Peer, request: RequestOf<'schedules'>): void {
+  const left = schedulesAfter(core, request.cursor);
+  const texts: string[] = [];
+  let length = 0;
+  for (const schedule of left.slice(0, request.limit)) {
+    const text = definedText(core, schedule);
+    length += text.length + 1;
+    if (texts.length > 0 && isLarge(core, length)) break;
+    texts.push(text);
+  }
+  const cursor = JSON.stringify(nextCursor(left, texts.length));
+  reply(core, peer, 'schedules', request.request_id, `,"schedules":[${texts.join(',')}],"next_cursor":${cursor}`);
+}
+
+/** A page of `inspect`, and its `next_cursor`. */
+export function inspectedSchedules(core: Core, { cursor, limit }: RequestOf<'inspect'>): [string, string | null] {
+  const left = schedulesAfter(core, cursor);
+  const texts = left.slice(0, limit).map((schedule) => {
+    const { kind, cron, everyMs, args, options } = schedule.definition;
+    const timing = kind === 'cron' ? { cron } : { every_ms: everyMs };
+    const more: Partial<ScheduleView> = { ...timing, options, last_job_id: schedule.lastJobId };
+    return withArgs(core, schedule, args.length <= INSPECTED_ARGS_LENGTH && isWithin(args, ARGS_LEVELS), more);
+  });
+  return [`[${texts.join(',')}]`, nextCursor(left, texts.length)];
+}
+
+/** A schedule with its definition, in Tay's field names. */
+function definedText(core: Core, schedule: Schedule): string {
+  const { kind, cron, everyMs, args, options } = schedule.definition;
+  const fits = fitsPlainClient(core, args, ARGS_LEVELS, FIELDS_LENGTH);
+  return withArgs(core, schedule, fits, { expression: kind === 'cron' ? cron : everyMs, options });
+}
+
+function withArgs(core: Core, schedule: Schedule, fits: boolean, more: object): string {
+  const args = fits ? schedule.definition.args : 'null';
+  return `${scheduleText(core, schedule).slice(0, -1)},"args":${args},${JSON.stringify(more).slice(1)}`;
+}
+
+function schedulesAfter(core: Core, cursor = ''): Schedule[] {
+  const left = [...core.schedules.values()].filter(({ id }) => byCodePoint(id, cursor) > 0);
+  return left.sort((a, b) => byCodePoint(a.id, b.id));
+}
+
+function nextCursor(left: readonly Schedule[], shown: number): string | null {
+  return left.length > shown ? (left[shown - 1]?.id ?? null) : null;
+}
+
+/** Tay's order, that of UTF-8. Its Python client rejects cursors in another, and `<` compares UTF-16 units. */
+function byCodePoint(a: string, b: string): number {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+}
