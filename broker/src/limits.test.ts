@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs';
 import { type Message, RawPeer } from '@reelhost/conformance';
 import { BrokerHome } from '@reelhost/fixtures/harness';
 import {
-  MAX_CONNECTIONS,
   MAX_ERROR_BYTES,
   MAX_ERROR_BYTES_EXTENSION,
   MAX_FRAME_BYTES,
@@ -311,6 +310,7 @@ test('what a job, a queue and a session get when they name nothing is set by lim
   expect(hello['limits']).toEqual({
     max_frame_bytes: 65_536,
     max_result_bytes: 900,
+    max_timeout_ms: 10_000,
     host_reserve_bytes: 268_435_456,
     max_error_bytes: 400,
     max_args_bytes: 2000,
@@ -408,7 +408,7 @@ test('the flags of single limits and --limit set the same thing, the last word c
     const options = parseOptions(['--state-dir', '/x', ...argv]);
     return typeof options === 'number' ? options : options.settings.maxConnections;
   };
-  expect(of()).toBe(128);
+  expect(of()).toBe(512);
   expect(of('--max-connections', '7')).toBe(7);
   expect(of('--limit', 'max_connections=8', '--max-connections', '7')).toBe(7);
   expect(of('--max-connections', '7', '--limit', 'max_connections=8')).toBe(8);
@@ -417,7 +417,6 @@ test('the flags of single limits and --limit set the same thing, the last word c
 test('the defaults are those of the language', () => {
   expect(DEFAULT_SETTINGS).toMatchObject(REQUEST_LIMITS);
   expect(DEFAULT_SETTINGS).toMatchObject({
-    maxConnections: MAX_CONNECTIONS,
     maxOutstandingRequests: MAX_OUTSTANDING_REQUESTS,
     extensionMaxFrameBytes: MAX_FRAME_BYTES_EXTENSION,
     extensionMaxArgsBytes: REQUEST_LIMITS_EXTENSION.maxArgsBytes,

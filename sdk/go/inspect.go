@@ -107,6 +107,13 @@ func (c *Client) Retry(ctx context.Context, jobID string) (revived []string, err
 	return reply.Revived, nil
 }
 
+// SetPriority changes the priority of a waiting job. For any other the broker refuses with `priority_rejected`.
+func (c *Client) SetPriority(ctx context.Context, jobID string, priority int) error {
+	fields := map[string]any{"job_id": jobID, "priority": priority}
+	_, err := c.request(ctx, &core.Request{Kind: "set_priority", Fields: fields, IsExtended: true}, 0)
+	return err
+}
+
 // OpenSession opens a session for the jobs of a task, or returns the open one with this id.
 func (c *Client) OpenSession(ctx context.Context, id, task string, labels map[string]string) (SessionInfo, error) {
 	fields := map[string]any{"session_id": id, "task": task}

@@ -26,9 +26,12 @@ func TestAFinalFailureEndsItsDependentAndARetryRevivesIt(t *testing.T) {
 	terms := jobOptions{Timeout: time.Minute, After: []string{first.ID}, Priority: 3, Exclusive: true, Cwd: "/clips"}
 	terms.Umask = new(int)
 	second := enqueue(t, client, "step", args{}, terms)
+	if err := client.SetPriority(ctx, second.ID, 4); err != nil {
+		t.Fatal(err)
+	}
 	var stored jobOptions
 	_, err := client.Inspect(ctx, reelhost.Query{What: "job", ID: second.ID}, &stored)
-	if err != nil || stored.Priority != 3 || !stored.Exclusive || stored.Umask == nil {
+	if err != nil || stored.Priority != 4 || !stored.Exclusive || stored.Umask == nil {
 		t.Error(stored, err)
 	}
 	b.run(executor)

@@ -17,6 +17,9 @@ import (
 	"reelhost/internal/core"
 )
 
+// NoTimeout is the Timeout of a job that may run for any time. It needs a broker from 0.3.0 on.
+const NoTimeout = 100 * 365 * 24 * time.Hour
+
 // JobOptions are those of Client.Enqueue.
 type JobOptions struct {
 	// Timeout is how long one run of the job may take. There is no default, because none fits media.

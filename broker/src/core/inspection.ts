@@ -89,7 +89,11 @@ function isLive(state: string | undefined): boolean {
 /** Unfinished jobs are all in memory, so a long history is not searched. Newest first, like the journal's pages. */
 function liveJobs(core: Core, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
-  const found = [...core.jobs.values()].filter((job) => job.state === request.state && job.seq < before);
+  const { state, tasks } = request;
+  const found: Job[] = [];
+  for (const job of core.jobs.values()) {
+    if (job.seq < before && job.state === state && tasks?.includes(job.definition.task) !== false) found.push(job);
+  }
   const jobs = found.sort((a, b) => b.seq - a.seq).slice(0, request.limit);
   const last = jobs.at(-1);
   return { jobs, nextCursor: found.length > jobs.length && last !== undefined ? String(last.seq) : null };
@@ -124,9 +128,13 @@ function sessionOf(core: Core, { definition }: Job): string {
 
 /** The members that say when a job may run. Defaults are left out. */
 function sharingOf(core: Core, job: Job): string {
-  const { priority, after, needs, cwd, umask } = job.definition;
+  const { after, needs, cwd, umask } = job.definition;
   const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
-  const terms = { priority: priority || undefined, after: after.length > 0 ? after : undefined, cwd: cwd ?? undefined };
+  const terms = {
+    priority: job.priority || undefined,
+    after: after.length > 0 ? after : undefined,
+    cwd: cwd ?? undefined,
+  };
   return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, umask, waiting });
 }
 

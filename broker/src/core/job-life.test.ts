@@ -80,14 +80,14 @@ test('the executor with the fewest executions gets the job, then the one with th
   ]);
 });
 
-test('a queue runs ten jobs at once unless it is configured otherwise; a job for any queue runs', () => {
+test('a queue has no limit unless one is configured; a job for any queue runs', () => {
   const bench = new CoreBench({ queues: { narrow: 1 } });
   const client = bench.client();
   const worker = bench.worker(['t'], { max_concurrency: 100 });
   for (let i = 0; i < 12; i++) bench.enqueue(client, 't', { queue: 'any' });
   for (let i = 0; i < 3; i++) bench.enqueue(client, 't', { queue: 'narrow' });
   const queues = (bench.sent.get(worker) ?? []).map((message) => message['queue']);
-  expect(queues.filter((queue) => queue === 'any')).toHaveLength(10);
+  expect(queues.filter((queue) => queue === 'any')).toHaveLength(12);
   expect(queues.filter((queue) => queue === 'narrow')).toHaveLength(1);
 });
 

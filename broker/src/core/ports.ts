@@ -20,7 +20,7 @@ export interface Archive {
 }
 
 /** A cursor is opaque. */
-export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id'>;
+export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks'>;
 
 /** What is needed to find the arguments of a job in the journal. */
 export type StoredPayload = Pick<Readonly<Job>, 'id' | 'seq' | 'args' | 'completedAt'>;

@@ -3,6 +3,7 @@
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { inspect, result, status } from './inspection.js';
 import { cancelJob } from './jobs/cancellation.js';
+import { setPriority } from './jobs/priority.js';
 import { retryJob } from './jobs/retry.js';
 import { brokerError } from './jobs/settlement.js';
 import { enqueue } from './jobs/submission.js';
@@ -100,6 +101,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   watch_registry: watchRegistry,
   inspect,
   retry: retryJob,
+  set_priority: setPriority,
   reload_policy: reloadPolicy,
   executor_exited: executorExited,
 };

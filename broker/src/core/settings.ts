@@ -1,10 +1,16 @@
 /**
  * Every limit and duration of the broker: one name, one default, one range. The command line, the documentation and the
- * tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults.
+ * tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults,
+ * except connections and queue concurrency: a host has a connection for each task, and slots bound its work.
  *
  * An operator uses the key in lower case with underscores: `maxFrameBytes` is `max_frame_bytes`.
  */
-import { JSON_LIMITS, JSON_LIMITS_EXTENSION, MAX_RESUME_ENTRIES } from '@reelhost/protocol';
+import {
+  JSON_LIMITS,
+  JSON_LIMITS_EXTENSION,
+  MAX_JOB_TIMEOUT_MS_EXTENSION,
+  MAX_RESUME_ENTRIES,
+} from '@reelhost/protocol';
 
 export interface LimitRow {
   readonly value: number;
@@ -26,7 +32,7 @@ const MIB = 1_048_576;
 const GIB = 1_073_741_824;
 
 export const LIMITS = {
-  maxConnections: row('count', 128, 1, 4_096, '`too_many_connections`', 'connections at once'),
+  maxConnections: row('count', 512, 1, 4_096, '`too_many_connections`', 'connections at once'),
   helloTimeoutMs: row('ms', 10_000, 50, HOUR, '`hello_timeout`', 'from connecting to a good `hello`'),
   frameTimeoutMs: row('ms', 30_000, 50, HOUR, '`frame_timeout`', 'from the first byte of a frame to its last'),
   replyTimeoutMs: row('ms', 25_000, 50, HOUR, '`unknown_outcome`, `request_timeout`', 'a reply while the disk hangs'),
@@ -59,12 +65,20 @@ export const LIMITS = {
   maxErrorBytes: row('bytes', 8_192, 256, MIB, 'the job ends as `error_too_large`', 'an error object, Tay v1'),
   extensionMaxErrorBytes: row('bytes', 65_536, 256, MIB, 'the same', 'an error object with reelhost.1'),
   defaultTimeoutMs: row('ms', 30_000, 1, 7 * DAY, 'the job ends as `timeout`', 'time limit of a job that names none'),
-  maxTimeoutMs: row('ms', DAY, 1, 7 * DAY, '`invalid_enqueue`', 'time limit a job may name'),
+  maxTimeoutMs: row('ms', DAY, 1, 7 * DAY, '`invalid_enqueue`', 'time limit a job may name, Tay v1'),
+  extensionMaxTimeoutMs: row(
+    'ms',
+    MAX_JOB_TIMEOUT_MS_EXTENSION,
+    1,
+    MAX_JOB_TIMEOUT_MS_EXTENSION,
+    '`invalid_enqueue`',
+    'the same with reelhost.1; follows a `max_timeout_ms` that you set',
+  ),
   timeoutGraceMs: row('ms', 10_000, 0, HOUR, 'the job ends as `timeout`', 'after it: until an executor must report'),
   defaultRetries: row('count', 0, 0, 65_534, '', 'retries of a job that names none'),
   maxRetries: row('count', 65_534, 0, 65_534, '`invalid_enqueue`', 'retries a job may name'),
   maxInterruptions: row('count', 3, 1, 1_000, '`interrupted_too_often`', 'times a job may be cut off'),
-  queueConcurrency: row('count', 10, 1, 65_535, 'jobs wait', 'jobs of one queue that run at once'),
+  queueConcurrency: row('count', 65_535, 1, 65_535, 'jobs wait', 'jobs of one queue that run at once'),
   maxLiveJobs: row('count', 200_000, 1, 10_000_000, '`capacity`', 'unfinished jobs'),
   resumeWindowMs: row('ms', 15_000, 0, DAY, '`executor_lost`', 'how long a lost executor may take to come back'),
   secretsWindowMs: row('ms', 60_000, 0, DAY, '`secrets_lost`', 'how long a job waits for secrets lost by a restart'),
@@ -138,7 +152,9 @@ const INSIDE: readonly (readonly [LimitKey, LimitKey, number])[] = [
   ['extensionMaxArgsBytes', 'extensionMaxFrameBytes', ENVELOPE_BYTES],
   ['extensionMaxResultBytes', 'extensionMaxFrameBytes', ENVELOPE_BYTES],
   ['extensionMaxErrorBytes', 'extensionMaxFrameBytes', ENVELOPE_BYTES],
+  ['maxTimeoutMs', 'extensionMaxTimeoutMs', 0],
   ['defaultTimeoutMs', 'maxTimeoutMs', 0],
+  ['defaultTimeoutMs', 'extensionMaxTimeoutMs', 0],
   ['defaultRetries', 'maxRetries', 0],
   ['sessionGraceMs', 'maxSessionGraceMs', 0],
 ];
@@ -153,6 +169,8 @@ export function settingsOf(
 ): Settings | string {
   const given = KEYS.map((key) => [key, named[key] ?? LIMITS[key].value]);
   const values = Object.fromEntries(given) as Record<LimitKey, number>;
+  // Up to 0.2.0 one limit held for all connections, and operators rely on that.
+  values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
   for (const [inner, outer, room] of INSIDE) {
     if (values[inner] + room <= values[outer]) continue;
     if (named[inner] !== undefined && named[outer] !== undefined) {
@@ -187,12 +205,12 @@ export function resumableExecutions({ maxValues, maxFrameBytes }: Settings): num
 
 /** The reading limits from {@link Settings}, for connections without and with the extension. */
 export function readingContexts(settings: Settings) {
-  const { maxDepth, maxValues, maxKeyBytes, extensionMaxArgsBytes } = settings;
+  const { maxDepth, maxValues, maxKeyBytes, extensionMaxArgsBytes, extensionMaxTimeoutMs } = settings;
   return {
     plain: { extension: false, limits: settings, json: { ...JSON_LIMITS, maxDepth, maxValues, maxKeyBytes } },
     extended: {
       extension: true,
-      limits: { ...settings, maxArgsBytes: extensionMaxArgsBytes },
+      limits: { ...settings, maxArgsBytes: extensionMaxArgsBytes, maxTimeoutMs: extensionMaxTimeoutMs },
       json: { ...JSON_LIMITS_EXTENSION, maxDepth, maxKeyBytes },
     },
   };

@@ -9,15 +9,21 @@ import { TOMBSTONE } from './schema.js';
  * jobs of a session, and those whose id begins with `id`, are both found through an index: a beginning of four
  * characters selects at most a small part of the jobs.
  */
-export function listJobs(database: Database, { state, limit, cursor, id }: PageRequest): JobPage {
-  if (state !== undefined) return pageOf(endedJobs(database, state, limit, cursor), limit);
+export function listJobs(database: Database, asked: PageRequest): JobPage {
+  const { state, limit, cursor, id, tasks } = asked;
+  if (state !== undefined) return pageOf(endedJobs(database, state, asked), limit);
   const which = `jobs.seq IN (
     SELECT seq FROM jobs WHERE session_id = ? UNION ALL SELECT seq FROM jobs WHERE id BETWEEN ? AND ?)`;
   const text = `${LIST_JOBS} WHERE ${id === undefined ? 'true' : which} AND jobs.seq < ?
-    AND ifnull(outcomes.state, 0) < ${TOMBSTONE} ORDER BY jobs.seq DESC LIMIT ?`;
+    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)} ORDER BY jobs.seq DESC LIMIT ?`;
   const ids = id === undefined ? [] : [id, id, `${id}g`];
-  const rows = database.prepare(text).all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), limit);
+  const rows = database.prepare(text).all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), ...(tasks ?? []), limit);
   return pageOf(rows as JobRow[], limit);
+}
+
+/** A condition with one parameter for each task. It has no index, which every enqueue would pay for. */
+function ofTasks(column: string, tasks: readonly string[] | undefined): string {
+  return tasks === undefined ? '' : ` AND ${column} IN (${tasks.map(() => '?').join()})`;
 }
 
 function pageOf(rows: readonly JobRow[], limit: number): JobPage {
@@ -25,19 +31,20 @@ function pageOf(rows: readonly JobRow[], limit: number): JobPage {
 }
 
 /** Sorted by the time of their end, so that an index alone selects the page. Only the jobs of the page are read. */
-function endedJobs(database: Database, state: string, limit: number, cursor: string | undefined): JobRow[] {
+function endedJobs(database: Database, state: string, { limit, cursor, tasks }: PageRequest): JobRow[] {
   const from = Number(cursor ?? Number.MAX_SAFE_INTEGER);
   const end = database.prepare('SELECT completed_at FROM outcomes WHERE seq = ?').pluck().get(from);
   const which = state === 'failed' ? 'failure IS NOT NULL' : `state = ${STATE_NUMBER[state] ?? -1}`;
+  const selected = ofTasks('(SELECT task FROM jobs WHERE jobs.seq = outcomes.seq)', tasks);
   const seqs = database
     .prepare(
-      `SELECT seq FROM outcomes WHERE completed_at <= ? AND ${which} AND (completed_at < ? OR seq < ?)
+      `SELECT seq FROM outcomes WHERE completed_at <= ? AND ${which} AND (completed_at < ? OR seq < ?)${selected}
        ORDER BY completed_at DESC, seq DESC LIMIT ?`,
     )
     .pluck();
   const before = (end as number | undefined) ?? Number.MAX_SAFE_INTEGER;
   const find = database.prepare(`${LIST_JOBS} WHERE jobs.seq = ?`);
-  const found = seqs.all(before, before, from, limit) as number[];
+  const found = seqs.all(before, before, from, ...(tasks ?? []), limit) as number[];
   return found.map((seq) => find.get(seq) as JobRow);
 }
 

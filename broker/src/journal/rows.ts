@@ -15,7 +15,10 @@ import {
 } from '../core/index.js';
 
 /** `jobs.terms`, which is null for most jobs. */
-type JobTerms = Pick<JobDefinition, 'priority' | 'after' | 'needs' | 'cwd' | 'umask'> & { readonly spent: number };
+type JobTerms = Pick<JobDefinition, 'priority' | 'after' | 'needs' | 'cwd' | 'umask'> & {
+  readonly spent: number;
+  readonly newPriority?: number | undefined;
+};
 
 const PLAIN_JOB: JobTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
 
@@ -77,22 +80,31 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
   JOB_STATES.map((state, number) => [state, number]),
 );
 
-export function termsText({ definition, spentAttempts: spent }: Job): string | null {
+export function termsText({ definition, spentAttempts: spent, newPriority }: Job): string | null {
   const { priority, after, needs, cwd, umask } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
-  if (isPlain && spent === 0) return null;
-  return JSON.stringify({ priority, after, needs, cwd, umask, spent } satisfies JobTerms);
+  if (isPlain && spent === 0 && newPriority === null) return null;
+  return JSON.stringify({
+    priority,
+    after,
+    needs,
+    cwd,
+    umask,
+    spent,
+    newPriority: newPriority ?? undefined,
+  } satisfies JobTerms);
 }
 
 export function jobOf(row: JobRow): Job {
   const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, endState } = row;
-  const { spent, ...terms } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
+  const { spent, newPriority = null, ...terms } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   const definition = { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, ...terms, umask: terms.umask };
   const job = new Job(row.seq, row.id, definition, row.createdAt, row.args, row.argsBytes);
   const error = endState === null ? row.error : row.endError;
   job.state = JOB_STATES[endState ?? row.state] ?? 'discarded';
   job.attempt = row.attempt;
   job.spentAttempts = spent;
+  job.newPriority = newPriority;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

@@ -157,6 +157,8 @@ export interface HelloOk extends Base<'hello_ok'> {
     readonly max_args_bytes: number;
     readonly max_outstanding_requests: number;
     readonly max_tasks_per_message: number;
+    /** From 0.3.0 on. */
+    readonly max_timeout_ms?: number;
     /** Free space that executors leave on the disk of the sessions. */
     readonly host_reserve_bytes: number;
   };
@@ -187,6 +189,8 @@ export interface Execute extends Base<'execute'> {
   readonly task: string;
   readonly args: RawJson;
   readonly timeout_ms: number;
+  /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` puts it in that place. */
+  readonly full_timeout_ms?: number;
   readonly attempt?: number;
   readonly queue?: string;
   /** What the execution holds until its report. */
@@ -235,6 +239,7 @@ export type BrokerMessage =
   | (Base<'session_closed'> & { readonly session: SessionView; readonly stopped: boolean })
   | (Base<'watching'> & { readonly job_ids: readonly string[]; readonly unknown: readonly string[] })
   | (Base<'retried'> & { readonly job_id: string; readonly job: JobView; readonly revived: readonly string[] })
+  | (Base<'priority_set'> & { readonly job_id: string; readonly priority: number })
   | (Base<'exit_noted'> & { readonly jobs: number })
   | JobSettled
   | (Base<'job_progress'> & { readonly job_id: string; readonly progress: ProgressReport })

@@ -85,7 +85,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         job_id: text(envelope, 'job_id'),
         task: text(envelope, 'task'),
         args: rawOf(envelope, 'args'),
-        timeout_ms: whole(envelope, 'timeout_ms'),
+        timeout_ms: whole(envelope, envelope.raw('full_timeout_ms') === undefined ? 'timeout_ms' : 'full_timeout_ms'),
         ...(typeof attempt === 'number' ? { attempt } : {}),
         ...(typeof queue === 'string' ? { queue } : {}),
         ...(typeof sessionId === 'string' ? { session_id: sessionId } : {}),

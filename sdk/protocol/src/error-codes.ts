@@ -86,6 +86,7 @@ export const ERROR_CODES = {
   invalid_watch: row('peer', false, false, true, 'job_ids is an array of at most 1,024 job ids'),
   invalid_inspect: row('peer', false, false, true, 'what, id, limit, cursor or state is wrong'),
   retry_rejected: row('none', false, false, true, 'the job cannot run again; reason says why'),
+  priority_rejected: row('none', false, false, true, 'the job does not wait; reason is running or finished'),
   invalid_policy: row('host', false, false, true, 'the policy file is unreadable or wrong; nothing has changed'),
 } as const satisfies Record<string, ErrorRow>;
 

@@ -9,7 +9,9 @@ import {
   MAX_INSPECT_LIMIT,
   MAX_KEY_BYTES,
   MAX_LABELS_BYTES,
+  MAX_PRIORITY,
   MAX_PROGRESS_BYTES,
+  MAX_TASKS_PER_MESSAGE,
   MAX_WATCHED_JOBS,
   REQUEST_LIMITS,
   type RequestLimits,
@@ -30,6 +32,7 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'watch_registry'
       | 'inspect'
       | 'retry'
+      | 'set_priority'
       | 'reload_policy'
       | 'executor_exited'
   ) {
@@ -62,10 +65,10 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       return readInspect(envelope);
     case 'retry': {
       const job_id = envelope.value('job_id');
-      return isJobId(job_id)
-        ? accept({ type: 'retry', request_id, job_id })
-        : refuse('invalid_job_id', 'job_id must be 32 lower-case hex digits, not all zero');
+      return isJobId(job_id) ? accept({ type: 'retry', request_id, job_id }) : refuse('invalid_job_id', BAD_JOB_ID);
     }
+    case 'set_priority':
+      return readSetPriority(envelope);
     case 'reload_policy':
       return accept({ type: 'reload_policy', request_id });
     case 'executor_exited': {
@@ -83,8 +86,18 @@ function sessionId(envelope: Envelope): string | undefined {
   return typeof value === 'string' && SESSION_ID.test(value) ? value : undefined;
 }
 
+const BAD_JOB_ID = 'job_id must be 32 lower-case hex digits, not all zero';
 const BAD_REPORT_IDS = 'reservation_id and execution_id must have 1 to 128 bytes';
 const BAD_SESSION_ID = 'session_id must match [A-Za-z0-9][A-Za-z0-9._-]{0,127}';
+
+function readSetPriority(envelope: Envelope): RequestResult {
+  const [job_id, priority] = [envelope.value('job_id'), envelope.value('priority')];
+  if (!isJobId(job_id)) return refuse('invalid_job_id', BAD_JOB_ID);
+  if (typeof priority !== 'number' || !Number.isInteger(priority) || Math.abs(priority) > MAX_PRIORITY) {
+    return refuse('invalid_request', `priority must be a whole number in -${MAX_PRIORITY}..${MAX_PRIORITY}`);
+  }
+  return accept({ type: 'set_priority', request_id: envelope.requestId, job_id, priority });
+}
 
 function readOpenSession(envelope: Envelope, { maxNameBytes }: RequestLimits): RequestResult {
   const session_id = sessionId(envelope);
@@ -172,6 +185,14 @@ function readInspect(envelope: Envelope): RequestResult {
     if (text === null) continue;
     if (!isBoundedText(text, most)) return refuse('invalid_inspect', `${name} must have 1 to ${most} bytes`);
     request[name] = text;
+  }
+  const tasks = envelope.value('tasks') ?? null;
+  if (tasks !== null) {
+    const isKey = (task: JsonValue): task is string => isBoundedText(task, MAX_KEY_BYTES);
+    if (!Array.isArray(tasks) || tasks.length > MAX_TASKS_PER_MESSAGE || !tasks.every(isKey)) {
+      return refuse('invalid_inspect', `tasks must be an array of at most ${MAX_TASKS_PER_MESSAGE} task keys`);
+    }
+    request.tasks = tasks;
   }
   if ((what === 'job' || what === 'session') && request.id === undefined) {
     return refuse('invalid_inspect', `inspecting a ${what} needs its id`);

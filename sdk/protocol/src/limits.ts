@@ -54,7 +54,7 @@ export const MAX_TASKS_PER_MESSAGE = 256;
 export const MAX_CONCURRENCY = 65_535;
 /** Requests of one connection that wait for their reply. */
 export const MAX_OUTSTANDING_REQUESTS = 64;
-/** Connections at one socket. */
+/** Connections at one socket that every broker serves. */
 export const MAX_CONNECTIONS = 128;
 /** Bytes of a Unix socket path that every supported system accepts. */
 export const MAX_SOCKET_PATH_BYTES = 100;
@@ -63,6 +63,8 @@ export const MAX_SOCKET_PATH_BYTES = 100;
 export const DEFAULT_JOB_TIMEOUT_MS = 30_000;
 /** The largest `timeout_ms`: a day. */
 export const MAX_JOB_TIMEOUT_MS = 86_400_000;
+/** The largest `timeout_ms` on a `reelhost.1` connection: 100 years, which stands for no limit. */
+export const MAX_JOB_TIMEOUT_MS_EXTENSION = 3_153_600_000_000;
 /** The largest `retries`. */
 export const MAX_RETRIES = 65_534;
 /** The queue of a job that names none. */
@@ -161,4 +163,8 @@ export const REQUEST_LIMITS: RequestLimits = {
   maxCancelWaitMs: MAX_CANCEL_WAIT_MS,
 };
 /** The same on a `reelhost.1` connection. */
-export const REQUEST_LIMITS_EXTENSION: RequestLimits = { ...REQUEST_LIMITS, maxArgsBytes: MAX_ARGS_BYTES_EXTENSION };
+export const REQUEST_LIMITS_EXTENSION: RequestLimits = {
+  ...REQUEST_LIMITS,
+  maxArgsBytes: MAX_ARGS_BYTES_EXTENSION,
+  maxTimeoutMs: MAX_JOB_TIMEOUT_MS_EXTENSION,
+};

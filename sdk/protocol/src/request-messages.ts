@@ -184,6 +184,8 @@ export interface Inspect extends Base<'inspect'> {
   readonly limit: number;
   readonly cursor?: string;
   readonly state?: string;
+  /** Only jobs of these tasks. */
+  readonly tasks?: readonly string[];
 }
 
 /** Any message of a client or executor. */
@@ -197,7 +199,7 @@ export type Request =
   | Enqueue
   | (Base<'status'> & { readonly job_id: string })
   | (Base<'result'> & { readonly job_id: string })
-  | (Base<'cancel'> & { readonly job_id: string; readonly wait_ms: number })
+  | (Base<'cancel'> & { readonly job_id: string; readonly wait_ms: number; readonly if_waiting?: boolean })
   | Schedule
   | (Base<'cancel_schedule'> & { readonly schedule_id: string })
   | (Base<'schedule_status'> & { readonly schedule_id: string })
@@ -218,6 +220,7 @@ export type Request =
   /** Only tasks whose key begins with the prefix are shown; an empty one shows all. */
   | (Base<'watch_registry'> & { readonly task_prefix: string })
   | (Base<'retry'> & { readonly job_id: string })
+  | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | Base<'reload_policy'>
   /** From a supervisor. `reason` continues "executor NAME". */
   | (Base<'executor_exited'> & { readonly name: string; readonly reason: string })

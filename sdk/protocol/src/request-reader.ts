@@ -42,6 +42,7 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'watch_registry',
   'inspect',
   'retry',
+  'set_priority',
   'reload_policy',
   'executor_exited',
 ]);
@@ -120,6 +121,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'watch_registry':
     case 'inspect':
     case 'retry':
+    case 'set_priority':
     case 'reload_policy':
     case 'executor_exited':
       return readExtensionRequest(envelope, limits);
@@ -174,7 +176,9 @@ function readJobRequest(
   if (typeof wait_ms !== 'number' || !Number.isInteger(wait_ms) || wait_ms < 0 || wait_ms > maxCancelWaitMs) {
     return refuse('invalid_request', `wait_ms must be a whole number in 0..${maxCancelWaitMs}`);
   }
-  return accept({ type, request_id, job_id, wait_ms });
+  const if_waiting = extension ? (envelope.value('if_waiting') ?? false) : false;
+  if (typeof if_waiting !== 'boolean') return refuse('invalid_request', 'if_waiting must be a boolean');
+  return accept({ type, request_id, job_id, wait_ms, ...(if_waiting && { if_waiting }) });
 }
 
 function readEnqueue(envelope: Envelope, extension: boolean, limits: RequestLimits): RequestResult {

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -32,12 +33,14 @@ class Clients(BrokerCase):
         def step(args, job):
             if args["flaky"] and job.attempt == 1:
                 raise reelhost.TaskError("no_file", "not yet", final=True)
-            return job.cwd
+            time.sleep(0.05)  # The connection's thread waits for the deadline meanwhile.
+            return job.deadline - time.monotonic() > 2**32 / 1000 and job.cwd
 
         client = self.client()
         first = client.enqueue("step", {"flaky": True}, timeout=60, retries=2)
         terms = {"after": [first.id], "priority": 3, "exclusive": True, "cwd": "/clips", "umask": 0}
-        second = client.enqueue("step", {"flaky": False}, timeout=60, **terms)
+        second = client.enqueue("step", {"flaky": False}, timeout=float("inf"), **(terms | {"priority": 1}))
+        client.set_priority(second.id, 3)
         stored, _ = client.inspect("job", second.id)
         self.assertEqual({name: stored[name] for name in terms}, terms)
         with executor:

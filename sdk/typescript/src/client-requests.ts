@@ -1,5 +1,5 @@
 /** The requests of a client in the SDK's names, and their fields on the wire. */
-import { type JsonObject, type MessageFields, RawJson } from '@reelhost/protocol';
+import { type JsonObject, MAX_JOB_TIMEOUT_MS_EXTENSION, type MessageFields, RawJson } from '@reelhost/protocol';
 import { jsonTextOf } from './core/json-text.js';
 import { BrokerError } from './errors.js';
 
@@ -35,7 +35,7 @@ export interface EnqueueRequest extends JobTerms {
   readonly runAt?: number | undefined;
   /** Further runs after a failure; default 0. */
   readonly retries?: number | undefined;
-  /** How long one run may take. The broker's default of 30 s is too short for most media work. */
+  /** How long one run may take, or `Infinity`. The broker's default of 30 s is too short for most media work. */
   readonly timeoutMs?: number | undefined;
   readonly queue?: string | undefined;
   /**
@@ -88,6 +88,10 @@ function termFields({
   };
 }
 
+function finite(timeoutMs: number | undefined): number | undefined {
+  return timeoutMs === Number.POSITIVE_INFINITY ? MAX_JOB_TIMEOUT_MS_EXTENSION : timeoutMs;
+}
+
 function rawArgs(args: JsonObject | RawJson): RawJson {
   if (args instanceof RawJson) return args;
   const written = jsonTextOf(args);
@@ -104,7 +108,7 @@ export function enqueueFields(request: EnqueueRequest, id: string | undefined, e
     delay_ms: delayMs,
     run_at: runAt,
     retries,
-    timeout_ms: timeoutMs,
+    timeout_ms: finite(timeoutMs),
     queue,
     ...termFields(request),
   };
@@ -127,6 +131,6 @@ export function scheduleFields(request: ScheduleRequest): MessageFields {
     delay: delayMs === undefined ? undefined : delayMs / 1000,
     start_at: startAt,
     declaration_id: declarationId,
-    options: { retries, timeout_ms: timeoutMs, queue, ...termFields(request) },
+    options: { retries, timeout_ms: finite(timeoutMs), queue, ...termFields(request) },
   };
 }

@@ -64,6 +64,8 @@ export interface InspectQuery {
   readonly limit?: number | undefined;
   readonly cursor?: string | undefined;
   readonly state?: string | undefined;
+  /** Only jobs of these tasks. A broker before 0.3.0 lists all. */
+  readonly tasks?: readonly string[] | undefined;
 }
 
 /** A session to open. */
@@ -182,19 +184,24 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Cancels a job; with `waitMs` the reply waits for the executor to end it.
+   * Cancels a job; with `waitMs` the reply waits for the executor to end it. With `ifWaiting`, a broker from 0.3.0 on
+   * refuses for a running job.
    * @throws BrokerError `cancel_rejected` …
    */
-  async cancel(jobId: string, options: { readonly waitMs?: number | undefined } = {}): Promise<CancelReply> {
-    const { waitMs } = options;
+  async cancel(
+    jobId: string,
+    options: { readonly waitMs?: number | undefined; readonly ifWaiting?: boolean | undefined } = {},
+  ): Promise<CancelReply> {
+    const { waitMs, ifWaiting } = options;
+    const fields = { job_id: jobId, if_waiting: ifWaiting };
     const patient = (waitMs ?? 0) > 0;
     if (patient && !this.#connection.hasPatientPlace) {
       // There is no place for a delayed reply, so cancel now and wait afterwards.
-      const now = readCancel(await this.#connection.request('cancel', { job_id: jobId }, REPEATABLE));
+      const now = readCancel(await this.#connection.request('cancel', fields, REPEATABLE));
       if (now.stopped !== false) return now;
     }
     const manner = { repeatable: true, extraMs: waitMs, patient };
-    return readCancel(await this.#connection.request('cancel', { job_id: jobId, wait_ms: waitMs }, manner));
+    return readCancel(await this.#connection.request('cancel', { ...fields, wait_ms: waitMs }, manner));
   }
 
   /**
@@ -205,6 +212,15 @@ export class BrokerClient implements ConnectionOwner {
     const reply = await this.#extended('retry', { job_id: jobId }, { repeatable: false });
     const revived = reply.value('revived');
     return { job: readJob(reply), revived: Array.isArray(revived) ? revived.map(String) : [] };
+  }
+
+  /**
+   * Changes the priority of a waiting job.
+   * @throws BrokerError `priority_rejected` with the reason `running` or `finished`, `not_found`; `unknown_message` from
+   * a broker before 0.3.0
+   */
+  async setPriority(jobId: string, priority: number): Promise<void> {
+    await this.#extended('set_priority', { job_id: jobId, priority });
   }
 
   /** For supervisors: makes the broker read its policy file and the pause again. @throws BrokerError `invalid_policy` */
@@ -247,8 +263,8 @@ export class BrokerClient implements ConnectionOwner {
     what: Inspectable,
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
-    const { id, limit, cursor, state } = query;
-    const reply = await this.#extended('inspect', { what, id, limit, cursor, state });
+    const { id, limit, cursor, state, tasks } = query;
+    const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks });
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };
   }

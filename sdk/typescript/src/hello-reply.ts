@@ -6,6 +6,7 @@ import {
   type JsonValue,
   MAX_ERROR_BYTES,
   MAX_FRAME_BYTES,
+  MAX_JOB_TIMEOUT_MS,
   MAX_OUTSTANDING_REQUESTS,
   MAX_RESULT_BYTES,
   MAX_TASKS_PER_MESSAGE,
@@ -28,6 +29,8 @@ export interface ConnectionTerms {
   readonly maxOutstandingRequests: number;
   /** Task keys in one message. */
   readonly maxTasksPerMessage: number;
+  /** The longest timeout that a job may name. */
+  readonly maxTimeoutMs?: number;
   /** Absolute path of the folder in which all session directories are. */
   readonly sessionsDir: string | undefined;
   /** Free space that an executor leaves on the disk of the sessions; 0 where the broker names none. */
@@ -66,6 +69,7 @@ export function readHelloOk(envelope: Envelope): ConnectionTerms {
     maxErrorBytes: positive(limits['max_error_bytes'], MAX_ERROR_BYTES),
     maxOutstandingRequests: positive(limits['max_outstanding_requests'], MAX_OUTSTANDING_REQUESTS),
     maxTasksPerMessage: positive(limits['max_tasks_per_message'], MAX_TASKS_PER_MESSAGE),
+    maxTimeoutMs: positive(limits['max_timeout_ms'], MAX_JOB_TIMEOUT_MS),
     sessionsDir: extension && typeof sessionsDir === 'string' ? sessionsDir : undefined,
     hostReserveBytes: positive(limits['host_reserve_bytes'], 0),
     wanted: extension ? new Set(wanted) : undefined,

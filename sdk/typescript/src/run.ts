@@ -43,6 +43,8 @@ export const STOPPING_GRACE_MS = 3_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
 
+/** The longest delay of `setTimeout`: 24.8 days. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 const MAX_LOG_CHARACTERS = 8_000;
 
 const REASONS: Readonly<Record<AbortCause, readonly [string, string]>> = {
@@ -94,7 +96,8 @@ export class Run {
 
   #limit(ms: number): void {
     this.#deadlineAt = performance.now() + ms;
-    this.#deadline = setTimeout(() => this.abort('timeout'), Math.min(ms, 2 ** 31 - 1));
+    const due = (): void => (ms > MAX_TIMER_MS ? this.#limit(ms - MAX_TIMER_MS) : this.abort('timeout'));
+    this.#deadline = setTimeout(due, Math.min(ms, MAX_TIMER_MS));
   }
 
   /** The time limit waits while the work stands still, here and at the broker. */

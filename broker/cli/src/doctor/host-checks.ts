@@ -16,7 +16,7 @@ const LOW_DISK_BYTES = 5 * 1024 ** 3;
 /** The default of the broker's limit `host_reserve_bytes`: below it a running broker takes no new work. */
 const NO_DISK_BYTES = 256 * 1024 ** 2;
 
-/** The broker has 128 connections at most, besides its files and those of an executor. */
+/** The broker has 512 connections by default, besides its files and those of an executor. */
 const NEEDED_FILES = 1_024;
 /** An encoder starts a thread or two for each core. */
 const NEEDED_PROCESSES = 512;

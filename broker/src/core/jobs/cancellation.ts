@@ -18,6 +18,9 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (job.state === 'completed' || job.state === 'discarded') {
     return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
   }
+  if (request.if_waiting === true && job.state === 'executing') {
+    return refuse(core, peer, request, 'cancel_rejected', 'the job is running', ',"reason":"running"');
+  }
   const execution = isFinal(job.state) ? lastExecutionOf(core, job) : executionOf(core, job);
   const isAway = execution?.connection === null && !hasEnded(core, execution);
   if (!isFinal(job.state)) {

@@ -6,7 +6,7 @@
  * durable.
  */
 
-import { quote } from '@reelhost/protocol';
+import { MAX_JOB_TIMEOUT_MS, quote } from '@reelhost/protocol';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
 import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../model/job.js';
@@ -22,6 +22,9 @@ import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
 import { FIELD_LEVELS, fitsPlainClient, needsFields } from './job-view.js';
 import { awaitSecrets } from './submission.js';
+
+/** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
+const MAX_TOLD_MS = 24 * 86_400_000;
 
 type Head = { readonly lane: Lane; readonly job: Job };
 
@@ -142,8 +145,13 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   core.records.jobs.add(job);
   const ids = `"request_id":"${id}","reservation_id":"${reservationOf(id)}","execution_id":"${id}","job_id":"${job.id}"`;
   const head = `{"version":1,"type":"execute",${ids},"task":${quote(task)},"args":`;
-  let tail = `,"timeout_ms":${timeoutMs}`;
+  const toldMs = Math.min(
+    timeoutMs,
+    extension ? MAX_TOLD_MS : Math.max(MAX_JOB_TIMEOUT_MS, core.settings.maxTimeoutMs),
+  );
+  let tail = `,"timeout_ms":${toldMs}`;
   if (extension) {
+    if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
     if (umask !== undefined) tail += `,"umask":${umask}`;

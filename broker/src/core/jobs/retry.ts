@@ -6,13 +6,14 @@ import { findDurableJob } from '../lookup.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
+import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { failedDependency } from './dependencies.js';
 import { jobText } from './job-view.js';
 import { admit, createJob } from './submission.js';
 
-/** More ids might not fit into the smallest frame. */
-const LISTED_JOBS = 1024;
+/** An id in a JSON array, with its quotes and comma. */
+const LISTED_ID_BYTES = 35;
 
 export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): void {
   const { job_id: id } = request;
@@ -27,7 +28,11 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const job = replace(core, old);
   const revived = reviveDependents(core, id);
   log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
-  const fields = `,"job_id":"${id}","job":${jobText(core, peer, job, false)},"revived":${JSON.stringify(revived.slice(0, LISTED_JOBS))}`;
+  const listed = revived.slice(
+    0,
+    Math.floor((core.settings.extensionMaxFrameBytes - ENVELOPE_BYTES) / LISTED_ID_BYTES),
+  );
+  const fields = `,"job_id":"${id}","job":${jobText(core, peer, job, false)},"revived":${JSON.stringify(listed)}`;
   reply(core, peer, 'retried', request.request_id, fields);
 }
 
@@ -64,6 +69,7 @@ function replace(core: Core, old: Job): Job {
   const job = createJob(core, old.id, old.definition, old.args ?? core.archive.readArgs(old));
   job.createdAt = old.createdAt;
   job.dueAt = core.now.wall;
+  job.newPriority = old.newPriority;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

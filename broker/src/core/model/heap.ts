@@ -16,6 +16,17 @@ export class Heap<Item> {
     items[at] = item;
   }
 
+  /** Removes an item, after a linear search. Returns whether it was inside. */
+  remove(item: Item): boolean {
+    const { items } = this;
+    let at = items.indexOf(item);
+    if (at < 0) return false;
+    // Its ancestors move down and keep their order, which frees the first place.
+    for (; at > 0; at = (at - 1) >> 1) items[at] = items[(at - 1) >> 1] as Item;
+    this.pop();
+    return true;
+  }
+
   /** Removes and returns the first item. */
   pop(): Item | undefined {
     const { items } = this;

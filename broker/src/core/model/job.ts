@@ -160,6 +160,8 @@ export class Job {
   stored = false;
   /** Rank by the moment at which the job became available. See {@link runsBefore}. */
   order = 0;
+  /** From `set_priority`. It replaces the priority of the definition. */
+  newPriority: number | null = null;
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;
@@ -189,6 +191,10 @@ export class Job {
     readonly argsBytes: number,
     readonly resident = false,
   ) {}
+
+  get priority(): number {
+    return this.newPriority ?? this.definition.priority;
+  }
 }
 
 export function isFinal(state: JobState): boolean {
@@ -206,7 +212,7 @@ export function lastAttempt(job: Job): number {
 
 /** The order of all due jobs, whatever their task: the highest priority first, then the oldest. */
 export function runsBefore(a: Job, b: Job): boolean {
-  const lead = a.definition.priority - b.definition.priority;
+  const lead = a.priority - b.priority;
   return lead === 0 ? (a.order - b.order || a.seq - b.seq) < 0 : lead > 0;
 }
 

@@ -43,7 +43,15 @@ export class ReadyLanes {
   append(job: Job, route: Route, whole?: Job): void {
     if (job.isInLane) return;
     job.order = whole?.order ?? ++this.#order;
+    job.newPriority ??= whole?.newPriority ?? null;
     this.insert(job, route);
+  }
+
+  /** Changes the priority of a waiting job. Among the jobs of its new priority, its age decides. */
+  setPriority(job: Job, priority: number): void {
+    const lane = job.isInLane ? [...this.of(job.definition.task)].find(({ jobs }) => jobs.remove(job)) : undefined;
+    job.newPriority = priority;
+    lane?.jobs.push(job);
   }
 
   /** Adds a job that has waited before, at its old place. */

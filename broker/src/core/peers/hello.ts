@@ -103,6 +103,7 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
     max_args_bytes: settings.extensionMaxArgsBytes,
     max_outstanding_requests: settings.maxOutstandingRequests,
     max_tasks_per_message: settings.maxTasksPerMessage,
+    max_timeout_ms: settings.extensionMaxTimeoutMs,
     host_reserve_bytes: settings.hostReserveBytes,
   };
   const broker = { version, generation, instance };

@@ -138,11 +138,11 @@ function demandView(core: Core, lanes: readonly Waiters[], unitsOf: (needs: Need
       if (first.length > SHOWN_JOBS) first.pop();
     }
   }
-  const waiters = first.map(({ job: { id, definition }, count }) => ({
+  const waiters = first.map(({ job: { id, definition, priority }, count }) => ({
     job_id: id,
     task: definition.task,
     count,
-    priority: definition.priority,
+    priority,
   }));
   return { holders, waiting, waiters };
 }

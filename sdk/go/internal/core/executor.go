@@ -276,7 +276,7 @@ func (e *Executor) ordered(message *Message) {
 		JobID:          message.JobID,
 		Task:           message.Task,
 		Args:           message.Args,
-		Timeout:        time.Duration(message.TimeoutMS) * time.Millisecond,
+		Timeout:        time.Duration(max(message.TimeoutMS, message.FullTimeoutMS)) * time.Millisecond,
 		Attempt:        max(1, message.Attempt),
 		SessionID:      message.SessionID,
 		Cwd:            message.Cwd,

@@ -60,6 +60,7 @@ type Message struct {
 	Task          string          `json:"task"`
 	Args          json.RawMessage `json:"args"`
 	TimeoutMS     int64           `json:"timeout_ms"`
+	FullTimeoutMS int64           `json:"full_timeout_ms"`
 	Attempt       int             `json:"attempt"`
 	SessionID     string          `json:"session_id"`
 	Reason        string          `json:"reason"`

@@ -21,7 +21,7 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypedDict, Typ
 from .connection import Connection, chance, check_names
 from .errors import BrokerError, TaskError
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
-from .protocol.limits import DEFAULT_CLOSE_GRACE
+from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -129,7 +129,7 @@ class _Requests(Generic[H]):
         cwd: str | os.PathLike[str] | None = None,
         umask: int | None = None,
     ) -> Future[H]:
-        """Makes a job. One execution may take `timeout` seconds.
+        """Makes a job. One execution may take `timeout` seconds, or `math.inf`.
 
         `id` is any name of yours: the same name gives the same job, so a repeated call cannot make a second one. The
         broker puts `secrets` in the place of strings `reelhost-secret:<name>` of the arguments, and never stores them.
@@ -186,6 +186,10 @@ class _Requests(Generic[H]):
         return self._ask(
             "retry", fields, lambda reply: list(reply.fields.get("revived") or ()), extended=True, repeatable=False
         )
+
+    def set_priority(self, job_id: str, priority: int) -> Future[None]:
+        """Changes the priority of a waiting job. For any other the broker refuses with `priority_rejected`."""
+        return self._ask("set_priority", {"job_id": job_id, "priority": priority}, lambda reply: None, extended=True)
 
     def open_session(self, id: str, task: str, labels: Mapping[str, str] | None = None) -> Future[SessionInfo]:
         """Opens a session for jobs of one task, or returns the open one."""
@@ -322,7 +326,8 @@ def _member(name: str) -> Callable[[Message], Any]:
 
 
 def _options(timeout: float, retries: int, queue: str | None) -> dict[str, Any]:
-    options = {"timeout_ms": round(timeout * 1000), "retries": retries or None, "queue": queue}
+    timeout_ms = MAX_JOB_TIMEOUT_MS_EXTENSION if timeout == float("inf") else round(timeout * 1000)
+    options = {"timeout_ms": timeout_ms, "retries": retries or None, "queue": queue}
     return {name: value for name, value in options.items() if value is not None}
 
 
@@ -472,6 +477,7 @@ class Client:
     status = _blocking(_Requests[ClientJob].status)
     cancel = _blocking(_Requests[ClientJob].cancel)
     retry = _blocking(_Requests[ClientJob].retry)
+    set_priority = _blocking(_Requests[ClientJob].set_priority)
     open_session = _blocking(_Requests[ClientJob].open_session)
     close_session = _blocking(_Requests[ClientJob].close_session)
     schedule = _blocking(_Requests[ClientJob].schedule)
@@ -501,6 +507,7 @@ class AsyncClient:
     status = _awaitable(_Requests[AsyncClientJob].status)
     cancel = _awaitable(_Requests[AsyncClientJob].cancel)
     retry = _awaitable(_Requests[AsyncClientJob].retry)
+    set_priority = _awaitable(_Requests[AsyncClientJob].set_priority)
     open_session = _awaitable(_Requests[AsyncClientJob].open_session)
     close_session = _awaitable(_Requests[AsyncClientJob].close_session)
     schedule = _awaitable(_Requests[AsyncClientJob].schedule)

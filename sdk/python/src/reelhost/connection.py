@@ -25,6 +25,7 @@ from .socket_place import connect, socket_path
 LOG = logging.getLogger("reelhost")
 chance = random.Random().random
 
+_MAX_POLL_MS = 2**31 - 1
 _READ_BYTES = 262_144
 _LIVE = ("greeting", "preparing", "up")
 _FLUSH_WITHIN = 1.0
@@ -126,7 +127,7 @@ class Connection(Generic[L]):
                     self._is_asleep = True
                     logs, self._logs = self._logs, []
                 _say(logs)
-                pause = None if self._alarm is None else max(0.0, self._alarm - now) * 1000 + 1
+                pause = None if self._alarm is None else min(max(0.0, self._alarm - now) * 1000 + 1, _MAX_POLL_MS)
                 ready = {file for file, _ in poll.poll(pause)}
                 with self._lock:
                     self._is_asleep = False

@@ -308,7 +308,7 @@ class ExecutorCore(Link):
                 self._send("started", _ids(known.order))
             return
         attempt, session_id = message.fields.get("attempt"), message.fields.get("session_id")
-        timeout = message.fields.get("timeout_ms")
+        timeout = message.fields.get("full_timeout_ms") or message.fields.get("timeout_ms")
         order = Order(
             execution_id=execution_id,
             reservation_id=message.text("reservation_id"),

@@ -1,0 +1,21 @@
+/** Handles `set_priority`. The definition keeps the first priority, so a repeated `enqueue` still finds its job. */
+import { findJob } from '../lookup.js';
+import { isFinal } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { type Core, type RequestOf, refuse, reply } from '../state.js';
+
+export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_priority'>): void {
+  const { job_id: id, priority } = request;
+  const job = findJob(core, id);
+  if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
+  if (job === 'expired' || job.state === 'executing' || isFinal(job.state)) {
+    const reason = job !== 'expired' && job.state === 'executing' ? 'running' : 'finished';
+    return refuse(core, peer, request, 'priority_rejected', `the job is ${reason}`, `,"reason":"${reason}"`);
+  }
+  if (priority !== job.priority) {
+    core.lanes.setPriority(job, priority);
+    core.records.jobs.add(job);
+    core.dispatchWanted = true;
+  }
+  reply(core, peer, 'priority_set', request.request_id, `,"job_id":"${id}","priority":${priority}`);
+}
