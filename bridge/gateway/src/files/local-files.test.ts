@@ -88,6 +88,25 @@ it('an upload comes back whole, with its digest, also in parts', async () => {
   expect((await (await get(key, { range: 'bytes=1-2,4-5' })).arrayBuffer()).byteLength).toBe(3_000_000);
 });
 
+it('a runner may keep a file, and learns from its own URL whether it is still the same', async () => {
+  const etag = String((await put('a', 'one')).headers.get('etag'));
+  const headers = { 'if-none-match': `"other", ${etag}` };
+  expect((await get('a')).headers.get('cache-control')).toBe('private, no-cache');
+  const same = await get('a', headers);
+  expect([same.status, same.headers.get('etag'), await same.text()]).toEqual([304, etag, '']);
+  const url = await files.presign({ method: 'GET', key: 'a' });
+  expect(await codeOf(await fetch(url.replace(/.$/, 'x'), { headers }))).toEqual([403, 'url_refused']);
+  now += 3_600_000;
+  expect(await codeOf(await fetch(url, { headers }))).toEqual([403, 'url_expired']);
+
+  const rest = { range: 'bytes=1-', 'if-range': etag };
+  expect(await (await get('a', rest)).text()).toBe('ne');
+  await put('a', 'two');
+  for (const stale of [headers, rest]) expect(await (await get('a', stale)).text()).toBe('two');
+  await files.remove(['a']);
+  expect(await codeOf(await get('a', headers))).toEqual([404, 'no_such_file']);
+});
+
 it('an empty file is a file', async () => {
   expect((await put('empty', '')).status).toBe(200);
   const answer = await get('empty');

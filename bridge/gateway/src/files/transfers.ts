@@ -142,10 +142,18 @@ export class Transfers {
   async #send({ key }: Grant, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const row = this.index.find(key);
     if (row === undefined) throw new FileError('no_such_file', 'there is no such file');
+    // `no-cache` lets a runner keep the file, if it asks again before each use.
+    const validity = { etag: `"${row.sha256}"`, 'cache-control': 'private, no-cache' };
+    if (namesEtag(request.headers['if-none-match'], validity.etag)) {
+      await this.#markUsed(row.blob);
+      response.writeHead(304, validity).end();
+      return;
+    }
     const url = request.url ?? '';
     const readers = this.#readers.get(url) ?? 0;
     if (readers >= MAX_READERS) throw new FileError('too_many_readers', `${readers} others read from this URL`);
-    const range = rangeOf(request.headers.range, row.bytes);
+    const isSameFile = (request.headers['if-range'] ?? validity.etag) === validity.etag;
+    const range = isSameFile ? rangeOf(request.headers.range, row.bytes) : undefined;
     this.#readers.set(url, readers + 1);
     this.#reads.set(request, key);
     try {
@@ -159,9 +167,8 @@ export class Transfers {
         'content-disposition': 'attachment',
         'content-security-policy': 'sandbox',
         'x-content-type-options': 'nosniff',
-        'cache-control': 'private, no-store',
         'accept-ranges': 'bytes',
-        etag: `"${row.sha256}"`,
+        ...validity,
         'content-length': to - from + 1,
         ...(range !== undefined && { 'content-range': `bytes ${from}-${to}/${row.bytes}` }),
       });
@@ -173,11 +180,20 @@ export class Transfers {
       if (left === 0) this.#readers.delete(url);
       else this.#readers.set(url, left);
       // A reader whose connection broke comes back for the rest, so the file counts as just used.
-      const nowSec = this.options.now() / 1_000;
-      await utimes(join(this.blobs, row.blob), nowSec, nowSec).catch(() => undefined);
+      await this.#markUsed(row.blob);
       this.#reads.delete(request);
     }
   }
+
+  async #markUsed(blob: string): Promise<void> {
+    const nowSec = this.options.now() / 1_000;
+    await utimes(join(this.blobs, blob), nowSec, nowSec).catch(() => undefined);
+  }
+}
+
+/** Reads If-None-Match. A proxy that compresses may have marked the ETag as weak. */
+function namesEtag(header: string | undefined, etag: string): boolean {
+  return header?.split(',').some((each) => ['*', etag, `W/${etag}`].includes(each.trim())) === true;
 }
 
 function lengthOf({ headers }: IncomingMessage): number {
