@@ -10,6 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
+import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Refusal } from '@reelhost/daemon/refusal';
@@ -56,8 +57,11 @@ export async function serveLocked(
   { stopRequested, parentGone }: Stops,
 ): Promise<number> {
   const policy = firstPolicy(options.policy, place.path);
-  const { spaceReserveBytes } = options.settings;
-  const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES);
+  const { spaceReserveBytes, hostReserveBytes } = options.settings;
+  const cache = new SourceCacheFolder(stateDirectory);
+  const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES, () =>
+    cache.giveWay(Math.max(hostReserveBytes, spaceReserveBytes + RESERVE_MARGIN_BYTES)),
+  );
   const opened = await openWithSpace(stateDirectory, options, reserve, log, Promise.race([stopRequested, parentGone]));
   if (opened === null) return 0;
   const { journal } = opened;

@@ -8,11 +8,15 @@ import { dirname } from 'node:path';
 const BLOCK_BYTES = 1_048_576;
 
 export class SpaceReserve {
-  /** `marginBytes`: free space beyond the reserve below which new work would only fill the disk again. */
+  /**
+   * `marginBytes`: free space beyond the reserve below which new work would only fill the disk again.
+   * `reclaim` runs before each measurement, and returns the bytes that it has freed but that do not show yet.
+   */
   constructor(
     private readonly path: string,
     private readonly bytes: number,
     private readonly marginBytes: number,
+    private readonly reclaim: () => number = () => 0,
   ) {}
 
   get directory(): string {
@@ -32,8 +36,9 @@ export class SpaceReserve {
 
   /** Bytes that this user can still write to the disk of the state directory. @throws ErrnoException */
   freeBytes(): number {
+    const laggingBytes = this.reclaim();
     const { bavail, bsize } = statfsSync(this.directory);
-    return bavail * bsize;
+    return bavail * bsize + laggingBytes;
   }
 
   /** Bytes missing until the reserve can be held with its margin; 0 when it can, or is. */

@@ -1,5 +1,6 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
+export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { temporaryName } from './fs/whole-file.js';

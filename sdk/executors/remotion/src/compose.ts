@@ -93,6 +93,7 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
             return boxes.open(session, signal);
           },
           stallSec: options['stall-sec'],
+          diskReserveBytes: options['disk-reserve-bytes'],
         },
         get attributes() {
           return attributesOf(containment);

@@ -85,6 +85,11 @@ export const SESSION_OPTIONS = {
     initial: '100000',
     read: wholeNumber(1),
   },
+  'source-cache-bytes': {
+    value: 'N',
+    help: "size of the host's cache of staged objects; 0 turns it off\n(default: 10 GiB, on a pool worker 0)",
+    read: wholeNumber(0),
+  },
   'op-memory-bytes': {
     value: 'N',
     help: 'most memory of the programs of one op (default: half of the memory)',

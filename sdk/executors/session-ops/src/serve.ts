@@ -8,13 +8,16 @@
  * scratch folder removed.
  */
 
+import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type Executor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
+import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';
 import { runExecutor } from './executor-shell.js';
 import type { OpTable, Services } from './ops/op.js';
@@ -150,13 +153,15 @@ async function serve<Own extends object, Table extends OptionTable>(
       ),
       priority: options.priority,
       hold,
+      sourceCache: sourceCacheOf(options, opened?.services ?? {}, log),
     });
     const ops = Object.entries({ ...SESSION_OPS, ...definition.ops }).flatMap(([name, op]) =>
       op === undefined ? [] : [name],
     );
     const define = (attributes: JsonObject): TaskDefinition => {
       const facts = { maxOutputBytes: options['max-output-bytes'], container: 'none', ops, ...attributes };
-      return taskDefinition(definition, services, facts, log);
+      const sourceCache = options['source-cache-bytes'] ?? 'default';
+      return taskDefinition(definition, services, { ...facts, sourceCache }, log);
     };
     const { local } = definition;
     defineAll = (attributes) => ({
@@ -183,6 +188,20 @@ async function serve<Own extends object, Table extends OptionTable>(
   }
 }
 
+function sourceCacheOf(
+  { 'state-dir': stateDir, 'source-cache-bytes': limitBytes }: OptionValues<typeof SESSION_OPTIONS>,
+  { diskReserveBytes = 0 }: Partial<Services>,
+  log: Logger,
+): NonNullable<Services['sourceCache']> {
+  // The limit may be lower than at the last start.
+  if (stateDir !== undefined && limitBytes !== undefined) new SourceCacheFolder(stateDir).trim(limitBytes);
+  return ({ sessionsDir, hostReserveBytes }) => {
+    if (sessionsDir === undefined) return undefined;
+    const reserveBytes = Math.max(hostReserveBytes, diskReserveBytes);
+    return new SourceCache(new SourceCacheFolder(stateDir ?? dirname(sessionsDir)), { limitBytes, reserveBytes, log });
+  };
+}
+
 function taskDefinition<Own extends object>(
   definition: Pick<SessionExecutor<Own>, 'ops' | 'idempotentOps'>,
   services: Services & Own,
@@ -194,7 +213,7 @@ function taskDefinition<Own extends object>(
     sessions: 'host',
     idempotentOps: [...IDEMPOTENT_SESSION_OPS, ...(definition.idempotentOps ?? [])],
     handler: (args, context) =>
-      logged(args, context, log, async () => {
+      logged(args, context, services, log, async () => {
         return (await runSessionOp(definition.ops, args, context, services)) as JsonObject;
       }),
   };
@@ -210,15 +229,16 @@ function localDefinition<Own extends object>(
     handler: (_args, context) => {
       const { jobId, terms, signal } = context;
       const progress = context.progress.bind(context);
-      return logged({}, context, log, () => local.run({ jobId, terms, signal, progress }, services));
+      return logged({}, context, services, log, () => local.run({ jobId, terms, signal, progress }, services));
     },
   };
 }
 
-/** Writes a line about how the work ended. */
+/** Runs the work while the source cache gives way to it, and writes a line about how it ended. */
 async function logged(
   order: JsonObject,
   context: TaskContext,
+  services: Services,
   log: Logger,
   work: () => Promise<JsonObject>,
 ): Promise<JsonObject> {
@@ -228,7 +248,7 @@ async function logged(
     log[level]({ event: 'op.settled', ...fields, ms: Math.round(performance.now() - startedAt) });
   };
   try {
-    const result = await work();
+    const result = await (services.sourceCache?.(context.terms)?.givingWayTo(work) ?? work());
     settled({ result });
     return result;
   } catch (error) {

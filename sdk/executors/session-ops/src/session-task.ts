@@ -62,7 +62,9 @@ export async function runSessionOp<S extends Services>(
     // `close` removes everything, and must work in a folder that cannot be searched.
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
+    const cache = context.terms && services.sourceCache?.(context.terms);
     const result = await op(job.args, {
+      cache,
       files:
         (await services.openFiles?.(session, job.op, context.signal)) ??
         folderFiles(dir, { ...services, hostReserveBytes: reserve }),

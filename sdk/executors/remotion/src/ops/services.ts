@@ -3,7 +3,7 @@ import type { Op, OpRun, Services } from '@reelhost/session-ops/ops/op';
 import type { BoxSession, Workspace } from '../box/box.js';
 
 /** Shared by all ops of one executor. */
-export interface WorkspaceOwnServices {
+export interface WorkspaceOwnServices extends Pick<Services, 'diskReserveBytes'> {
   /** Opens the workspace of a session. */
   openFiles(session: BoxSession, op: string, signal: AbortSignal): Promise<Workspace>;
   /** How long a render may go on without a new frame. */

@@ -3,6 +3,7 @@
  */
 import { TaskError } from '@reelhost/sdk';
 import type { z } from 'zod';
+import type { SourceCache } from '../cache/source-cache.js';
 import type { Guardian } from '../process/guardian.js';
 import type { Priority } from '../process/kernel-limits.js';
 import type { ResourceWatch } from '../process/resource-watch.js';
@@ -28,6 +29,13 @@ export interface Services {
   priority: Priority;
   /** Lets programs stand still while this host may not work. */
   hold: WorkHold;
+  /** Free space that its ops need besides the host's reserve, bytes. The source cache leaves it free. */
+  diskReserveBytes?: number;
+  /** The host's source cache, as the broker's terms place it. */
+  sourceCache?(terms: {
+    readonly sessionsDir: string | undefined;
+    readonly hostReserveBytes: number;
+  }): SourceCache | undefined;
   /** Opens the files of a session that do not lie in its folder on the host. It is called for every op, by name. */
   openFiles?(
     session: { id: string; dir: string; spec?: unknown },
@@ -46,6 +54,7 @@ export interface OpRun<S extends Services = Services> {
   maxOutputBytes: number;
   /** Free space on the disk that belongs to the host, bytes. */
   hostReserveBytes: number;
+  cache?: SourceCache | undefined;
   signal: AbortSignal;
   /** The time limit that a gateway counts, however long the work is held; infinite when it waits too. */
   timeLimitMs: number;

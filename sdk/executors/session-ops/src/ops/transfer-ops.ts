@@ -1,6 +1,6 @@
 /**
  * `stage` brings an object into the session, `publish` sends a file of it out. Both stream, hash in the same pass and
- * report progress.
+ * report progress. `stage` takes the bytes from the source cache if the store confirms them.
  */
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
@@ -49,6 +49,7 @@ export const stage: Op = async (args, run) => {
         maxBytes: maxBytes ?? run.services.sessionQuotaBytes,
         roomBytes: room.quotaBytes + target.bytes,
         spareBytes: room.diskBytes,
+        cache: run.cache,
         ...(sha256 == null ? {} : { sha256 }),
         signal: run.signal,
         onBytes: reporter('stage', run),

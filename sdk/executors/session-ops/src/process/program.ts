@@ -60,9 +60,11 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     fileBytes: Math.min(run.maxOutputBytes, services.maxOutputBytes),
     entries: services.sessionMaxFiles,
     hostReserveBytes: run.hostReserveBytes,
+    cache: run.cache,
   };
+  const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);
-  const room = Math.min(bounds.totalBytes - before.bytes, await hostRoom(sessionDir, bounds.hostReserveBytes));
+  const room = Math.min(bounds.totalBytes - before.bytes, await diskRoom());
   if (writes && (room <= 0 || before.overflow !== undefined))
     throw (
       (await findBreach(sessionDir, { ...bounds, totalBytes: bounds.totalBytes - 1 }, before.files)) ??
@@ -118,8 +120,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     const tight = { ...bounds, fileBytes: fileBytes - met, totalBytes: totalBytes - met };
     breach = await findBreach(sessionDir, tight, before.files);
     // The kernel's limit also guards the host's reserve.
-    if (met === 1 && (await hostRoom(sessionDir, bounds.hostReserveBytes)) <= 0)
-      breach ??= hostDiskFull(bounds.hostReserveBytes);
+    if (met === 1 && (await diskRoom()) <= 0) breach ??= hostDiskFull(bounds.hostReserveBytes);
   }
   if (breach) {
     if (writes) await removeGrown(sessionDir, before.files);

@@ -10,6 +10,7 @@ import { rm, rmdir, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
+import type { SourceCache } from '../cache/source-cache.js';
 import { RESERVED_PREFIX } from './session-path.js';
 
 /** The bounds of one session. `fileBytes` is that of a single file. */
@@ -19,6 +20,7 @@ export interface SessionBounds {
   readonly entries: number;
   /** Free space on the disk that belongs to the host. */
   readonly hostReserveBytes: number;
+  readonly cache?: SourceCache | undefined;
 }
 
 /** What lies in a session directory. */
@@ -50,10 +52,11 @@ export async function measure(root: string, maxEntries: number): Promise<DiskUsa
   return usage;
 }
 
-/** Bytes that may still be written to the disk before the host's reserve is touched. */
-export async function hostRoom(root: string, hostReserveBytes: number): Promise<number> {
+/** Bytes that may still be written to the disk before the host's reserve is touched. `cache` counts as free. */
+export async function hostRoom(root: string, hostReserveBytes: number, cache?: SourceCache): Promise<number> {
+  const cachedBytes = cache?.folder.bytesOnDiskOf(root) ?? 0;
   const { bavail, bsize } = await statfs(root);
-  return bavail * bsize - hostReserveBytes;
+  return bavail * bsize + cachedBytes - hostReserveBytes;
 }
 
 /** Whether the disk refuses one more MiB. Only a write shows it, because `statfs` ignores the user's own disk quota. */
@@ -134,7 +137,10 @@ export function watchSession(
   const look = async (): Promise<void> => {
     const startedAt = performance.now();
     const breach = await findBreach(root, bounds, before)
-      .then(async (found) => found ?? ((await hostRoom(root, reserve)) < 0 ? hostDiskFull(reserve) : undefined))
+      .then(
+        async (found) =>
+          found ?? ((await hostRoom(root, reserve, bounds.cache)) < 0 ? hostDiskFull(reserve) : undefined),
+      )
       .catch(() => undefined);
     if (isStopped) return;
     if (breach) return onBreach(breach);

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
-import { open, rename, unlink } from 'node:fs/promises';
+import { copyFile, type FileHandle, open, rename, truncate, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
@@ -27,7 +27,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
   const mark = join(folder, DOWNLOAD_MARK);
   let downloads = 0;
 
-  async function newMarkedFile(path: string): Promise<IncomingFile> {
+  async function marked<File extends IncomingFile>(begin: () => Promise<File>): Promise<File> {
     if (!exists(mark)) writeFileSync(mark, '', { flag: 'wx', mode: 0o600 });
     downloads += 1;
     const unmark = (): void => {
@@ -35,7 +35,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
       if (downloads === 0) rmSync(mark, { force: true });
     };
     try {
-      const file = await newFile(path);
+      const file = await begin();
       return { ...file, close: () => file.close().then(unmark) };
     } catch (error) {
       unmark();
@@ -54,7 +54,11 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
     },
     async target(path) {
       const { absolute, bytes } = await resolveTarget(folder, path);
-      return { bytes, create: () => newMarkedFile(absolute) };
+      return {
+        bytes,
+        create: () => marked(() => newFile(absolute)),
+        clone: (from, length) => marked(() => newClone(absolute, from, length)).catch(() => undefined),
+      };
     },
     async room() {
       const usage = await removePartials(folder, bounds.sessionMaxFiles);
@@ -111,9 +115,29 @@ export async function openFile(path: string): Promise<OutgoingFile> {
 
 /** Begins a file beside `path`, whose name it gets in the end. */
 export async function newFile(path: string): Promise<IncomingFile> {
-  const partial = join(dirname(path), `${RESERVED_PREFIX}${randomBytes(9).toString('hex')}`);
+  const partial = partialBeside(path);
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const file = await open(partial, flags, 0o600);
+  return incoming(await open(partial, flags, 0o600), partial, path);
+}
+
+async function newClone(path: string, from: string, bytes: number): Promise<IncomingFile & Pick<OutgoingFile, 'read'>> {
+  const partial = partialBeside(path);
+  await copyFile(from, partial, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE_FORCE);
+  try {
+    await truncate(partial, bytes);
+    const file = await open(partial, constants.O_RDONLY | constants.O_NOFOLLOW);
+    return { ...incoming(file, partial, path), read: (...piece) => file.read(...piece) };
+  } catch (error) {
+    await unlink(partial);
+    throw error;
+  }
+}
+
+function partialBeside(path: string): string {
+  return join(dirname(path), `${RESERVED_PREFIX}${randomBytes(9).toString('hex')}`);
+}
+
+function incoming(file: FileHandle, partial: string, path: string): IncomingFile {
   let isFinished = false;
   return {
     writev: (pieces, position) => file.writev(pieces, position),

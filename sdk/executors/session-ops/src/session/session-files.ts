@@ -29,6 +29,8 @@ export interface TargetFile {
   readonly bytes: number;
   /** Begins a new file. It gets its name when it is complete. */
   create(): Promise<IncomingFile>;
+  /** Like `create`, as a reflink of the first `bytes` of a file on the host. Undefined if the file system has none. */
+  clone?(path: string, bytes: number): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined>;
 }
 
 /** An open file that is read. */

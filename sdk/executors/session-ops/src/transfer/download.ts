@@ -7,21 +7,33 @@
  * After a broken connection the next try asks for the rest, if an ETag or the expected digest can show that both parts
  * belong to one object.
  *
- * A transfer needs a few MiB of memory, whatever the size of the object. Nothing is flushed to the disk: a session does
- * not survive a crash of the host, and flushing halved the throughput.
+ * With a cache the request is still sent. An entry is used only after the store has confirmed its ETag to this request,
+ * and whatever goes wrong with the entry, the next request asks for the bytes.
+ *
+ * A transfer needs a few MiB of memory, whatever the size of the object. The op flushes the file, not the download.
  */
 import type { IncomingMessage } from 'node:http';
-import type { TargetFile } from '../session/session-files.js';
-import { answerTo, refusal, systemClock, type TransferClock, withTries } from './exchange.js';
+import { TaskError } from '@reelhost/sdk';
+import { forbidsKeeping } from '../cache/cache-rules.js';
+import type { CachedSource } from '../cache/cached-source.js';
+import { NewEntry } from '../cache/new-entry.js';
+import type { OtherDownload, SourceCache, SourceSlot } from '../cache/source-cache.js';
+import type { IncomingFile, TargetFile } from '../session/session-files.js';
+import { answerTo, refusal, remark, systemClock, type TransferClock, withTries } from './exchange.js';
 import { PartialFile } from './partial-file.js';
 import { redactUrl, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
+
+/** Answers of a store that may only dislike If-None-Match, for example as a header that was not signed. */
+const MAY_REFUSE_CONDITION: ReadonlySet<number | undefined> = new Set([400, 403, 412, 501]);
+/** How many other downloads of the object may end without an entry before this one stops waiting. */
+const MAX_WAITS = 3;
 
 /** What to fetch and where to. */
 export interface DownloadRequest {
   url: string;
   /** Where the object goes. */
-  target: Pick<TargetFile, 'create'>;
+  target: Pick<TargetFile, 'create' | 'clone'>;
   /** Largest object that is accepted; more is `too_large`. */
   maxBytes: number;
   /** What the session's quota leaves; more is `disk_full`. */
@@ -30,6 +42,7 @@ export interface DownloadRequest {
   spareBytes?: () => Promise<number>;
   /** Lower-case hex; another digest is an error. */
   sha256?: string;
+  cache?: SourceCache | undefined;
   signal: AbortSignal;
   onBytes?: (done: number, total: number | undefined) => void;
   clock?: TransferClock;
@@ -67,23 +80,55 @@ class Download {
   #etag: string | undefined;
   /** The disk space that this download still needs. */
   readonly #claim = { bytes: 0 };
+  readonly #slot: SourceSlot | undefined;
+  #entry: NewEntry | undefined;
+  #mayUseEntry = true;
+  #waits = 0;
 
   constructor(
     private readonly transport: Transport,
     private readonly url: URL,
     private readonly request: DownloadRequest,
     private readonly clock: TransferClock,
-  ) {}
+  ) {
+    this.#slot = request.cache?.slot(url, request.sha256?.toLowerCase());
+  }
 
   async attempt(): Promise<TransferResult> {
+    for (;;) {
+      const result = await this.#ask();
+      if (result !== undefined) return result;
+    }
+  }
+
+  /** One request. Undefined if the cache could not keep its promise, so that another request is needed. */
+  async #ask(): Promise<TransferResult | undefined> {
     const { signal, sha256 } = this.request;
     const etag = this.#etag;
     const kept = this.#file?.isUsable && this.#file.bytes > 0 && (etag ?? sha256) ? this.#file : undefined;
-    const headers = kept && { range: `bytes=${kept.bytes}-`, ...(etag !== undefined && { 'if-range': etag }) };
-    const sent = this.transport.request(this.url, { method: 'GET', signal, headers });
-    const answered = answerTo(sent, signal);
-    sent.end();
-    const response = await answered;
+    const cached = kept === undefined && this.#mayUseEntry ? await this.#slot?.open() : undefined;
+    const headers = kept
+      ? { range: `bytes=${kept.bytes}-`, ...(etag !== undefined && { 'if-range': etag }) }
+      : cached && { 'if-none-match': cached.facts.etag };
+    let response: IncomingMessage;
+    try {
+      const sent = this.transport.request(this.url, { method: 'GET', signal, headers });
+      const answered = answerTo(sent, signal);
+      sent.end();
+      response = await answered;
+      const { statusCode: status, headers: said } = response;
+      if (cached !== undefined && (status === 304 || MAY_REFUSE_CONDITION.has(status))) {
+        await remark(response);
+        const isConfirmed = status === 304 && (said.etag ?? cached.facts.etag) === cached.facts.etag;
+        this.#mayUseEntry = false;
+        if (status === 304 && (!isConfirmed || forbidsKeeping(said))) cached.remove();
+        return isConfirmed ? await this.#copy(cached) : undefined;
+      }
+      // The object has changed or is gone.
+      if (status === 200 || status === 404 || status === 410) cached?.remove();
+    } finally {
+      await cached?.close();
+    }
     const isRest = kept !== undefined && (response.statusCode === 206 || response.statusCode === 416);
     if (!isRest && response.statusCode !== 200) throw await refusal(this.url, response, this.clock);
     try {
@@ -98,27 +143,97 @@ class Download {
     this.transport.incoming.delete(this.#claim);
     await this.#file?.close();
     this.#file = undefined;
+    await this.#entry?.close();
+    this.#entry = undefined;
   }
 
-  async #begin(response: IncomingMessage): Promise<TransferResult> {
-    await this.close();
-    const { maxBytes, roomBytes = Number.POSITIVE_INFINITY, target, signal, onBytes } = this.request;
+  async #begin(response: IncomingMessage): Promise<TransferResult | undefined> {
     const declared = declaredLength(response);
-    if (declared !== undefined) checkSize(declared, maxBytes, roomBytes);
-    this.#claim.bytes = declared ?? 0;
-    this.transport.incoming.add(this.#claim);
-    await this.#checkDisk();
+    await this.#admit(declared);
+    const entry = await this.#slot?.begin(response.headers, declared);
+    if (entry instanceof NewEntry) this.#entry = entry;
+    else if (entry !== undefined && this.#mayUseEntry && this.#waits < MAX_WAITS) {
+      response.destroy();
+      return this.#follow(entry, response.headers.etag, declared);
+    }
     // A weak ETag does not promise equal bytes.
     this.#etag = response.headers.etag?.startsWith('"') ? response.headers.etag : undefined;
-    const file = new PartialFile(await target.create(), declared, signal, (bytes) => {
-      checkSize(bytes, maxBytes, roomBytes);
-      this.#claim.bytes = Math.max(0, (declared ?? 0) - bytes);
-      onBytes?.(bytes, declared);
-      return this.#checkDisk();
-    });
+    const file = new PartialFile(await this.#create(), declared, this.request.signal, (bytes) =>
+      this.#count(bytes, declared),
+    );
     this.#file = file;
     await file.append(response);
     return this.#finish(file, declared);
+  }
+
+  /** The session's file, which also feeds the new entry. */
+  async #create(): Promise<IncomingFile> {
+    const { target, cache } = this.request;
+    const entry = this.#entry;
+    const withRoom = <T>(write: () => Promise<T>): Promise<T> =>
+      write().catch((error: unknown) => (cache?.giveWayAfter(error) ? write() : Promise.reject(error)));
+    const file = await withRoom(() => target.create());
+    const writev: IncomingFile['writev'] = async (pieces, at) =>
+      (await Promise.all([withRoom(() => file.writev(pieces, at)), entry?.write(pieces, at)]))[0];
+    return { writev, finish: () => file.finish(), close: () => file.close() };
+  }
+
+  /** Waits for another job's download. The store has just given this request a 200 with the same ETag. */
+  async #follow(
+    other: OtherDownload,
+    etag: string | undefined,
+    declared: number | undefined,
+  ): Promise<TransferResult | undefined> {
+    const { signal, onBytes } = this.request;
+    this.#waits += 1;
+    await other.ended(signal, (bytes) => onBytes?.(Math.min(bytes, declared ?? bytes), declared));
+    const cached = await this.#slot?.open();
+    try {
+      return cached !== undefined && cached.facts.etag === etag ? await this.#copy(cached) : undefined;
+    } finally {
+      await cached?.close();
+    }
+  }
+
+  /** Undefined after a failure. If that was not the entry's fault, the download meets it too. */
+  async #copy(cached: CachedSource): Promise<TransferResult | undefined> {
+    const { target, signal, cache } = this.request;
+    const { bytes, sha256 } = cached.facts;
+    await cached.touch();
+    await this.#admit(bytes).catch((error: unknown) => {
+      // The open entry may hold the very space that the copy needs.
+      if (!(error instanceof TransferError && error.retryable)) throw error;
+    });
+    try {
+      await cached.copyTo(target, (done) => {
+        signal.throwIfAborted();
+        return this.#count(done, bytes);
+      });
+      cache?.options.log.info({ event: 'cache.hit', bytes });
+      return { bytes, sha256 };
+    } catch (error) {
+      if (signal.aborted) throw error;
+      cache?.noteFailure(error);
+      if (!(error instanceof TransferError || error instanceof TaskError)) cached.remove();
+      this.#mayUseEntry = false;
+      return undefined;
+    }
+  }
+
+  /** Drops what an earlier try has left, and claims the space for a whole object. */
+  async #admit(bytes: number | undefined): Promise<void> {
+    await this.close();
+    checkSize(bytes ?? 0, this.request);
+    this.#claim.bytes = bytes ?? 0;
+    this.transport.incoming.add(this.#claim);
+    await this.#checkDisk();
+  }
+
+  #count(bytes: number, totalBytes: number | undefined): Promise<void> {
+    checkSize(bytes, this.request);
+    this.#claim.bytes = Math.max(0, (totalBytes ?? 0) - bytes);
+    this.request.onBytes?.(bytes, totalBytes);
+    return this.#checkDisk();
   }
 
   async #resume(file: PartialFile, response: IncomingMessage): Promise<TransferResult> {
@@ -150,18 +265,20 @@ class Download {
         detail: 'digest',
       });
     }
+    await this.#entry?.keep(sha256);
     await file.keep();
     return { bytes: file.bytes, sha256 };
   }
 
   /** Downloads that began earlier keep the space they need, so of several large ones those that fit succeed. */
   async #checkDisk(): Promise<void> {
-    let spare = (await this.request.spareBytes?.()) ?? Number.POSITIVE_INFINITY;
+    let comingBytes = 0;
     for (const claim of this.transport.incoming) {
-      spare -= claim.bytes;
+      comingBytes += claim.bytes;
       if (claim === this.#claim) break;
     }
-    if (spare >= 0) return;
+    const laggingBytes = this.request.cache?.giveWay(comingBytes) ?? 0;
+    if (((await this.request.spareBytes?.()) ?? Number.POSITIVE_INFINITY) + laggingBytes >= comingBytes) return;
     throw new TransferError('disk_full', 'the disk of this host has too little free space for the object', {
       retryable: true,
     });
@@ -173,7 +290,7 @@ function declaredLength(response: IncomingMessage): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-function checkSize(bytes: number, maxBytes: number, room: number): void {
+function checkSize(bytes: number, { maxBytes, roomBytes: room = Number.POSITIVE_INFINITY }: DownloadRequest): void {
   if (bytes > maxBytes) throw new TransferError('too_large', `the object has more than the allowed ${maxBytes} bytes`);
   if (bytes > room)
     throw new TransferError(

@@ -7,19 +7,13 @@
  */
 import type { ClientRequest } from 'node:http';
 import type { OutgoingFile, SourceFile } from '../session/session-files.js';
+import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from './blocks.js';
 import { type ContentHash, createContentHash } from './content-hash.js';
 import type { TransferResult } from './download.js';
 import { answerTo, refusal, remark, systemClock, type TransferClock, withTries } from './exchange.js';
 import { asTransferError, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
 
-/**
- * Size of the blocks that are read, sent and hashed. 4 MiB take a seventh less processor time than 1 MiB; 8 MiB save
- * nothing more.
- */
-const BLOCK_BYTES = 4 << 20;
-/** Blocks per upload. One is filled while the socket and the hash read the others. */
-const BLOCKS = 3;
 /** How long to wait for an answer that explains a broken request. */
 const EXPLAIN_MS = 1_000;
 
@@ -117,7 +111,7 @@ async function writeBody(
   }, halt);
 
   // A block is filled again when the socket and the hash have finished with it.
-  const blocks = idleBlocks.pop() ?? Array.from({ length: BLOCKS }, newBlock);
+  const blocks = takeBlocks();
   for (let at = 0, turn = 0; at < size; turn += 1) {
     const block = blocks[turn % blocks.length] as Block;
     await Promise.race([block.free, halted]);
@@ -137,23 +131,7 @@ async function writeBody(
   sent.end();
   // A request without a socket never calls back. Its error ends the wait.
   await Promise.race([Promise.all(blocks.map(({ free }) => free)), halted]);
-  idleBlocks.push(blocks);
-}
-
-/** Memory that the socket and the hash thread read at the same time. `free` resolves when both have finished. */
-interface Block {
-  memory: Buffer;
-  free: Promise<unknown>;
-}
-
-/**
- * Blocks of finished uploads, for the next ones. The garbage collector does not count shared memory and would let it
- * pile up.
- */
-const idleBlocks: Block[][] = [];
-
-function newBlock(): Block {
-  return { memory: Buffer.from(new SharedArrayBuffer(BLOCK_BYTES)), free: Promise.resolve() };
+  giveBackBlocks(blocks);
 }
 
 async function readFully(file: OutgoingFile, piece: Buffer, from: number): Promise<void> {

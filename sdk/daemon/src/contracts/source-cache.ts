@@ -1,0 +1,173 @@
+/**
+ * The folder in which executors keep staged objects, as all processes of a host see it: its size, and what goes when.
+ *
+ * It has no index and no lock. An entry is one file, and its modification time is its last use. Any process may remove
+ * any file at any time: a reader keeps its open file, and a writer notices the removal. All calls are synchronous, so
+ * that no check of the free space in this process overtakes an eviction.
+ */
+import { accessSync, constants, lstatSync, readdirSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { type BridgeStatusFile, readHostFile } from './host-files.js';
+
+const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
+/** Ends the name of an entry that is being written. */
+export const UNFINISHED_SOURCE = '.part';
+/** An unfinished entry that has not grown for this long may be taken over. */
+export const STALLED_SOURCE_MS = 5_000;
+
+/** No transfer lives this long without a byte. */
+const ABANDONED_MS = 10 * 60_000;
+/** Each stage lists the folder. Small entries are limited by number, so that they cannot evict the large ones. */
+const MAX_SMALL_ENTRIES = 1_000;
+const SMALL_BYTES = 1024 ** 2;
+/** What programs can write between two looks at the disk. A small disk keeps an eighth of its size. */
+const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;
+
+interface Entry {
+  readonly path: string;
+  /** An unfinished entry has its final length from the start, if that is known. */
+  readonly bytes: number;
+  readonly diskBytes: number;
+  readonly idleMs: number;
+  readonly isUnfinished: boolean;
+}
+
+/** Only `empty` throws. A folder that is missing or cannot be read counts as empty. */
+export class SourceCacheFolder {
+  readonly path: string;
+
+  constructor(private readonly stateDir: string) {
+    this.path = join(stateDir, 'source-cache');
+  }
+
+  /** The limit if the owner has set none. A pool worker serves many customers, and keeps nothing of them. */
+  defaultLimitBytes(): number {
+    try {
+      const { kind } = JSON.parse(readHostFile(this.stateDir, 'bridgeStatus')) as BridgeStatusFile;
+      return kind === 'pool' ? 0 : DEFAULT_SOURCE_CACHE_BYTES;
+    } catch {
+      return DEFAULT_SOURCE_CACHE_BYTES;
+    }
+  }
+
+  /** The finished entries, and the disk space of all files. */
+  usage(): { objects: number; bytes: number } {
+    return usageOf(this.#entries());
+  }
+
+  /** The space that it can give back on the disk of `folder`. */
+  bytesOnDiskOf(folder: string): number {
+    try {
+      return statSync(folder).dev === statSync(this.path).dev ? this.usage().bytes : 0;
+    } catch {
+      return 0;
+    }
+  }
+
+  /** Evicts down to `limitBytes`, but spares running downloads. @returns whether the rest fits */
+  trim(limitBytes: number): boolean {
+    const entries = this.#entries();
+    let excessBytes = sum(entries.map(({ bytes }) => bytes)) - limitBytes;
+    let excessSmall = entries.filter(({ bytes }) => bytes < SMALL_BYTES).length - MAX_SMALL_ENTRIES;
+    for (const entry of entries) {
+      if (entry.isUnfinished && !isStalled(entry)) continue;
+      const isSmall = entry.bytes < SMALL_BYTES;
+      const isAbandoned = entry.isUnfinished && entry.idleMs > ABANDONED_MS;
+      if (!(excessBytes > 0 || (isSmall && excessSmall > 0) || isAbandoned) || !evict(entry)) continue;
+      excessBytes -= entry.bytes;
+      if (isSmall) excessSmall -= 1;
+    }
+    return excessBytes <= 0;
+  }
+
+  /** The free space beyond `reserveBytes` and the headroom. While it is negative, the cache must shrink. */
+  slackBytes(reserveBytes: number): number {
+    const disk = this.#disk();
+    return disk === undefined ? Number.POSITIVE_INFINITY : disk.freeBytes - reserveBytes - disk.headroomBytes;
+  }
+
+  /**
+   * Evicts until `comingBytes` can be written with `reserveBytes` and the headroom left. Nothing goes for bytes that
+   * would not fit anyway.
+   * @returns the bytes evicted that the file system does not report as free yet; XFS and Btrfs take a moment
+   */
+  giveWay(reserveBytes: number, comingBytes = 0): number {
+    const disk = this.#disk();
+    if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
+    const entries = this.#entries();
+    const canFit = disk.freeBytes + usageOf(entries).bytes >= reserveBytes + comingBytes;
+    const wantedBytes = reserveBytes + disk.headroomBytes + (canFit ? comingBytes : 0);
+    let { freeBytes } = disk;
+    for (const entry of entries) {
+      if (freeBytes < wantedBytes && evict(entry)) freeBytes += entry.diskBytes;
+    }
+    return freeBytes === disk.freeBytes ? 0 : Math.max(0, freeBytes - (this.#disk()?.freeBytes ?? freeBytes));
+  }
+
+  /** Removes everything. Running jobs go on. @returns what was there @throws the error of the file system */
+  empty(): { objects: number; bytes: number } {
+    const entries = this.#entries();
+    // Unlike the listing, this reports a folder that the user may not change.
+    if (statSync(this.path, { throwIfNoEntry: false })?.isDirectory()) accessSync(this.path, constants.W_OK);
+    for (const entry of entries) if (!evict(entry)) rmSync(entry.path, { force: true });
+    // A download may have finished, and changed its name, since the listing.
+    for (const entry of this.#entries()) evict(entry);
+    return usageOf(entries);
+  }
+
+  #disk(): { freeBytes: number; headroomBytes: number } | undefined {
+    try {
+      const { bavail, bsize, blocks } = statfsSync(this.path);
+      // Some network file systems report no size.
+      if (blocks === 0) return undefined;
+      return { freeBytes: bavail * bsize, headroomBytes: Math.min(MAX_HEADROOM_BYTES, (blocks * bsize) / 8) };
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** In the order of eviction: stalled downloads, then the least recently used. */
+  #entries(): Entry[] {
+    try {
+      const now = Date.now();
+      return readdirSync(this.path)
+        .flatMap((name): Entry[] => {
+          const path = join(this.path, name);
+          const stats = lstatSync(path, { throwIfNoEntry: false });
+          // The folder may be a link or a mount point. Files of others are never removed.
+          if (stats?.isFile() !== true || !/^[0-9a-f]{64}(?:$|\.)/.test(name)) return [];
+          const isUnfinished = name.endsWith(UNFINISHED_SOURCE);
+          // A time in the future, after the clock was set back, must not keep an entry for ever.
+          const idleMs = stats.mtimeMs > now + 1_000 ? Number.MAX_SAFE_INTEGER : now - stats.mtimeMs;
+          return [{ path, bytes: stats.size, diskBytes: stats.blocks * 512, idleMs, isUnfinished }];
+        })
+        .sort((a, b) => Number(isStalled(b)) - Number(isStalled(a)) || b.idleMs - a.idleMs);
+    } catch {
+      return [];
+    }
+  }
+}
+
+function isStalled({ isUnfinished, idleMs }: Entry): boolean {
+  return isUnfinished && idleMs > STALLED_SOURCE_MS;
+}
+
+function evict({ path, isUnfinished }: Entry): boolean {
+  try {
+    // Its writer keeps it open, and may be waiting for the network.
+    if (isUnfinished) truncateSync(path);
+    rmSync(path, { force: true });
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT';
+  }
+}
+
+function usageOf(entries: readonly Entry[]): { objects: number; bytes: number } {
+  const objects = entries.filter(({ isUnfinished }) => !isUnfinished).length;
+  return { objects, bytes: sum(entries.map(({ diskBytes }) => diskBytes)) };
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, one) => total + one, 0);
+}

@@ -1,0 +1,117 @@
+/** Reads an entry into a session. The session gets a copy or a reflink, never the entry's own file. */
+import { constants, lstatSync, rmSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { basename } from 'node:path';
+import type { IncomingFile, OutgoingFile, TargetFile } from '../session/session-files.js';
+import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';
+import { createContentHash } from '../transfer/content-hash.js';
+import { readTrailer, type SourceFacts, TRAILER_BYTES } from './entry-trailer.js';
+
+export class DamagedEntry extends Error {
+  readonly code = 'damaged';
+}
+
+/** An open entry. It stays readable if it is evicted or replaced. */
+export class CachedSource {
+  private constructor(
+    private readonly path: string,
+    private readonly file: FileHandle,
+    private readonly inode: number,
+    readonly facts: SourceFacts,
+  ) {}
+
+  /** @throws DamagedEntry, or the error of the file system */
+  static async open(path: string): Promise<CachedSource> {
+    const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    try {
+      const { size, ino } = await file.stat();
+      const trailer = Buffer.alloc(TRAILER_BYTES);
+      await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
+      const facts = readTrailer(basename(path), trailer);
+      if (facts?.bytes !== size - TRAILER_BYTES) throw new DamagedEntry();
+      return new CachedSource(path, file, ino, facts);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  touch(): Promise<void> {
+    return markUsed(this.file);
+  }
+
+  /**
+   * Reads, hashes and writes in one pass. The target gets its name only if the digest is right.
+   * `onBytes` may throw to end the copy. @throws DamagedEntry, or the error of either file
+   */
+  async copyTo(target: Pick<TargetFile, 'create' | 'clone'>, onBytes: (bytes: number) => Promise<void>): Promise<void> {
+    const clone = this.#isInPlace() ? await target.clone?.(this.path, this.facts.bytes) : undefined;
+    const copy = clone ?? (await target.create());
+    try {
+      const sha256 = await this.#pass(clone ?? this.file, clone ? undefined : copy, onBytes);
+      if (sha256 !== this.facts.sha256) throw new DamagedEntry();
+      await copy.finish();
+    } finally {
+      await copy.close();
+    }
+  }
+
+  /** Leaves a newer entry of the same name alone. */
+  remove(): void {
+    try {
+      if (this.#isInPlace()) rmSync(this.path);
+    } catch {
+      // The next use checks it again.
+    }
+  }
+
+  close(): Promise<void> {
+    return this.file.close().catch(() => undefined);
+  }
+
+  #isInPlace(): boolean {
+    return lstatSync(this.path, { throwIfNoEntry: false })?.ino === this.inode;
+  }
+
+  async #pass(
+    from: Pick<OutgoingFile, 'read'>,
+    to: IncomingFile | undefined,
+    onBytes: (bytes: number) => Promise<void>,
+  ): Promise<string> {
+    const { bytes } = this.facts;
+    const hash = createContentHash(bytes);
+    const blocks = takeBlocks();
+    let written: Promise<unknown> = Promise.resolve();
+    try {
+      for (let at = 0, turn = 0; at < bytes; turn += 1) {
+        const block = blocks[turn % blocks.length] as Block;
+        await block.free;
+        const { bytesRead } = await from.read(block.memory, 0, Math.min(BLOCK_BYTES, bytes - at), at);
+        if (bytesRead === 0) throw new DamagedEntry();
+        const [piece, position] = [block.memory.subarray(0, bytesRead), at];
+        written = written.then(() => to && writeAll(to, piece, position));
+        block.free = Promise.all([written, hash.update([piece])]);
+        block.free.catch(() => undefined);
+        await onBytes(at);
+        at += bytesRead;
+      }
+      await Promise.all(blocks.map(({ free }) => free));
+      giveBackBlocks(blocks);
+      return await hash.digest();
+    } catch (error) {
+      hash.abandon();
+      await written.catch(() => undefined);
+      throw error;
+    }
+  }
+}
+
+/** Makes an entry the last to be evicted. The kernel's own stamps are too coarse to order quick uses. */
+export async function markUsed(file: FileHandle): Promise<void> {
+  const nowSec = Date.now() / 1_000;
+  await file.utimes(nowSec, nowSec).catch(() => undefined);
+}
+
+async function writeAll(file: IncomingFile, piece: Buffer, position: number): Promise<void> {
+  for (let at = 0; at < piece.length; ) at += (await file.writev([piece.subarray(at)], position + at)).bytesWritten;
+}

@@ -1,0 +1,31 @@
+/**
+ * An entry is the object's bytes followed by a trailer. So one rename publishes both, and a reflink can share the
+ * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and each use hashes the bytes.
+ */
+import { createHash } from 'node:crypto';
+
+export const TRAILER_BYTES = 512;
+const CHECKSUM_BYTES = 32;
+
+export interface SourceFacts {
+  readonly etag: string;
+  readonly bytes: number;
+  readonly sha256: string;
+}
+
+export function writeTrailer(name: string, { etag, bytes, sha256 }: SourceFacts): Buffer {
+  const text = Buffer.alloc(TRAILER_BYTES - CHECKSUM_BYTES, ' ');
+  text.write(JSON.stringify({ etag, bytes, sha256 }));
+  return Buffer.concat([text, checksum(name, text)]);
+}
+
+/** Undefined if it is damaged, of another entry or of another format. */
+export function readTrailer(name: string, trailer: Buffer): SourceFacts | undefined {
+  const text = trailer.subarray(0, -CHECKSUM_BYTES);
+  const isWhole = checksum(name, text).equals(trailer.subarray(-CHECKSUM_BYTES));
+  return isWhole ? (JSON.parse(text.toString()) as SourceFacts) : undefined;
+}
+
+function checksum(name: string, text: Buffer): Buffer {
+  return createHash('sha256').update(`reelhost-source/1 ${name}`).update(text).digest();
+}

@@ -1,0 +1,25 @@
+/** Memory for files that are read, passed on and hashed in one pass. */
+
+/** 4 MiB take a seventh less processor time than 1 MiB; 8 MiB save nothing more. */
+export const BLOCK_BYTES = 4 << 20;
+/** Blocks per file. One is filled while the receiver and the hash read the others. */
+const BLOCKS = 3;
+
+/** Memory that the receiver and the hash thread read at the same time. `free` resolves when both have finished. */
+export interface Block {
+  memory: Buffer;
+  free: Promise<unknown>;
+}
+
+/** The garbage collector does not count shared memory and would let it pile up. */
+const idle: Block[][] = [];
+
+export function takeBlocks(): Block[] {
+  const newBlock = (): Block => ({ memory: Buffer.from(new SharedArrayBuffer(BLOCK_BYTES)), free: Promise.resolve() });
+  return idle.pop() ?? Array.from({ length: BLOCKS }, newBlock);
+}
+
+/** All of them must be free. */
+export function giveBackBlocks(blocks: Block[]): void {
+  idle.push(blocks);
+}
