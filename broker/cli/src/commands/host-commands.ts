@@ -135,4 +135,14 @@ export function declareHostCommands(maker: CommandMaker): void {
     .action(async (options: Places & { json?: boolean }) => {
       maker.end(await (await import('../host/pause.js')).resume(options));
     });
+
+  maker
+    .command('cache', 'Manage the cache of downloaded sources; "status" shows its size.')
+    .command('clear')
+    .description('Empty it. Running jobs go on.')
+    .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
+    .option('--json', 'one JSON document')
+    .action(async (options: Places & { json?: boolean }) => {
+      maker.end((await import('../host/cache-command.js')).clearCache(options));
+    });
 }

@@ -70,6 +70,9 @@ const Guest = z.strictObject({
   stay_awake: z.boolean().default(NO_GUEST.stay_awake),
 });
 
+/** The source cache of our executors. Without a size, they choose the default. */
+const Cache = z.strictObject({ max_gib: z.number().min(0).max(1_000_000).optional() });
+
 const Broker = z.strictObject({ enabled: z.boolean().default(true), args: z.array(z.string()).default([]) });
 
 /** The format of the file. A file without `version` has format 1. */
@@ -92,6 +95,7 @@ export const Config = z
     watch: z.array(Watch).default([]),
     restart: Restart.prefault({}),
     guest: Guest.prefault({}),
+    cache: Cache.optional(),
   })
   .superRefine(checkReferences, { when: ({ issues }) => issues.length === 0 });
 
@@ -103,6 +107,7 @@ const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
   watch: Watch,
   restart: Restart,
   guest: Guest,
+  cache: Cache,
   broker: Broker,
 };
 

@@ -1,11 +1,13 @@
 /**
  * `reelhost leave`: lets the gateway's jobs finish, removes this device at its platform, takes `[bridge]` out of the
- * configuration and stops the bridge. Nothing is removed here before the platform has answered. The key stays.
+ * configuration, stops the bridge and empties the source cache. Nothing is removed here before the platform has
+ * answered. The key stays.
  */
 import { existsSync } from 'node:fs';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { emptySourceCache } from '../host/cache-command.js';
 import { readDeviceKey } from '../host/device-key.js';
 import { removeGateway } from '../setup/config-file.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -86,6 +88,7 @@ async function leaveConfigured(config: UpConfig, bridge: Bridge, options: LeaveO
       say(options, 'The host keeps running for local jobs. To end it: reelhost stop, or reelhost service uninstall');
     }
     await forgetBridge(config.stateDir);
+    if (emptySourceCache(config.stateDir).bytes > 0) say(options, 'Emptied the source cache.');
     return { platform: device?.platform ?? null, deviceId, removal };
   });
 }

@@ -16,6 +16,7 @@ import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { readSharing, type Sharing } from './sharing.js';
+import { readSourceCache, type SourceCacheStatus } from './source-cache.js';
 
 /** The whole picture; printed as it is by `status --json`. */
 export interface HostStatus extends Sharing {
@@ -34,6 +35,7 @@ export interface HostStatus extends Sharing {
   readonly work: WorkGate;
   /** The rules of `[guest]`; null without any. */
   readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake' | 'awakeRefusal'> | null;
+  readonly sourceCache: SourceCacheStatus;
   readonly broker: BrokerStatus;
   readonly bridge: BridgeStatus;
   readonly bencher: BridgeStatus;
@@ -85,6 +87,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     stateDir,
     work,
     guest,
+    sourceCache: readSourceCache(stateDir, broker),
     broker,
     bridge,
     bencher,

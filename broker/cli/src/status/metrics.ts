@@ -38,7 +38,17 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
 }
 
 /** The text. A value that is not known now is left out. */
-export function metricsOf({ state, troubles, broker, bridge, bencher, up, work, resources }: HostStatus): string {
+export function metricsOf({
+  state,
+  troubles,
+  broker,
+  bridge,
+  bencher,
+  up,
+  work,
+  resources,
+  sourceCache,
+}: HostStatus): string {
   const { stats } = broker;
   const counters = Object.entries(stats?.counters ?? {});
   const gauge = (name: string, help: string, ...samples: Sample[]): string => known(name, 'gauge', help, samples);
@@ -75,6 +85,8 @@ export function metricsOf({ state, troubles, broker, bridge, bencher, up, work, 
     gauge('resource_used', 'Units that jobs hold.', ...perResource('used')),
     gauge('resource_waiting', 'Jobs that wait for a resource.', ...perResource('waiting')),
     gauge('disk_free_bytes', 'Free space on the disk of the state directory.', [stats?.space?.free_bytes ?? null]),
+    gauge('source_cache_bytes', 'Disk space of the source cache.', [sourceCache.bytes]),
+    gauge('source_cache_objects', 'Objects in the source cache.', [sourceCache.objects]),
     counter(
       'broker_events',
       'What the broker did since its start.',

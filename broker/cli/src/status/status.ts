@@ -14,6 +14,7 @@ import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { sharingLines } from './sharing.js';
+import { sourceCacheLines } from './source-cache.js';
 
 const WATCH_EVERY_MS = 1_000;
 const NO_ENCODER = 'no encoder works';
@@ -84,6 +85,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
   lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found[name], colors)));
+  lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
   if (broker.stats !== null) {
     const { uptime_ms, sessions_open, in_flight } = broker.stats;
     const facts = [

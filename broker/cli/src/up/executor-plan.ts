@@ -182,7 +182,9 @@ function builtIn(name: string, block: ProcessConfig, socket: string | undefined,
 }
 
 function transferFlags(config: UpConfig): string[] {
+  const cacheGib = config.cache?.max_gib ?? (config.bridge?.pool_credential_file === undefined ? undefined : 0);
   return [
+    ...flag('--source-cache-bytes', cacheGib && Math.round(cacheGib * 1024 ** 3)),
     ...storesOf(config).flatMap((entry) => flag('--allow-store', entry)),
     ...flag('--ca-file', config.bridge?.ca_file),
   ];

@@ -1,0 +1,34 @@
+/** The source cache in `status`. Its size comes from the disk, so it shows on a stopped host too. */
+import { SourceCacheFolder } from '@reelhost/daemon/internal';
+import type { BrokerStatus } from '../client/broker-status.js';
+import { numberOf } from '../client/json-fields.js';
+import { count, formatBytes } from '../terminal/amounts.js';
+import type { Colors } from '../terminal/terminal.js';
+
+export interface SourceCacheStatus {
+  readonly folder: string;
+  readonly objects: number;
+  readonly bytes: number;
+  /** 0: off. Null while no connected executor has a cache. */
+  readonly limitBytes: number | null;
+}
+
+export function readSourceCache(stateDir: string, { executors }: BrokerStatus): SourceCacheStatus {
+  const cache = new SourceCacheFolder(stateDir);
+  const limits = executors
+    .flatMap(({ tasks }) => Object.values(tasks))
+    .flatMap(({ attributes: { sourceCache } }) =>
+      sourceCache === 'default' ? cache.defaultLimitBytes() : (numberOf(sourceCache) ?? []),
+    );
+  return { folder: cache.path, ...cache.usage(), limitBytes: limits.length === 0 ? null : Math.max(...limits) };
+}
+
+/** A host without a gateway stages nothing, so it shows the cache only if that holds something. */
+export function sourceCacheLines(cache: SourceCacheStatus, hasGateway: boolean, colors: Colors): string[] {
+  const { objects, bytes, limitBytes } = cache;
+  if (bytes === 0 && (!hasGateway || limitBytes === null)) return [];
+  const held = `${count(objects, 'source')}, ${formatBytes(bytes)}`;
+  const off = bytes === 0 ? 'off' : `off, but holds ${held}`;
+  const text = limitBytes === 0 ? off : `${held}${limitBytes === null ? '' : ` of ${formatBytes(limitBytes)}`}`;
+  return ['', `${colors.bold('cache')}     ${text}${bytes === 0 ? '' : colors.dim(' (reelhost cache clear)')}`];
+}
