@@ -4,5 +4,17 @@ export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contr
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { temporaryName } from './fs/whole-file.js';
+export {
+  type GapReason,
+  type OutputStream,
+  outputDirOf,
+  outputRemovedAt,
+  pathOf,
+  piecesIn,
+  REMOVED,
+  removePiece,
+} from './output/pieces.js';
+export { type OutputPart, OutputReader, readOutput } from './output/reader.js';
+export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';

@@ -35,6 +35,8 @@ export interface ConnectionTerms {
   readonly sessionsDir: string | undefined;
   /** Free space that an executor leaves on the disk of the sessions; 0 where the broker names none. */
   readonly hostReserveBytes: number;
+  /** How much of a job's output the host keeps; undefined where it keeps none. */
+  readonly maxOutputBytes?: number | undefined;
   /** The executions the broker still wants; undefined without the extension. */
   readonly wanted: ReadonlySet<string> | undefined;
 }
@@ -72,6 +74,7 @@ export function readHelloOk(envelope: Envelope): ConnectionTerms {
     maxTimeoutMs: positive(limits['max_timeout_ms'], MAX_JOB_TIMEOUT_MS),
     sessionsDir: extension && typeof sessionsDir === 'string' ? sessionsDir : undefined,
     hostReserveBytes: positive(limits['host_reserve_bytes'], 0),
+    maxOutputBytes: positive(limits['max_output_bytes'], 0) || undefined,
     wanted: extension ? new Set(wanted) : undefined,
   };
 }

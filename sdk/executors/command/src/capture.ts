@@ -1,5 +1,11 @@
-/** Takes a program's output in bounded memory, for the job's log and outcome. */
-import { type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';
+/**
+ * Takes a program's output in bounded memory, for `reelhost follow` and for the job's log and outcome. It writes the
+ * output files itself, which is much faster than through the broker and goes on while the broker is away.
+ */
+import { isUtf8 } from 'node:buffer';
+import { dirname } from 'node:path';
+import { type OutputStream, OutputWriter, outputDirOf } from '@reelhost/daemon/internal';
+import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';
 
@@ -7,14 +13,28 @@ import { StderrLog } from './stderr-log.js';
 const FAILURE_TAIL_BYTES = 1_280;
 
 export class Capture {
+  /** The job with a log whose warnings and errors also appear in its output. */
+  readonly job: TaskContext;
   readonly #stdout: HeadBuffer;
   readonly #stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #log: StderrLog;
+  readonly #warn: JobLog['warn'];
+  readonly #files: OutputWriter | undefined;
 
   constructor(maxStdoutBytes: number, job: TaskContext) {
     this.#stdout = new HeadBuffer(maxStdoutBytes);
     this.#log = new StderrLog(job.log.info);
+    this.#warn = job.log.warn;
+    const { sessionsDir, maxOutputBytes, hostReserveBytes } = job.terms;
+    if (sessionsDir !== undefined && maxOutputBytes !== undefined)
+      this.#files = new OutputWriter(outputDirOf(dirname(sessionsDir)), job, { maxOutputBytes, hostReserveBytes });
+    const copied = (level: keyof JobLog) => (message: string) => {
+      job.log[level](message);
+      this.#files?.write('stderr', Buffer.from(`reelhost: ${redactLine(message)}\n`));
+    };
+    const log = { info: job.log.info, warn: copied('warn'), error: copied('error') };
+    this.job = Object.create(job, { log: { value: log } });
   }
 
   /** The last line of standard error that is not blank. */
@@ -23,11 +43,13 @@ export class Capture {
   }
 
   stdout(chunk: Buffer): void {
+    this.#keep('stdout', chunk);
     this.#stdout.feed(chunk);
     this.#stdoutTail.feed(chunk);
   }
 
   stderr(chunk: Buffer): void {
+    this.#keep('stderr', chunk);
     this.#stderrTail.feed(chunk);
     this.#log.feed(chunk);
   }
@@ -38,19 +60,35 @@ export class Capture {
 
   /** The fields of a result. */
   result(): JsonObject {
-    const { stderr } = this.tails();
-    const head = this.#stdout.bytes();
-    if (!this.#stdout.truncated) return { stdout: decode(head), stderr };
-    return { stdout: decode(alignEnd(head)), stdoutTruncated: true, stderr };
+    const { truncated } = this.#stdout;
+    return this.#fields(truncated ? alignEnd(this.#stdout.bytes()) : this.#stdout.bytes(), truncated);
   }
 
   /** The fields of a failure. */
-  tails(): { readonly stdout: string; readonly stderr: string } {
+  tails(): JsonObject {
+    return this.#fields(tailOf(this.#stdoutTail), this.#stdoutTail.truncated);
+  }
+
+  #fields(stdout: Uint8Array, isCut: boolean): JsonObject {
+    const problem = this.#files?.problem;
     return {
-      stdout: decode(alignStart(this.#stdoutTail.bytes())),
-      stderr: redactLine(decode(alignStart(this.#stderrTail.bytes()))),
+      stdout: decode(stdout),
+      ...(isCut && { stdoutTruncated: true }),
+      ...(!isUtf8(stdout) && { stdoutNotUtf8: true }),
+      stderr: redactLine(decode(tailOf(this.#stderrTail))),
+      ...(problem !== undefined && { outputNotKept: problem }),
     };
   }
+
+  #keep(stream: OutputStream, chunk: Buffer): void {
+    const wasWhole = this.#files?.problem === undefined;
+    this.#files?.write(stream, chunk);
+    if (wasWhole && this.#files?.problem !== undefined) this.#warn(`output is not kept: ${this.#files.problem}`);
+  }
+}
+
+function tailOf(tail: TailBuffer): Uint8Array {
+  return tail.truncated ? alignStart(tail.bytes()) : tail.bytes();
 }
 
 function decode(bytes: Uint8Array): string {

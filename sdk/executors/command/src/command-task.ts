@@ -63,10 +63,11 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
   };
 }
 
-async function runJob(task: CommandTask, host: CommandHost, job: TaskContext): Promise<JsonObject> {
+async function runJob(task: CommandTask, host: CommandHost, given: TaskContext): Promise<JsonObject> {
+  const capture = new Capture(task.maxStdoutBytes, given);
+  const { job } = capture;
   const launch = await launchOf(task, host.env, job);
   const name = basename(launch.program);
-  const capture = new Capture(task.maxStdoutBytes, job);
   let isHeld = false;
   const progress = (report: ProgressReport): void => {
     isHeld = report.held === true;

@@ -7,6 +7,7 @@ export const HEAD_LINES = 500;
 /** Of the further lines, the last ones are logged when the program ends. */
 export const TAIL_LINES = 100;
 export const MAX_LINE_CHARACTERS = 1_000;
+const LINE_FEED = 10;
 
 export class StderrLog {
   readonly #decoder = new StringDecoder('utf8');
@@ -28,7 +29,7 @@ export class StderrLog {
   }
 
   feed(chunk: Buffer): void {
-    for (const piece of this.#decoder.write(chunk).split(/([\r\n])/)) {
+    for (const piece of this.#decoder.write(this.#skipMiddle(chunk)).split(/([\r\n])/)) {
       if (piece === '\n') this.#endLine();
       else if (piece === '\r') this.#isRewound = true;
       else if (piece !== '') {
@@ -44,6 +45,19 @@ export class StderrLog {
     const omitted = this.#lines - HEAD_LINES - this.#tail.length;
     if (omitted > 0) this.#log(`[${omitted} lines omitted]`);
     for (const line of this.#tail) this.#log(printable(line));
+  }
+
+  /** Only counts the lines that can be in neither head nor tail. Decoding them would slow a noisy program down. */
+  #skipMiddle(chunk: Buffer): Buffer {
+    if (this.#lines < HEAD_LINES) return chunk;
+    let start = chunk.length;
+    for (let kept = 0; kept <= TAIL_LINES && start > 0; kept++) start = chunk.lastIndexOf(LINE_FEED, start - 1);
+    if (start <= 0) return chunk;
+    for (let at = 0; at <= start; at++) if (chunk[at] === LINE_FEED) this.#lines += 1;
+    this.#decoder.end();
+    this.#line = '';
+    this.#tail.length = 0;
+    return chunk.subarray(start + 1);
   }
 
   #endLine(): void {

@@ -1,0 +1,89 @@
+/**
+ * The files of a job's output: `output/<job id>/<run>.<attempt>.<tag>.<offset>` in the state directory.
+ *
+ * A run is one execution that printed something. Its output is a series of pieces, so that the middle can be removed
+ * while others read. `offset` counts the run's bytes before the piece, which lets a reader measure a gap. A piece is a
+ * series of records: one byte for the stream, three for the length, then the bytes. A piece with a successor is complete.
+ * An empty file with a reason after its offset marks bytes that are missing before that offset.
+ */
+import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isJobId } from '@reelhost/protocol';
+
+/** A record names its stream by its descriptor: the index here plus one. */
+export const STREAMS = ['stdout', 'stderr'] as const;
+export type OutputStream = (typeof STREAMS)[number];
+export const HEADER_BYTES = 4;
+
+/** Why bytes are missing. `dropped`: the executor could not deliver them. `failed`: a file error. */
+export type GapReason = 'limit' | 'full' | 'dropped' | 'failed';
+
+export interface Piece {
+  /** Counts from 1. An interrupted attempt runs again under its number, so attempts cannot tell runs apart. */
+  readonly run: number;
+  readonly attempt: number;
+  /** Stands for the execution id. */
+  readonly tag: string;
+  readonly offset: number;
+  readonly gap?: GapReason | undefined;
+}
+
+const NAME = /^(\d{1,9})\.(\d{1,9})\.([0-9a-f]*)\.(\d{1,15})(?:\.(limit|full|dropped|failed))?$/;
+
+/** The ending of an empty file that replaces the folder of a job when all output together is over its limit. */
+export const REMOVED = '.removed';
+
+export function outputDirOf(stateDir: string): string {
+  return join(stateDir, 'output');
+}
+
+/** @throws TypeError unless the id is 32 hex digits, so that no other text becomes a path */
+export function jobFolder(outputDir: string, jobId: string): string {
+  if (!isJobId(jobId)) throw new TypeError('only a job id can name a folder of output');
+  return join(outputDir, jobId);
+}
+
+/** When the job's output was removed to make room, in Unix ms. */
+export function outputRemovedAt(outputDir: string, jobId: string): number | undefined {
+  return statSync(jobFolder(outputDir, jobId) + REMOVED, { throwIfNoEntry: false })?.mtimeMs;
+}
+
+export function pathOf(folder: string, { run, attempt, tag, offset, gap }: Piece): string {
+  return join(folder, `${run}.${attempt}.${tag}.${offset}${gap === undefined ? '' : `.${gap}`}`);
+}
+
+/** In the order of reading. None if there is no folder. */
+export function piecesIn(folder: string): Piece[] {
+  let names: string[] = [];
+  try {
+    names = readdirSync(folder);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
+  const pieces = names.flatMap((name) => {
+    const [, run, attempt, tag, offset, gap] = NAME.exec(name) ?? [];
+    if (tag === undefined) return [];
+    return { run: Number(run), attempt: Number(attempt), tag, offset: Number(offset), gap: gap as Piece['gap'] };
+  });
+  return pieces.sort(comparePieces);
+}
+
+export function comparePieces(a: Piece, b: Piece): number {
+  return a.run - b.run || a.offset - b.offset || Number(a.gap === undefined) - Number(b.gap === undefined);
+}
+
+/** Nothing may follow a piece of an earlier run to show that it is missing, so a mark takes its place. */
+export function removePiece(folder: string, piece: Piece, lastRun: number): void {
+  if (piece.run !== lastRun) markGap(folder, { ...piece, gap: 'limit' });
+  rmSync(pathOf(folder, piece), { force: true });
+}
+
+/** An empty file needs no block, so this usually works on a full disk. @returns whether it did */
+export function markGap(folder: string, mark: Piece): boolean {
+  try {
+    writeFileSync(pathOf(folder, mark), '', { mode: 0o600 });
+    return true;
+  } catch {
+    return false;
+  }
+}

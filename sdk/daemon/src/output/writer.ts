@@ -1,0 +1,174 @@
+/**
+ * Writes the output of one execution, within the limit of its job. Over the limit, earlier runs go first. Then the first
+ * quarter stays, and the oldest piece after it makes room for the newest.
+ *
+ * It never throws, flushes, or keeps a file open, and touches no file before the first byte. It leaves the host's
+ * reserve of free space alone, so output cannot starve the journal.
+ */
+import { closeSync, constants, mkdirSync, openSync, rmSync, statfsSync, statSync, writevSync } from 'node:fs';
+import {
+  type GapReason,
+  HEADER_BYTES,
+  jobFolder,
+  markGap,
+  type OutputStream,
+  type Piece,
+  pathOf,
+  piecesIn,
+  removePiece,
+  STREAMS,
+} from './pieces.js';
+import { PieceFile } from './reader.js';
+
+export interface OutputSource {
+  readonly jobId: string;
+  readonly executionId: string;
+  readonly attempt: number;
+}
+
+export interface OutputLimits {
+  readonly maxOutputBytes: number;
+  readonly hostReserveBytes: number;
+}
+
+const PIECES = 16;
+const HEAD_SHARE = 1 / 4;
+const MAX_RECORD_BYTES = 1_048_576;
+/** Free space is measured again after this many bytes. */
+const MEASURE_EVERY_BYTES = 1_048_576;
+/** Beyond the reserve, below which the host refuses new work. */
+const MARGIN_BYTES = 8 * 1_048_576;
+
+interface Kept {
+  readonly piece: Piece;
+  bytes: number;
+}
+
+export class OutputWriter {
+  /** The first error that cost output. */
+  problem: string | undefined;
+  #folder = '';
+  /** Undefined until the folder exists. */
+  #run: Omit<Piece, 'offset'> | undefined;
+  /** The job's pieces, oldest first. */
+  #kept: Kept[] = [];
+  /** Bytes that the last piece may still take. */
+  #room = 0;
+  #offset = 0;
+  #isInGap = false;
+  #unmeasured = Number.POSITIVE_INFINITY;
+
+  constructor(
+    private readonly outputDir: string,
+    private readonly source: OutputSource,
+    private readonly limits: OutputLimits,
+  ) {}
+
+  /** `offset` counts the execution's bytes before these. Bytes that are written already are skipped. */
+  write(stream: OutputStream, bytes: Uint8Array, offset = this.#offset): void {
+    const end = offset + bytes.length;
+    try {
+      if (end > this.#offset) this.#run ??= this.#begin();
+      if (this.#run === undefined || end <= this.#offset) return;
+      if (offset > this.#offset) this.#skipTo(offset, 'dropped');
+      while (this.#offset < end) this.#append(this.#run, stream, bytes.subarray(this.#offset - offset));
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      const isFull = code === 'ENOSPC' || code === 'EDQUOT';
+      this.problem ??= isFull ? `the disk of ${this.outputDir} is full` : message;
+      this.#skipTo(end, isFull ? 'full' : 'failed');
+      // Somebody has removed the folder.
+      if (code === 'ENOENT') this.#run = undefined;
+    }
+  }
+
+  /** After a restart of the broker, this continues the run that the execution has begun. */
+  #begin(): Omit<Piece, 'offset'> {
+    const { jobId, executionId, attempt } = this.source;
+    const folder = jobFolder(this.outputDir, jobId);
+    this.#folder = folder;
+    if (statSync(this.outputDir).uid !== process.geteuid?.())
+      throw new Error(`${this.outputDir} belongs to another user`);
+    let pieces: Piece[] = [];
+    try {
+      mkdirSync(folder, { mode: 0o700 });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      pieces = piecesIn(folder);
+    }
+    this.#kept = pieces.flatMap((piece) => (piece.gap ? [] : { piece, bytes: statSync(pathOf(folder, piece)).size }));
+    // The broker's execution ids end with random characters.
+    const tag = Buffer.from(executionId.slice(-6)).toString('hex');
+    const own = pieces.findLast((piece) => piece.tag === tag);
+    if (own !== undefined) this.#offset = Math.max(this.#offset, own.offset + bytesIn(pathOf(folder, own)));
+    return { run: own?.run ?? (pieces.at(-1)?.run ?? 0) + 1, attempt, tag };
+  }
+
+  /** Writes one record, with as many of the bytes as fit. */
+  #append(run: Omit<Piece, 'offset'>, stream: OutputStream, bytes: Uint8Array): void {
+    this.#requireSpace();
+    const last = this.#room > 0 ? this.#kept.at(-1) : undefined;
+    const kept = last ?? { piece: { ...run, offset: this.#offset }, bytes: 0 };
+    if (last === undefined) this.#room = this.#makeRoom(run.run);
+    const length = Math.min(bytes.length, this.#room, MAX_RECORD_BYTES);
+    const header = Buffer.allocUnsafe(HEADER_BYTES);
+    header.writeUInt8(STREAMS.indexOf(stream) + 1);
+    header.writeUIntBE(length, 1, 3);
+    const path = pathOf(this.#folder, kept.piece);
+    const { O_WRONLY, O_APPEND, O_CREAT, O_TRUNC } = constants;
+    const fd = openSync(path, O_WRONLY | (last ? O_APPEND : O_CREAT | O_TRUNC), 0o600);
+    try {
+      if (writevSync(fd, [header, bytes.subarray(0, length)]) < HEADER_BYTES + length) throw noSpace();
+    } catch (error) {
+      if (last === undefined) rmSync(path, { force: true });
+      throw error;
+    } finally {
+      closeSync(fd);
+    }
+    if (last === undefined) this.#kept.push(kept);
+    kept.bytes += length;
+    this.#room -= length;
+    this.#offset += length;
+    this.#unmeasured += length;
+    this.#isInGap = false;
+  }
+
+  #requireSpace(): void {
+    if (this.#unmeasured < MEASURE_EVERY_BYTES) return;
+    const { bavail, bsize } = statfsSync(this.#folder);
+    if (bavail * bsize < this.limits.hostReserveBytes + MARGIN_BYTES) throw noSpace();
+    this.#unmeasured = 0;
+  }
+
+  /** @returns the size of the next piece */
+  #makeRoom(run: number): number {
+    const { maxOutputBytes } = this.limits;
+    for (;;) {
+      const free = maxOutputBytes - this.#kept.reduce((sum, { bytes }) => sum + bytes, 0);
+      if (free > 0) return Math.min(free, Math.ceil(maxOutputBytes / PIECES));
+      const at = this.#kept.findIndex(({ piece }) => piece.run !== run || piece.offset >= maxOutputBytes * HEAD_SHARE);
+      for (const { piece } of this.#kept.splice(at, 1)) removePiece(this.#folder, piece, run);
+    }
+  }
+
+  #skipTo(offset: number, gap: GapReason): void {
+    this.#offset = offset;
+    this.#room = 0;
+    if (this.#run !== undefined) this.#isInGap ||= markGap(this.#folder, { ...this.#run, offset, gap });
+  }
+}
+
+function bytesIn(path: string): number {
+  const file = new PieceFile(path);
+  try {
+    let bytes = 0;
+    for (const part of file.read()) if (part.kind === 'bytes') bytes += part.bytes.length;
+    return bytes;
+  } finally {
+    file.close();
+  }
+}
+
+function noSpace(): Error {
+  return Object.assign(new Error('no space'), { code: 'ENOSPC' });
+}
