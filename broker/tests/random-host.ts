@@ -6,10 +6,18 @@ import assert from 'node:assert/strict';
 import { SharedHost } from './shared-host.js';
 
 const RESOURCES = { gpu: 1, cpu: 4 };
+/** What a reload makes of the resource `card`: a count, or lists that are reordered, shrunk and grown. */
+const CARDS = [['0', '1', '2'], ['2', '1', '0'], ['1', '2'], ['3', '0'], 2, 3];
 /** `x` and `y` both serve `a`, but only `y` needs the GPU for it. */
 const TASKS = { x: ['a', 'b'], y: ['a'], z: ['c'] };
-const POLICY = { resources: RESOURCES, tasks: { b: { uses: { cpu: 2 } } }, executors: { y: { uses: ['gpu'] } } };
+const POLICY = { ...cardPolicy(CARDS[0]), tasks: { b: { uses: { cpu: 2 } } }, executors: { y: { uses: ['gpu'] } } };
 const SLOTS = 3;
+
+function cardPolicy(card) {
+  return Array.isArray(card)
+    ? { resources: RESOURCES, units: { card } }
+    : { resources: { ...RESOURCES, card }, units: {} };
+}
 
 export class RandomHost {
   starts = 0;
@@ -44,6 +52,7 @@ export class RandomHost {
     else if (dice < 68) this.#connect(executor);
     else if (dice < 76) host.ask('cancel', { job_id: executor.work[0]?.job_id ?? job_id });
     else if (dice < 83) host.ask('retry', { job_id });
+    else if (dice < 86) host.reload(cardPolicy(CARDS[this.#below(CARDS.length)]));
     else if (dice < 91) host.pass(this.#below(1500));
     else if (dice < 97) {
       if (dice < 94) {
@@ -70,6 +79,8 @@ export class RandomHost {
       uses: [{}, {}, { gpu: 1 }, { cpu: 1 + this.#below(4) }, { gpu: 1, cpu: 3 }][this.#below(5)],
       exclusive: this.#below(15) === 0,
     };
+    if (this.#below(2) === 0) options.uses = { ...options.uses, card: 1 + Number(this.#below(4) === 0) };
+    if (options.after.length > 0) options.run_if = ['success', 'failure', 'always'][this.#below(3)];
     this.#jobs.set(this.#host.submit(task, options), options);
   }
 
@@ -77,7 +88,7 @@ export class RandomHost {
     if (executor.connection !== null) return;
     const { name, pid, work } = executor;
     const resume = work.map(({ ids, job_id }) => ({ ...ids, job_id, state: 'running' }));
-    const hello = { runtime_id: name, pid, max_concurrency: SLOTS, resume };
+    const hello = { runtime_id: name, pid, max_concurrency: SLOTS, resume, after_results: true };
     this.#host.alive.add(pid);
     executor.connection = this.#host.worker(TASKS[name], hello, name === 'z' ? {} : { a: { idempotent: true } });
     // Unwanted work takes its time to stop, and is never reported.
@@ -96,15 +107,20 @@ export class RandomHost {
   #observe(): void {
     for (const { name, connection, work } of this.#executors) {
       while (this.#host.has(connection, 'execute')) {
-        const { job_id, task, reservation_id, execution_id } = this.#host.take(connection, 'execute');
-        const { after, uses, exclusive } = this.#jobs.get(job_id);
+        const order = this.#host.take(connection, 'execute');
+        const { job_id, task, reservation_id, execution_id } = order;
+        const { uses, exclusive } = this.#jobs.get(job_id);
+        this.#checkDependencies(order);
+        const cards = order.units?.card ?? [];
+        const listed = this.#host.policy.units.card;
+        assert.equal(cards.length, listed === undefined ? 0 : (uses.card ?? 0), 'a job did not learn its units');
         assert(
-          after.every((id) => this.#succeeded.has(id) && this.#host.job(id).state === 'completed'),
-          'a job started before its dependency',
+          cards.every((card) => listed.includes(card)),
+          'a job got a unit that the host does not have',
         );
         const gpu = name === 'y' ? 1 : (uses.gpu ?? 0);
         const cpu = Math.max(task === 'b' ? 2 : 0, uses.cpu ?? 0);
-        work.push({ ids: { reservation_id, execution_id }, job_id, gpu, cpu, exclusive, wanted: true });
+        work.push({ ids: { reservation_id, execution_id }, job_id, gpu, cpu, cards, exclusive, wanted: true });
         this.starts++;
       }
       assert(work.filter(({ wanted }) => wanted).length <= SLOTS, 'an executor has too many jobs');
@@ -113,7 +129,26 @@ export class RandomHost {
     for (const [name, capacity] of Object.entries(RESOURCES)) {
       assert(all.reduce((sum, work) => sum + work[name], 0) <= capacity, `${name} is over-committed`);
     }
+    const cards = all.flatMap((work) => work.cards);
+    assert.equal(new Set(cards).size, cards.length, 'two jobs hold one unit');
     assert(all.length <= 1 || !all.some(({ exclusive }) => exclusive), 'a whole-host job is not alone');
+  }
+
+  #checkDependencies(order): void {
+    const { after, run_if = 'success' } = this.#jobs.get(order.job_id);
+    assert.deepEqual(
+      order.after.map(({ job_id }) => job_id),
+      [...new Set(after)],
+    );
+    for (const { job_id, state, failed } of order.after) {
+      assert(['completed', 'discarded', 'cancelled'].includes(state), 'a job started before its dependency');
+      if (run_if === 'success') assert(this.#succeeded.has(job_id) && !failed, 'a job started after a failure');
+    }
+    if (run_if === 'failure' && order.attempt === 1)
+      assert(
+        order.after.some(({ failed }) => failed),
+        'a job ran although nothing had failed',
+      );
   }
 
   /** With healthy executors and a retry of each failure, every job must succeed, and nothing may stay held. */
@@ -146,8 +181,11 @@ export class RandomHost {
       [],
       'a runnable job never started',
     );
-    for (const job_id of this.#jobs.keys()) host.ask('retry', { job_id });
-    settle();
+    // One by one, because a retry is refused while a job cleans up after the failure.
+    for (const job_id of this.#jobs.keys()) {
+      host.ask('retry', { job_id });
+      settle();
+    }
     assert.deepEqual(host.journal.census.byState(), { completed: this.#jobs.size });
     assert.deepEqual(host.journal.load().holds, []);
   }

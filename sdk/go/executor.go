@@ -21,6 +21,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -107,6 +108,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		return errors.New("the executor has no tasks: add some with Handle")
 	}
 	run := newRunner(ctx, e, tasks)
+	run.socket = e.Socket
 	grace := cmp.Or(e.Grace, hostGrace())
 	defer context.AfterFunc(ctx, func() { run.stop(grace) })()
 	run.link.do(run.core.Start)
@@ -148,6 +150,10 @@ type runner struct {
 	hostLog      *slog.Logger
 	onStuck      StuckPolicy
 	isRestarting atomic.Bool
+
+	// For the outcomes of dependencies.
+	socket   string
+	fetching sync.Mutex
 }
 
 func newRunner(ctx context.Context, e *Executor, tasks map[string]json.RawMessage) *runner {
@@ -311,8 +317,11 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 		SessionID: order.SessionID,
 		Log:       r.log.With("job", order.JobID),
 		Cwd:       order.Cwd,
+		Units:     order.Units,
 		runner:    r,
+		after:     order.After,
 	}
+	job.isAfterUnknown = order.After == nil && terms.Extension && order.SessionID == ""
 	if r.hostLog != nil {
 		job.Log = r.hostLog.With("jobId", order.JobID)
 	}

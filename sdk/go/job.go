@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+
+	"reelhost/internal/core"
 )
 
 // Job is what a handler knows of its job, besides the arguments.
@@ -21,6 +23,8 @@ type Job struct {
 	SessionID string
 	// Cwd is the submitter's working directory, if it sent one. Resolve relative paths in the arguments against it.
 	Cwd string
+	// Units are those that the job holds, for each resource that names its units: {"gpu": {"1"}}.
+	Units map[string][]string
 	// Spec is what the job type says about the session, for ops alone.
 	Spec json.RawMessage
 	// Log has the job's id in every line.
@@ -29,6 +33,9 @@ type Job struct {
 	directory string // of the session
 	report    func(progress json.RawMessage)
 	runner    *runner
+
+	after          []core.Dependency
+	isAfterUnknown bool
 
 	mu        sync.Mutex
 	progress  progress

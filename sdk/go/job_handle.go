@@ -30,13 +30,16 @@ type JobOptions struct {
 	Session string
 	// Delay is how long the job waits before it is due.
 	Delay time.Duration
-	// Retries are further runs after a failure.
+	// Retries are further runs after a failure. 0 leaves it to the job's [[task]]; NoRetries overrides that.
 	Retries int
 	Queue   string
 	// Secrets replace the strings `reelhost-secret:<name>` in the arguments when the job starts. They are never stored.
 	Secrets map[string]string
 	// After has the ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`.
 	After []string
+	// RunIf is for cleanup. `always`: the job runs when all of After have ended. `failure`: only if one of them has
+	// failed or was cancelled; otherwise it completes with {"skipped":true}.
+	RunIf string
 	// Priority orders the waiting jobs: higher runs first.
 	Priority int
 	// Uses counts the resources of the host that the job holds while it runs, such as {"gpu": 1}.
@@ -49,6 +52,9 @@ type JobOptions struct {
 	Umask *int
 }
 
+// NoRetries is the value of Retries for a job that must run only once, even if its task has retries.
+const NoRetries = -1
+
 // addTerms adds the options that a plain Tay broker lacks, and tells whether there are any.
 func (o JobOptions) addTerms(wire map[string]any) (hasAny bool) {
 	add := func(name string, value any, isSet bool) {
@@ -57,6 +63,7 @@ func (o JobOptions) addTerms(wire map[string]any) (hasAny bool) {
 		}
 	}
 	add("after", o.After, len(o.After) > 0)
+	add("run_if", o.RunIf, o.RunIf != "" && o.RunIf != "success")
 	add("priority", o.Priority, o.Priority != 0)
 	add("uses", o.Uses, len(o.Uses) > 0)
 	add("exclusive", o.Exclusive, o.Exclusive)
@@ -180,7 +187,12 @@ func (c *Client) watched(id string) *watchedJob {
 
 // jobOptions are those that jobs and schedules share.
 func jobOptions(timeout time.Duration, retries int, queue string) map[string]any {
-	options := map[string]any{"timeout_ms": timeout.Milliseconds(), "retries": retries}
+	options := map[string]any{"timeout_ms": timeout.Milliseconds()}
+	if retries == NoRetries {
+		options["retries"] = 0
+	} else if retries != 0 {
+		options["retries"] = retries
+	}
 	if queue != "" {
 		options["queue"] = queue
 	}
@@ -226,7 +238,11 @@ func (h *JobHandle) Outcome(ctx context.Context, result any) error {
 	if job.failure != nil {
 		return job.failure
 	}
-	if fault := job.outcome.Error; fault != nil {
+	return decodeOutcome(job.outcome.Result, job.outcome.Error, result)
+}
+
+func decodeOutcome(text json.RawMessage, fault *core.Fault, result any) error {
+	if fault != nil {
 		failed := &TaskError{Type: fault.Type, Message: fault.Message, Retryable: fault.Retryable, Traceback: fault.Traceback}
 		json.Unmarshal(fault.Details, &failed.Details)
 		return failed
@@ -234,7 +250,7 @@ func (h *JobHandle) Outcome(ctx context.Context, result any) error {
 	if result == nil {
 		return nil
 	}
-	return json.Unmarshal(job.outcome.Result, result)
+	return json.Unmarshal(text, result)
 }
 
 // Pauses between questions to a broker that pushes nothing, and when to look for an executor.

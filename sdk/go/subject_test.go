@@ -3,6 +3,7 @@ package reelhost_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"math"
 	"os"
@@ -55,6 +56,23 @@ func conformanceTasks(executor *reelhost.Executor) {
 	reelhost.Handle(executor, "conformance.odd.v1", odd)
 	reelhost.Handle(executor, "conformance.progress.v1", progress)
 	reelhost.Handle(executor, "conformance.child.v1", child)
+	reelhost.Handle(executor, "conformance.context.v1", jobContext)
+}
+
+func jobContext(ctx context.Context, job *reelhost.Job, _ none) (map[string]any, error) {
+	after, err := job.After()
+	ends := []map[string]any{}
+	for _, each := range after {
+		var value any
+		var failure *reelhost.TaskError
+		if err := each.Outcome(ctx, &value); errors.As(err, &failure) {
+			value = failure.Type
+		} else if err != nil {
+			return nil, err
+		}
+		ends = append(ends, map[string]any{"id": each.ID, "state": each.State, "failed": each.Failed, "value": value})
+	}
+	return map[string]any{"units": job.Units, "after": ends}, err
 }
 
 // odd returns a number that JSON has not.

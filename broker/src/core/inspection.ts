@@ -15,7 +15,7 @@ import {
   rawJobMember,
 } from './jobs/job-view.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
-import { isFinal, type Job, type JobError } from './model/job.js';
+import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
 import { spaceView } from './new-work.js';
@@ -128,14 +128,17 @@ function sessionOf(core: Core, { definition }: Job): string {
 
 /** The members that say when a job may run. Defaults are left out. */
 function sharingOf(core: Core, job: Job): string {
-  const { after, needs, cwd, umask } = job.definition;
+  const { after, runIf, needs, cwd, umask } = job.definition;
   const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
   const terms = {
     priority: job.priority || undefined,
     after: after.length > 0 ? after : undefined,
     cwd: cwd ?? undefined,
   };
-  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, umask, waiting });
+  // A job that is still stopping has its units only in its hold.
+  const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
+  const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
+  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more });
 }
 
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {

@@ -85,6 +85,20 @@ export const JOB_CONTROL: readonly Omit<ConformanceCase<BrokerSubject>, 'id'>[] 
   },
   {
     level: 'reelhost.1',
+    title: 'runs a job after a failure if it asks for that, and skips it after a success',
+    async run(subject) {
+      const { client, worker, enqueue, next, succeed } = await stage(subject, 2);
+      const [good, bad] = [await next(await enqueue()), await next(await enqueue())];
+      const needless = await enqueue({ after: [good['job_id']], run_if: 'failure' });
+      const cleanup = await enqueue({ after: [good['job_id'], bad['job_id']], run_if: 'failure' });
+      await worker.request('failed', { ...idsOf(bad), error: { type: 'no_file', message: 'x' } });
+      await succeed(good);
+      await succeed(await next(cleanup));
+      same((await client.request('result', { job_id: needless }))['result'], { skipped: true }, 'the skipped job');
+    },
+  },
+  {
+    level: 'reelhost.1',
     title: "passes on the submitter's directory",
     async run(subject) {
       const { enqueue, next, succeed } = await stage(subject, 1);

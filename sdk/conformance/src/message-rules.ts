@@ -22,6 +22,7 @@ export function helloFaultOf({
   instance_id,
   resume,
   max_silence_ms,
+  after_results,
 }: {
   readonly [field: string]: unknown;
 }): string | undefined {
@@ -29,6 +30,7 @@ export function helloFaultOf({
   for (const [name, text] of Object.entries({ pid_namespace, instance_id })) {
     if (!isId(text ?? 'absent')) return `${name} must be a text of 1 to 128 bytes without NUL`;
   }
+  if (typeof (after_results ?? false) !== 'boolean') return 'after_results must be a boolean';
   const silenceMs = max_silence_ms ?? 1;
   if (!Number.isInteger(silenceMs) || Number(silenceMs) < 1 || Number(silenceMs) > 86_400_000) {
     return 'max_silence_ms must be a whole number from 1 to 86,400,000';

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -39,6 +40,16 @@ func Workspace(dir string) Option {
 	return func(b *broker) { b.workspace, _ = filepath.Abs(dir) }
 }
 
+// Units are those of a resource that the job holds.
+func Units(resource string, units ...string) Option {
+	return func(b *broker) { b.units[resource] = units }
+}
+
+// After adds a dependency with this result. A *reelhost.TaskError stands for one that has failed.
+func After(end any) Option {
+	return func(b *broker) { b.after = append(b.after, end) }
+}
+
 // Run runs one job with these arguments, from its order to its report. Arguments and result are checked and measured as
 // for a broker.
 func Run[In, Out any](t testing.TB, run reelhost.Handler[In, Out], args In, options ...Option) Outcome[Out] {
@@ -49,7 +60,7 @@ func Run[In, Out any](t testing.TB, run reelhost.Handler[In, Out], args In, opti
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	b := &broker{}
+	b := &broker{units: map[string][]string{}}
 	for _, option := range options {
 		option(b)
 	}
@@ -101,6 +112,8 @@ type broker struct {
 	conn        net.Conn
 	cancelAfter time.Duration
 	workspace   string
+	units       map[string][]string
+	after       []any
 }
 
 type message struct {
@@ -143,9 +156,21 @@ func (b *broker) run(args json.RawMessage, progress *[]reelhost.Progress) (messa
 }
 
 func (b *broker) order(args json.RawMessage) error {
+	after := []map[string]any{}
+	for at, end := range b.after {
+		entry := map[string]any{"job_id": fmt.Sprintf("%032x", at+2), "state": "completed"}
+		if failure, hasFailed := end.(*reelhost.TaskError); hasFailed {
+			entry["state"], entry["failed"], entry["error"] = "discarded", true, failure
+		} else if text, err := json.Marshal(end); err == nil {
+			entry["result_json"] = string(text)
+		} else {
+			return err
+		}
+		after = append(after, entry)
+	}
 	order := map[string]any{
 		"execution_id": "1", "reservation_id": "1", "job_id": "00000000000000000000000000000001",
-		"task": task, "args": args, "timeout_ms": time.Hour.Milliseconds(),
+		"task": task, "args": args, "timeout_ms": time.Hour.Milliseconds(), "units": b.units, "after": after,
 	}
 	if b.workspace != "" {
 		order["session_id"] = filepath.Base(b.workspace)

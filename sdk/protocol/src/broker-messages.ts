@@ -3,7 +3,7 @@
  * ignores unknown fields. The files in sdk/conformance/corpus show each message, and a test compares the broker's own
  * messages with them.
  */
-import type { ResourceCounts } from './host-policy.js';
+import type { ResourceCounts, ResourceUnits } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
 import type { ConnectionMode, EnqueueOptions, ProgressReport } from './request-messages.js';
 
@@ -181,6 +181,19 @@ export interface WireError {
   readonly error?: JobError;
 }
 
+/** How a dependency has ended. Without `result_json` and `error` they did not fit, and must be asked for. */
+export interface DependencyView {
+  readonly job_id: string;
+  readonly state: 'completed' | 'discarded' | 'cancelled';
+  /** Also true for a completed job whose program failed. */
+  readonly failed: boolean;
+  /** It was completed without a run, because of `run_if`. */
+  readonly skipped?: boolean;
+  /** The exact text of the result. As a string it adds no levels to the message. */
+  readonly result_json?: string;
+  readonly error?: JobError;
+}
+
 /** The order to run a job. */
 export interface Execute extends Base<'execute'> {
   readonly reservation_id: string;
@@ -195,6 +208,10 @@ export interface Execute extends Base<'execute'> {
   readonly queue?: string;
   /** What the execution holds until its report. */
   readonly uses?: ResourceCounts;
+  /** Which units those are, for the resources that name theirs. */
+  readonly units?: ResourceUnits;
+  /** In the order of the option `after`. There if, and only if, `hello` had `after_results`. */
+  readonly after?: readonly DependencyView[];
   readonly exclusive?: boolean;
   readonly cwd?: string;
   readonly umask?: number;

@@ -3,10 +3,10 @@
  * unknown ones. For an unknown type it returns undefined, and the caller ignores the message.
  */
 
-import type { BrokerMessage, JobError, WireError } from './broker-messages.js';
+import type { BrokerMessage, DependencyView, JobError, WireError } from './broker-messages.js';
 import type { Envelope } from './envelope.js';
 import { readProgress } from './extension-requests.js';
-import type { ResourceCounts } from './host-policy.js';
+import type { ResourceCounts, ResourceUnits } from './host-policy.js';
 import { type JsonObject, type JsonValue, RAW_NULL, RawJson } from './json/raw.js';
 
 /** A message of the broker lacks a required field. */
@@ -60,6 +60,19 @@ export function readWireError(envelope: Envelope): WireError {
   };
 }
 
+function readDependency(value: JsonValue): DependencyView {
+  const { job_id, state, failed, skipped, result_json, error } = isObject(value) ? value : ({} as JsonObject);
+  if (typeof job_id !== 'string') throw new ProtocolViolation('execute: an entry of after has no job_id');
+  return {
+    job_id,
+    state: state === 'completed' || state === 'cancelled' ? state : 'discarded',
+    failed: failed === true,
+    ...(skipped === true && { skipped }),
+    ...(typeof result_json === 'string' && { result_json }),
+    ...(isObject(error) && { error: readJobError(error) }),
+  };
+}
+
 /** The pushes. All other messages are replies. */
 export type Push = Extract<
   BrokerMessage,
@@ -76,6 +89,8 @@ export function readPush(envelope: Envelope): Push | undefined {
       const cwd = envelope.value('cwd');
       const umask = envelope.value('umask');
       const uses = envelope.value('uses');
+      const units = envelope.value('units');
+      const after = envelope.value('after');
       const sessionId = envelope.value('session_id');
       return {
         type: 'execute',
@@ -92,6 +107,8 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof cwd === 'string' ? { cwd } : {}),
         ...(typeof umask === 'number' ? { umask } : {}),
         ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),
+        ...(isObject(units) ? { units: units as ResourceUnits } : {}),
+        ...(Array.isArray(after) ? { after: after.map(readDependency) } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
       };
     }

@@ -78,9 +78,10 @@ const SETTERS: Readonly<Record<string, Setter>> = {
     draft.run_at = value;
     return undefined;
   },
-  retries(draft, value, { maxRetries }) {
+  retries(draft, value, { maxRetries, defaultRetries }) {
     if (!isWhole(value, 0, maxRetries)) return `retries must be a whole number in 0..${maxRetries}`;
     draft.retries = value;
+    if (value === defaultRetries) draft.explicit_retries = true;
     return undefined;
   },
   timeout(draft, value, { maxTimeoutMs }) {
@@ -121,7 +122,12 @@ const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
     if (!Array.isArray(value) || value.length > MAX_DEPENDENCIES || !value.every(isJobId)) {
       return `after must be an array of at most ${MAX_DEPENDENCIES} job ids, each of 32 lower-case hex digits`;
     }
-    if (value.length > 0) draft.after = [...new Set(value)].sort();
+    if (value.length > 0) draft.after = [...new Set(value)];
+    return undefined;
+  },
+  run_if(draft, value) {
+    if (value === 'failure' || value === 'always') draft.run_if = value;
+    else if (value !== 'success') return 'run_if must be "success", "failure" or "always"';
     return undefined;
   },
   uses(draft, value) {
@@ -173,6 +179,8 @@ export function readOptions(
     const problem = EXTENSION_SETTERS[name]?.(draft, option, limits);
     if (problem !== undefined) return problem;
   }
+  if (draft.run_if !== undefined && draft.after === undefined)
+    return 'run_if needs after: the jobs whose outcome decides';
   if (given.length > 1) {
     const names = new Set(given.map(([name]) => name));
     for (const [a, b] of EXCLUSIVE) {

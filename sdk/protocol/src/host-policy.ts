@@ -1,12 +1,25 @@
 /** The owner's rules for sharing a host: the file behind the broker's `--policy`, and the `uses` of a job. */
 import { isBoundedText } from './envelope.js';
-import { MAX_RESOURCE_COUNT, MAX_SILENCE_MS, MAX_SOCKET_PATH_BYTES, MAX_USED_RESOURCES } from './limits.js';
+import {
+  MAX_NAMED_UNITS,
+  MAX_RESOURCE_COUNT,
+  MAX_RETRIES,
+  MAX_SILENCE_MS,
+  MAX_SOCKET_PATH_BYTES,
+  MAX_USED_RESOURCES,
+} from './limits.js';
 
 /** The shape of a resource name. */
 export const RESOURCE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
 /** Units by resource name. */
 export type ResourceCounts = Readonly<Record<string, number>>;
+
+/** Names of units by resource name. */
+export type ResourceUnits = Readonly<Record<string, readonly string[]>>;
+
+/** Programs get several units joined by commas, and may get one as an argument. */
+const UNIT_NAME = /^(?![- ])[^,\p{Cc}\p{Cs}]{1,128}(?<! )$/u;
 
 /** Rules for every job of a task. */
 export interface TaskPolicy {
@@ -31,7 +44,10 @@ export interface ExecutorPolicy extends TaskPolicy {
 /** The content of a policy file. */
 export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
-  readonly tasks?: Readonly<Record<string, TaskPolicy>> | undefined;
+  /** Further resources, whose units have names. A job learns which of them it holds. */
+  readonly units?: ResourceUnits | undefined;
+  /** `retries`: those of each job that names none. */
+  readonly tasks?: Readonly<Record<string, TaskPolicy & { readonly retries?: number | undefined }>> | undefined;
   readonly executors?: Readonly<Record<string, ExecutorPolicy>> | undefined;
   /** Drains all executors. */
   readonly draining?: boolean | undefined;
@@ -76,14 +92,44 @@ export function usesFault(uses: ResourceCounts, resources: ResourceCounts): stri
   return undefined;
 }
 
+/** Why a value is no list of unit names, or undefined. The message continues a sentence that starts with the resource. */
+export function unitsFault(units: unknown): string | undefined {
+  if (!Array.isArray(units) || units.length === 0 || units.length > MAX_NAMED_UNITS)
+    return `must list 1 to ${MAX_NAMED_UNITS} units, such as ["0", "1"]`;
+  for (const [at, unit] of units.entries()) {
+    if (typeof unit !== 'string') return 'must name its units with strings, such as ["0", "1"]';
+    const shown = JSON.stringify(unit.slice(0, 64));
+    if (unit.includes(',')) return `has a comma in ${shown}; give each unit an entry of its own, such as ["0", "1"]`;
+    if (!UNIT_NAME.test(unit))
+      return `has the unit ${shown}; a name has 1 to 128 printable characters, no "-" first and no space at either end`;
+    if (units.indexOf(unit) < at) return `has the unit ${shown} twice`;
+  }
+  return undefined;
+}
+
+/** How many units of each resource a host has. */
+export function capacityOf({ resources = {}, units = {} }: Pick<HostPolicy, 'resources' | 'units'>): ResourceCounts {
+  return { ...resources, ...Object.fromEntries(Object.entries(units).map(([name, list]) => [name, list.length])) };
+}
+
+function readCapacity(counted: unknown, units: unknown): ResourceCounts | string {
+  if (!isTable(counted)) return 'resources must be an object';
+  if (!isTable(units)) return 'units must be an object';
+  for (const [name, list] of Object.entries(units)) {
+    const fault = Object.hasOwn(counted, name) ? 'is in resources too' : unitsFault(list);
+    if (fault !== undefined) return `units.${name} ${fault}`;
+  }
+  return readCounts(Object.entries(capacityOf({ resources: counted, units } as HostPolicy)));
+}
+
 const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
-const KEYS = { tasks: TASK_KEYS, executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'draining'] };
+const KEYS = { tasks: [...TASK_KEYS, 'retries'], executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'draining'] };
 
 /** Checks a parsed policy file. Returns a sentence if it is wrong. */
 export function readPolicy(value: unknown): HostPolicy | string {
   if (!isTable(value)) return 'the policy must be an object';
-  const { resources: given = {}, tasks = {}, executors = {}, ...rest } = value;
-  const resources = isTable(given) ? readCounts(Object.entries(given)) : 'resources must be an object';
+  const { resources: given = {}, units = {}, tasks = {}, executors = {}, ...rest } = value;
+  const resources = readCapacity(given, units);
   if (typeof resources === 'string') return resources;
   for (const [kind, table] of [
     ['tasks', tasks],
@@ -105,7 +151,7 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (!isTable(rules)) return 'it must be an object';
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
-  const { uses = [], socket, max_silence_ms: silenceMs, ...flags } = rules;
+  const { uses = [], socket, max_silence_ms: silenceMs, retries = 0, ...flags } = rules;
   const wrong = Object.keys(flags).find((key) => typeof (flags[key] ?? false) !== 'boolean');
   if (wrong !== undefined) return `${wrong} must be true or false`;
   if (socket !== undefined && !(isBoundedText(socket, MAX_SOCKET_PATH_BYTES) && socket.startsWith('/'))) {
@@ -113,6 +159,7 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   }
   if (silenceMs !== undefined && !isCount(silenceMs, MAX_SILENCE_MS))
     return `max_silence_ms must be in 1..${MAX_SILENCE_MS}`;
+  if (retries !== 0 && !isCount(retries, MAX_RETRIES)) return `retries must be a whole number in 0..${MAX_RETRIES}`;
   const counts = readUses(uses);
   return typeof counts === 'string' ? counts : usesFault(counts, resources);
 }

@@ -68,9 +68,12 @@ function object<
 
 const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
 const claim = { job_id: text, task: text, count: number };
-const holder = object({ ...claim, executor: text, pid: maybeNumber, since: number, stopping: flag });
+const holder = object(
+  { ...claim, executor: text, pid: maybeNumber, since: number, stopping: flag },
+  { units: list(text) },
+);
 const demand = { holders: list(holder), waiting: number, waiters: list(object({ ...claim, priority: number })) };
-const resource = object({ name: text, capacity: number, used: number, ...demand });
+const resource = object({ name: text, capacity: number, used: number, ...demand }, { units: list(text) });
 const resources = object({ resources: list(resource), host: object(demand) });
 
 const stats = object(
@@ -111,6 +114,7 @@ const job = object(
   {
     ...{ created_at: maybeNumber, started_at: maybeNumber, failure: text, op: text, title: text, session_id: text },
     ...{ priority: number, after: list(text), uses: fields, exclusive: flag, cwd: text, umask: number },
+    ...{ units: record(list(text)), run_if: text, skipped: flag },
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields) },
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),

@@ -1,3 +1,5 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+export type { DependencyView } from './broker-messages.js';
+export { capacityOf, type ResourceUnits, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export { isZoneName } from './schedule-reader.js';

@@ -42,6 +42,8 @@ export interface Hello extends Base<'hello'> {
   readonly prefetch?: number;
   /** How long the executor may leave pings unanswered while it has a job. */
   readonly max_silence_ms?: number;
+  /** The executor wants the outcomes of a job's dependencies in `execute`. */
+  readonly after_results?: boolean;
   readonly resume?: readonly ResumeEntry[];
 }
 
@@ -70,13 +72,17 @@ export interface EnqueueOptions {
   /** UTC milliseconds; the past means now. */
   readonly run_at?: number;
   readonly retries: number;
+  /** Set if `retries` was given although it is the broker's default. It then overrides those of the task. */
+  readonly explicit_retries?: boolean;
   /** From `timeout` (seconds) or `timeout_ms`. */
   readonly timeout_ms: number;
   readonly queue: string;
   /** Extension: higher runs first. Absent for 0. */
   readonly priority?: number;
-  /** Extension: ids of the jobs that must succeed first, sorted. */
+  /** Extension: ids of the jobs that must end first, each once. */
   readonly after?: readonly string[];
+  /** Extension: runs only if one of `after` has failed, or whatever their outcome. Absent: only if all have succeeded. */
+  readonly run_if?: 'failure' | 'always';
   /** Extension: the resources that the job holds while it runs. */
   readonly uses?: ResourceCounts;
   /** Extension: nothing else runs beside the job. */

@@ -86,6 +86,9 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
     if (!isCount(silenceMs, MAX_SILENCE_MS)) return invalidHello(`max_silence_ms must be in 1..${MAX_SILENCE_MS}`);
     hello.max_silence_ms = silenceMs;
   }
+  const afterResults = envelope.value('after_results') ?? false;
+  if (typeof afterResults !== 'boolean') return invalidHello('after_results must be a boolean');
+  if (afterResults) hello.after_results = true;
   const resume = readResume(envelope.value('resume') ?? []);
   if (resume === undefined) return invalidHello('resume must be an array of at most 1024 executions');
   if (mode === 'client' && resume.length > 0) return invalidHello('a client has nothing to resume');

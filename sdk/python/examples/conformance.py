@@ -41,6 +41,15 @@ def progress(args: dict[str, Any], job: reelhost.Job) -> None:
         job.progress("counting", percent=100 * number / args["count"])
 
 
+@executor.task("conformance.context.v1")
+def context(args: dict[str, Any], job: reelhost.Job) -> dict[str, Any]:
+    after = [
+        {"id": each.id, "state": each.state, "failed": each.failed, "value": each.error.type if each.error else each.result}
+        for each in job.after
+    ]
+    return {"units": job.units, "after": after}
+
+
 @executor.task("conformance.child.v1")
 def child(args: dict[str, Any], job: reelhost.Job) -> None:
     job.run(args["argv"])

@@ -19,8 +19,13 @@ export interface JobTerms {
 
 /** A job to enqueue. */
 export interface EnqueueRequest extends JobTerms {
-  /** Ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`. */
+  /** Ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`. Its handler gets their results. */
   readonly after?: readonly string[] | undefined;
+  /**
+   * For cleanup. `always`: runs when all of `after` have ended. `failure`: only if one of them has failed or was
+   * cancelled; otherwise it completes with `{ skipped: true }`. Needs a broker from 0.3.0 on.
+   */
+  readonly runIf?: 'success' | 'failure' | 'always' | undefined;
   readonly task: string;
   /** An object, or its JSON text. The text arrives byte for byte. */
   readonly args: JsonObject | RawJson;
@@ -33,7 +38,7 @@ export interface EnqueueRequest extends JobTerms {
   readonly delayMs?: number | undefined;
   /** UTC milliseconds; not together with `delayMs`. */
   readonly runAt?: number | undefined;
-  /** Further runs after a failure; default 0. */
+  /** Further runs after a failure; default: those of its `[[task]]`, else 0. */
   readonly retries?: number | undefined;
   /** How long one run may take, or `Infinity`. The broker's default of 30 s is too short for most media work. */
   readonly timeoutMs?: number | undefined;
@@ -73,14 +78,16 @@ export function hasTerms(request: JobTerms): boolean {
 function termFields({
   priority,
   after,
+  runIf,
   uses,
   exclusive,
   cwd,
   umask,
-}: JobTerms & Pick<EnqueueRequest, 'after'>): MessageFields {
+}: JobTerms & Pick<EnqueueRequest, 'after' | 'runIf'>): MessageFields {
   return {
     priority: priority === 0 ? undefined : priority,
     after: after?.length === 0 ? undefined : after,
+    run_if: runIf === 'success' ? undefined : runIf,
     uses: Object.keys(uses ?? {}).length === 0 ? undefined : uses,
     exclusive: exclusive === false ? undefined : exclusive,
     cwd,

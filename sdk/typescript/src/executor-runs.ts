@@ -20,6 +20,7 @@ import {
   notServed,
   type Report,
 } from './core/execution-table.js';
+import type { OutcomeFetcher } from './dependency.js';
 import { BrokerError } from './errors.js';
 import type { EventListener, StuckPolicy } from './executor.js';
 import { NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
@@ -33,6 +34,7 @@ export interface RunsOutlet {
   send(text: string): void;
   /** Ends the process once the other jobs are done. */
   restart(): void;
+  readonly fetchOutcome: OutcomeFetcher;
 }
 
 interface AbortRules {
@@ -179,6 +181,7 @@ export class ExecutorRuns {
     const fields = { jobId: order.job_id, task: order.task };
     const run = new Run(order, this.#abort.graceMs, {
       limits: () => this.limits,
+      fetchOutcome: this.#outlet.fetchOutcome,
       progress: (report) => this.#sendProgress(order, report),
       ended: (report) => {
         this.#runs.delete(executionId);

@@ -35,6 +35,7 @@ export type {
 } from './client-views.js';
 export type { CommandOptions, CommandResult } from './command.js';
 export type { AbortReason } from './core/execution-table.js';
+export type { Dependency } from './dependency.js';
 export {
   BrokerError,
   type BrokerErrorOptions,

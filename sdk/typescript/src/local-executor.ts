@@ -18,6 +18,7 @@ import {
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
 import { Deferred } from './deferred.js';
+import { outcomeFetcher } from './dependency.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { stderrLog } from './event-log.js';
 import type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
@@ -85,6 +86,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       requestId: () => this.#requestId(),
       send: (text: string) => this.#link.send(text),
       restart: () => this.#restart(),
+      fetchOutcome: outcomeFetcher(options.socketPath),
     };
     this.#abortGraceMs = options.abortGraceMs ?? DEFAULT_ABORT_GRACE_MS;
     const { onStuck = options.abortGraceMs === undefined ? 'wait' : 'abandon' } = options;
@@ -183,6 +185,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       runtime_id: runtimeId ?? this.#ownRuntimeId,
       max_concurrency: maxConcurrency ?? 1,
       prefetch: PREFETCH,
+      after_results: true,
       extensions: [EXTENSION],
       ...processFields(),
       software,

@@ -13,6 +13,7 @@ import {
 } from '@reelhost/protocol';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
+import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
@@ -29,6 +30,7 @@ export interface RunHooks {
   /** Receives the latest progress every {@link PROGRESS_INTERVAL_MS}, or every report if `isTest` is set. */
   progress(report: ProgressReport): void;
   readonly isTest?: boolean;
+  readonly fetchOutcome: OutcomeFetcher;
   ended(report: Report): void;
   log(level: keyof JobLog, message: string): void;
   /** The handler ignores its abort signal. `abandon` ends the run without it. */
@@ -142,6 +144,7 @@ export class Run {
     return taskContext({
       order: this.#order,
       terms: this.#hooks.limits(),
+      fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),

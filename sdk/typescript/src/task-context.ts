@@ -2,6 +2,7 @@
 import type { Execute, ProgressReport } from '@reelhost/protocol';
 import { type CommandOptions, type CommandResult, runCommand } from './command.js';
 import type { AbortReason } from './core/execution-table.js';
+import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
 import { TaskError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
 import { Workspace } from './workspace.js';
@@ -24,6 +25,10 @@ export interface TaskContext {
   readonly cwd?: string | undefined;
   /** The submitter's umask, if it sent one. */
   readonly umask?: number | undefined;
+  /** The units that the job holds, for each resource that names its units: `{ gpu: ['1'] }`. */
+  readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** The jobs of the option `after`, in its order. @throws TaskError if the broker is older than 0.3.0 */
+  readonly after?: readonly Dependency[] | undefined;
   readonly log: JobLog;
   readonly sessionId?: string;
   /** The directory of the session, absolute. Everything in it is removed when the session closes. */
@@ -56,10 +61,11 @@ export interface ContextSource {
   log(level: keyof JobLog, message: string): void;
   reason(): AbortReason | undefined;
   progress(report: ProgressReport): void;
+  readonly fetchOutcome: OutcomeFetcher;
 }
 
 /** Makes the context of a run. Handlers may take its members apart, except `reason`, which changes. */
-export function taskContext({ order, terms, signal, reason, progress, log }: ContextSource): TaskContext {
+export function taskContext({ order, terms, signal, reason, progress, log, fetchOutcome }: ContextSource): TaskContext {
   const { session_id: sessionId } = order;
   const { sessionsDir } = terms;
   const sessionDir = sessionId === undefined || sessionsDir === undefined ? undefined : `${sessionsDir}/${sessionId}`;
@@ -70,6 +76,14 @@ export function taskContext({ order, terms, signal, reason, progress, log }: Con
     attempt: order.attempt ?? 1,
     cwd: order.cwd,
     umask: order.umask,
+    units: order.units ?? {},
+    get after(): readonly Dependency[] {
+      if (order.after === undefined && terms.extension && sessionId === undefined) {
+        const text = 'this broker does not pass on the results of dependencies; upgrade it to 0.3.0';
+        throw new TaskError('unsupported_op', text, { final: true });
+      }
+      return (order.after ?? []).map((view) => dependencyOf(view, (jobId) => fetchOutcome(jobId, signal())));
+    },
     log: {
       info: (message) => log('info', message),
       warn: (message) => log('warn', message),

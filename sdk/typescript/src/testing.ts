@@ -1,10 +1,10 @@
 /** Runs a handler without a broker, for its tests. */
 import { basename, dirname, resolve } from 'node:path';
-import { type Execute, type JsonObject, type ProgressReport, RawJson } from '@reelhost/protocol';
+import { type Execute, type JsonObject, type JsonValue, type ProgressReport, RawJson } from '@reelhost/protocol';
 import { completed, type JobOutcome, type OutcomeError } from './client-views.js';
 import type { AbortReason, Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
-import { TaskError } from './errors.js';
+import { describeFailure, TaskError } from './errors.js';
 import { DEFAULT_ABORT_GRACE_MS } from './local-executor.js';
 import { NO_LIMITS_YET, Run } from './run.js';
 import { type TaskDefinition, type TaskHandler, taskDefinition } from './task-definition.js';
@@ -18,6 +18,10 @@ export interface TestJob {
   /** Why the job is stopped; default `cancel`. */
   readonly reason?: AbortReason | undefined;
   readonly timeoutMs?: number | undefined;
+  /** The units that the job holds: `{ gpu: ['1'] }`. */
+  readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** The results of its dependencies. A `TaskError` stands for one that has failed. */
+  readonly after?: readonly (JsonValue | TaskError)[] | undefined;
 }
 
 /** How a handler ended, with everything that it reported as progress. */
@@ -47,12 +51,15 @@ export async function runTask(
     }
   };
   const folder = job.workspace === undefined ? undefined : resolve(job.workspace);
+  const outcomes = new Map(job.after?.map((end, at) => [String(at + 2).padStart(32, '0'), dependencyOutcome(end)]));
   const order: Execute = {
     type: 'execute',
     ...IDS,
     task: 'test',
     args: RawJson.trusted(written.text),
     timeout_ms: job.timeoutMs ?? 86_400_000,
+    units: job.units ?? {},
+    after: [...outcomes].map(([job_id, { state }]) => ({ job_id, state, failed: state !== 'completed' })),
     ...(folder === undefined ? {} : { session_id: basename(folder) }),
   };
   const progress: ProgressReport[] = [];
@@ -61,6 +68,7 @@ export async function runTask(
       limits: () => ({ ...NO_LIMITS_YET, sessionsDir: folder === undefined ? undefined : dirname(folder) }),
       progress: (latest) => void progress.push(latest),
       isTest: true,
+      fetchOutcome: async (jobId) => outcomes.get(jobId) as JobOutcome,
       ended,
       log: () => undefined,
       stuck: () => 'abandon',
@@ -70,6 +78,11 @@ export async function runTask(
   });
   if (bugs.length > 0) throw bugs[0];
   return { ...outcomeOf(report), progress };
+}
+
+function dependencyOutcome(end: JsonValue | TaskError): JobOutcome {
+  if (!(end instanceof TaskError)) return completed(JSON.stringify(end));
+  return outcomeOf({ type: 'failed', error: describeFailure(end, true, Number.POSITIVE_INFINITY) });
 }
 
 function outcomeOf(report: Report): JobOutcome {

@@ -1,9 +1,11 @@
 /**
  * The graph of `after`. A job can only name jobs that exist, so there is no cycle. The journal keeps a job as long as
  * one that names it has not succeeded.
+ *
+ * A job with `run_if` cleans up. It waits for the end of all its dependencies, and never runs beside their work.
  */
-import { findDurableJob } from '../lookup.js';
-import { hasFailed, type Job } from '../model/job.js';
+import { findDurableJob, findJob } from '../lookup.js';
+import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Core } from '../state.js';
 
 /** Why a job cannot wait for these jobs, or undefined. */
@@ -17,7 +19,9 @@ export function dependencyFault(core: Core, after: readonly string[]): string | 
   return undefined;
 }
 
+/** The dependency whose failure keeps a job from running, or null. */
 export function failedDependency(core: Core, job: Job): Job | null {
+  if (job.definition.runIf !== undefined) return null;
   for (const id of job.definition.after) {
     const parent = findDurableJob(core, id);
     if (parent !== null && parent !== 'expired' && hasFailed(parent)) return parent;
@@ -25,11 +29,39 @@ export function failedDependency(core: Core, job: Job): Job | null {
   return null;
 }
 
-/** Lets a job wait for those of its dependencies that are unfinished. */
+/** Whether a job whose dependencies have all ended need not run. One that has begun keeps its retries. */
+export function isNeedless(core: Core, job: Job): boolean {
+  const { after, runIf } = job.definition;
+  if (after.length === 0 || runIf === 'always' || job.attempt > job.spentAttempts) return false;
+  const parents = after.map((id) => findJob(core, id)).filter((parent) => parent !== null && parent !== 'expired');
+  return runIf === 'failure' ? !parents.some(hasFailed) : parents.some(isSkipped);
+}
+
+/** Ids of the jobs after which a job cleans up: its dependencies, and those because of which they did not run. */
+export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
+  const ids = new Set(definition.runIf === undefined ? [] : definition.after);
+  for (const id of ids) {
+    const parent = findJob(core, id);
+    if (parent === null || parent === 'expired' || parent.error?.type !== 'dependency_failed') continue;
+    for (const earlier of parent.definition.after) ids.add(earlier);
+  }
+  return ids;
+}
+
+/** The id of such a job whose work may still run, because it was cancelled or lost. */
+export function stoppingDependency(core: Core, job: Job): string | undefined {
+  if (job.definition.runIf === undefined) return undefined;
+  const stopping = [...core.holds.values()].filter(({ isLeftover }) => isLeftover);
+  if (stopping.length === 0) return undefined;
+  const ids = cleansUpAfter(core, job);
+  return stopping.find(({ jobId }) => ids.has(jobId))?.jobId;
+}
+
+/** Lets a job wait for those of its dependencies that are unfinished. Call it again when one of them is retried. */
 export function link(core: Core, job: Job): void {
   for (const id of job.definition.after) {
     const parent = core.jobs.get(id);
-    if (parent === undefined) continue;
+    if (parent === undefined || parent.dependents?.has(job) === true) continue;
     parent.dependents ??= new Set();
     parent.dependents.add(job);
     job.blockers++;

@@ -16,17 +16,24 @@ import type { Lane } from '../model/ready-lanes.js';
 import { Budget } from '../sharing/budget.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
-import { type Core, hostTime } from '../state.js';
+import { pickUnits } from '../sharing/units.js';
+import { after, type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
+import { stoppingDependency } from './dependencies.js';
+import { afterField } from './dependency-results.js';
 import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
-import { FIELD_LEVELS, fitsPlainClient, needsFields } from './job-view.js';
+import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from './job-view.js';
+import { jobDue } from './settlement.js';
 import { awaitSecrets } from './submission.js';
 
 /** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
 const MAX_TOLD_MS = 24 * 86_400_000;
 
 type Head = { readonly lane: Lane; readonly job: Job };
+
+/** How often a job that cleans up looks whether the work before it has stopped. */
+const LOOK_MS = 200;
 
 const isEarlier = (a: Head, b: Head): boolean => runsBefore(a.job, b.job);
 
@@ -44,6 +51,12 @@ function runRound(core: Core): void {
   const budget = new Budget(core);
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const { lane, job } = head;
+    if (job.blockers > 0 || stoppingDependency(core, job) !== undefined) {
+      core.lanes.drop(lane);
+      holdBack(core, job);
+      pushHead(core, heads, lane);
+      continue;
+    }
     const placement = place(core, job, lane.route, budget);
     if (placement.obstacle !== null) {
       claim(core, job, placement, budget);
@@ -61,9 +74,19 @@ function runRound(core: Core): void {
       core.dispatchWanted = true;
       return;
     }
-    const next = core.lanes.peek(lane);
-    if (next !== undefined) heads.push({ lane, job: next });
+    pushHead(core, heads, lane);
   }
+}
+
+function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {
+  const job = core.lanes.peek(lane);
+  if (job !== undefined) heads.push({ lane, job });
+}
+
+/** A job that cleans up waits again, because a dependency has been retried or is still stopping. */
+function holdBack(core: Core, job: Job): void {
+  moveJob(job, 'scheduled');
+  if (job.blockers === 0) job.timer = after(core, LOOK_MS, () => jobDue(core, job));
 }
 
 /**
@@ -90,10 +113,7 @@ function servedHeads(core: Core): Heap<Head> {
     const servers = core.servers.get(task);
     if (servers === undefined) continue;
     if (servers.owners.size > 0) sortByOp(core, task);
-    for (const lane of lanes.of(task)) {
-      const job = lanes.peek(lane);
-      if (job !== undefined) served.push({ lane, job });
-    }
+    for (const lane of lanes.of(task)) pushHead(core, served, lane);
   }
   return served;
 }
@@ -140,6 +160,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const clock = { since: hostTime(core), heldAt: null };
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
   execution.terms = termsOf(core, job, peer, needs);
+  const units = needs === null ? undefined : pickUnits(core, needs);
+  if (units !== undefined) execution.terms = { ...execution.terms, units };
   beginExecution(core, execution);
   limitTime(core, execution, timeoutMs);
   core.records.jobs.add(job);
@@ -152,7 +174,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   let tail = `,"timeout_ms":${toldMs}`;
   if (extension) {
     if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
-    tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}`;
+    tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
+    if (units !== undefined) tail += jobMembers({ units });
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
     if (umask !== undefined) tail += `,"umask":${umask}`;
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;

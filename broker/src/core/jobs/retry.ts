@@ -8,7 +8,7 @@ import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
-import { failedDependency } from './dependencies.js';
+import { cleansUpAfter, failedDependency, link } from './dependencies.js';
 import { jobText } from './job-view.js';
 import { admit, createJob } from './submission.js';
 
@@ -19,7 +19,7 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const { job_id: id } = request;
   const old = findDurableJob(core, id);
   if (old === null || old === 'expired') return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
-  const fault = retryFault(core, old);
+  const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
   const { maxLiveJobs } = core.settings;
@@ -36,7 +36,18 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   reply(core, peer, 'retried', request.request_id, fields);
 }
 
-function retryFault(core: Core, job: Job): { readonly reason: string; readonly text: string } | null {
+type RetryFault = { readonly reason: string; readonly text: string };
+
+/** A job that cleans up could remove what the new run makes. */
+function cleanupFault(core: Core, id: string): RetryFault | null {
+  for (const { job } of core.executions.values()) {
+    if (job.definition.runIf === undefined || !cleansUpAfter(core, job).has(id)) continue;
+    return { reason: 'still_running', text: `job ${job.id} runs after its failure; try again when that has ended` };
+  }
+  return null;
+}
+
+function retryFault(core: Core, job: Job): RetryFault | null {
   if (job.definition.sessionId !== null) return { reason: 'session', text: 'a job of a session never runs again' };
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
@@ -49,14 +60,17 @@ function retryFault(core: Core, job: Job): { readonly reason: string; readonly t
 
 function reviveDependents(core: Core, rootId: string): string[] {
   // The journal does not know the jobs of the open turn yet.
-  const unwritten = [...core.records.jobs].filter((job) => !job.stored && hasFailed(job));
+  const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
   const ids = [rootId];
   for (const parentId of ids) {
     const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
     for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
       const job = findDurableJob(core, id);
-      if (job === null || job === 'expired' || job.error?.type !== 'dependency_failed') continue;
-      if (retryFault(core, job) === null) ids.push(replace(core, job).id);
+      if (job === null || job === 'expired') continue;
+      // One with `run_if` that has not run yet waits for the new outcome.
+      if (core.jobs.has(id)) link(core, job);
+      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
+        ids.push(replace(core, job).id);
     }
   }
   return ids.slice(1);

@@ -22,7 +22,7 @@ import {
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
-import { unlink } from './dependencies.js';
+import { isNeedless, unlink } from './dependencies.js';
 import { detachExecution, freeExecution, hasEnded } from './executions.js';
 import { oneLine, opOf, programFailure } from './job-contents.js';
 import { isLarge, settledFields } from './job-view.js';
@@ -35,6 +35,9 @@ export type Fate =
   | { readonly to: 'retryable'; readonly error: JobError; readonly uncounted: boolean }
   /** The attempt does not count. The job returns to its place, or goes `behind` the others of its priority. */
   | { readonly to: 'available'; readonly behind?: boolean };
+
+/** A job that need not run counts as a success, so that a client which waits for a whole pipeline sees no failure. */
+export const SKIPPED: Fate = { to: 'completed', result: '{"skipped":true}' };
 
 export function brokerError(type: BrokerFailure, message?: string): JobError {
   const { meaning, retryable } = BROKER_FAILURES[type];
@@ -60,10 +63,11 @@ function settleDependents(core: Core, first: Job): void {
     for (const job of parent.dependents ?? []) {
       // Another of its dependencies has ended it in this loop.
       if (isFinal(job.state)) continue;
-      if (hasFailed(parent)) {
-        move(core, job, afterDependency(parent));
-        ended.push(job);
-      } else if (--job.blockers === 0 && job.timer === null) jobDue(core, job);
+      if (hasFailed(parent) && job.definition.runIf === undefined) move(core, job, afterDependency(parent));
+      else if (--job.blockers > 0) continue;
+      else if (isNeedless(core, job)) move(core, job, SKIPPED);
+      else if (job.timer === null) jobDue(core, job);
+      if (isFinal(job.state)) ended.push(job);
     }
     parent.dependents = null;
   }
@@ -137,7 +141,8 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
 export function jobDue(core: Core, job: Job): void {
   job.timer = null;
   if (job.blockers > 0) return;
-  moveJob(job, 'available');
+  // It is available already if it was due before a dependency was retried.
+  if (job.state !== 'available') moveJob(job, 'available');
   job.dueAt = null;
   makeReady(core, job);
 }

@@ -20,12 +20,15 @@ import {
 import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork } from '../new-work.js';
+import { ENVELOPE_BYTES } from '../settings.js';
 import { after, type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
-import { dependencyFault, failedDependency, link } from './dependencies.js';
+import { dependencyFault, failedDependency, isNeedless, link } from './dependencies.js';
+import { DEPENDENCY_BYTES } from './dependency-results.js';
 import { jobText, settledFields } from './job-view.js';
 import { weighSecrets } from './secret-places.js';
-import { afterDependency, brokerError, conclude, jobDue, makeReady } from './settlement.js';
+import { afterDependency, brokerError, conclude, jobDue, makeReady, SKIPPED } from './settlement.js';
 import { watchJob } from './subscribers.js';
+import { withKnownRetries, withTaskRetries } from './task-retries.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
   const { task, options } = request;
@@ -39,19 +42,23 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
     return tooLarge(core, peer, request, 'args with their secrets put in', core.settings.extensionMaxArgsBytes);
   }
   const definition = definitionOf(task, options, sessionId);
+  const room = core.settings.extensionMaxFrameBytes - ENVELOPE_BYTES - definition.after.length * DEPENDENCY_BYTES;
+  if (definition.after.length > 0 && argsBytes + (secrets?.growth ?? 0) > room)
+    return tooLarge(core, peer, request, 'args beside so many dependencies', Math.max(0, room));
   const id = idOf(core, options);
   const known = options.id === undefined && options.submission_id === undefined ? null : findJob(core, id);
   if (known === 'expired')
     return refuse(core, peer, request, 'job_expired', `job ${id} ran, but its result is no longer kept`);
   if (known !== null) {
-    const same = sameDefinition(known.definition, definition) && sameArgs(core, known, args);
+    const asked = withKnownRetries(core, definition, options, known.definition);
+    const same = sameDefinition(known.definition, asked) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
   const fault = definitionFault(core, definition);
   if (fault !== undefined) return refuse(core, peer, request, 'invalid_enqueue', fault);
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
-  const job = createJob(core, id, definition, args, secrets);
+  const job = createJob(core, id, withTaskRetries(core, definition, options), args, secrets);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   admit(core, job);
@@ -148,6 +155,7 @@ export function admit(core: Core, job: Job): void {
   const failed = failedDependency(core, job);
   if (failed !== null) return conclude(core, job, afterDependency(failed));
   link(core, job);
+  if (job.blockers === 0 && isNeedless(core, job)) return conclude(core, job, SKIPPED);
   const { runAt } = job.definition;
   // A retried job has already waited.
   const delayMs = (job.definition.delayMs ?? 0) - Math.max(0, core.now.wall - job.createdAt);

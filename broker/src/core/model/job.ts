@@ -4,6 +4,7 @@
  */
 
 import type { EnqueueOptions, JobState } from '@reelhost/protocol';
+import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
 import type { Timer } from './timers.js';
@@ -11,10 +12,13 @@ import type { Timer } from './timers.js';
 /** A JSON text exactly as a peer wrote it. Never parsed, never re-encoded. */
 export type JsonText = string;
 
-/** All allowed transitions of a job. `executing → available` is a refusal that cost no attempt. */
+/**
+ * All allowed transitions of a job. `executing → available` is a refusal that cost no attempt. A job that is completed
+ * before it executes was skipped.
+ */
 export const JOB_TRANSITIONS: Readonly<Record<JobState, readonly JobState[]>> = {
-  scheduled: ['available', 'cancelled', 'discarded'],
-  available: ['executing', 'cancelled', 'discarded'],
+  scheduled: ['available', 'cancelled', 'discarded', 'completed'],
+  available: ['executing', 'cancelled', 'discarded', 'completed', 'scheduled'],
   executing: ['completed', 'retryable', 'discarded', 'cancelled', 'available'],
   retryable: ['available', 'cancelled', 'discarded'],
   completed: [],
@@ -51,6 +55,8 @@ export interface ExecutionTerms {
   readonly mark: string | null;
   /** The work can survive its executor, as a container does. */
   readonly outlives: boolean;
+  /** The units that its executor was told. `needs` may count more; see sharing/units.ts. */
+  readonly units?: ResourceUnits | undefined;
 }
 
 export const NO_TERMS: ExecutionTerms = {
@@ -88,6 +94,8 @@ export interface JobDefinition {
   readonly task: string;
   readonly queue: string;
   readonly maxAttempts: number;
+  /** The submitter named no retries, and `maxAttempts` comes from those of the task. */
+  readonly hasTaskRetries?: boolean | undefined;
   readonly timeoutMs: number;
   /** Requested delay in ms, or null. Comparisons use this value, not the resulting moment. */
   readonly delayMs: number | null;
@@ -95,8 +103,10 @@ export interface JobDefinition {
   readonly runAt: number | null;
   readonly sessionId: string | null;
   readonly priority: number;
-  /** Ids of the jobs that must succeed first. */
+  /** Ids of the jobs that must end first, in the submitter's order. */
   readonly after: readonly string[];
+  /** Undefined: they must succeed. */
+  readonly runIf?: EnqueueOptions['run_if'];
   readonly needs: Needs | null;
   readonly cwd: string | null;
   readonly umask?: number | undefined;
@@ -116,6 +126,7 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
     sessionId,
     priority: options.priority ?? 0,
     after: options.after ?? NO_DEPENDENCIES,
+    runIf: options.run_if,
     needs: needsOf(options),
     cwd: options.cwd ?? null,
     umask: options.umask,
@@ -206,6 +217,11 @@ export function hasFailed({ state, failure }: Job): boolean {
   return state === 'discarded' || state === 'cancelled' || failure !== null;
 }
 
+/** Whether a job was completed without a run, because the outcome of its dependencies did not call for it. */
+export function isSkipped({ state, attempt, spentAttempts, definition }: Job): boolean {
+  return state === 'completed' && attempt === spentAttempts && definition.after.length > 0;
+}
+
 export function lastAttempt(job: Job): number {
   return job.spentAttempts + job.definition.maxAttempts;
 }
@@ -233,9 +249,10 @@ export function moveJob(job: Job, to: JobState): void {
   job.state = to;
 }
 
-/** Whether two definitions are equal. Arguments are not compared. */
+/** Whether two definitions are equal. Arguments are not compared, nor is the order of `after`. */
 export function sameDefinition(a: JobDefinition, b: JobDefinition): boolean {
+  const textOf = (value: unknown): string => JSON.stringify(Array.isArray(value) ? [...value].sort() : value);
   return (Object.keys(a) as (keyof JobDefinition)[]).every(
-    (key) => a[key] === b[key] || JSON.stringify(a[key]) === JSON.stringify(b[key]),
+    (key) => a[key] === b[key] || textOf(a[key]) === textOf(b[key]),
   );
 }

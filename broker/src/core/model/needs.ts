@@ -6,6 +6,7 @@ import {
   readUses,
   type TaskPolicy,
 } from '@reelhost/protocol';
+import { capacityOf, type ResourceUnits } from '@reelhost/protocol/internal';
 
 /** Null stands for no needs. */
 export interface Needs {
@@ -24,6 +25,10 @@ export function countOf(counts: ResourceCounts, name: string): number {
   return Object.hasOwn(counts, name) ? (counts[name] as number) : 0;
 }
 
+export function unitsOf(units: ResourceUnits | undefined, name: string): readonly string[] {
+  return units !== undefined && Object.hasOwn(units, name) ? (units[name] as readonly string[]) : [];
+}
+
 /** Job, task and executor describe the same work, so the largest count applies and not the sum. */
 export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
   if (a === null || b === null) return a ?? b;
@@ -32,19 +37,22 @@ export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
   return { uses, exclusive: a.exclusive || b.exclusive };
 }
 
-export type Rules = ExecutorPolicy & { readonly needs: Needs | null };
+export type Rules = ExecutorPolicy & { readonly needs: Needs | null; readonly retries?: number | undefined };
 
 export const NO_RULES: Rules = { needs: null };
 
 /** A checked policy, prepared for look-up. */
 export class Policy {
+  /** The capacity of all resources, also of those in `units`. */
   readonly resources: ResourceCounts;
+  readonly units: ReadonlyMap<string, readonly string[]>;
   readonly draining: boolean;
   readonly tasks: ReadonlyMap<string, Rules>;
   readonly executors: ReadonlyMap<string, Rules>;
 
-  constructor({ resources = {}, draining = false, tasks = {}, executors = {} }: HostPolicy) {
-    this.resources = resources;
+  constructor({ resources, units = {}, draining = false, tasks = {}, executors = {} }: HostPolicy) {
+    this.resources = capacityOf({ resources, units });
+    this.units = new Map(Object.entries(units));
     this.draining = draining;
     this.tasks = rulesByName(tasks);
     this.executors = rulesByName(executors);

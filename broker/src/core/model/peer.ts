@@ -39,6 +39,8 @@ export class Peer {
   silenceMs = 0;
   software: string | null = null;
   extension = false;
+  /** It gets the outcomes of dependencies in `execute`. */
+  wantsResults = false;
   maxConcurrency = 0;
   /** Executions that it runs, or that wait there for a slot. */
   inFlight = 0;

@@ -36,7 +36,7 @@ export class Schedule {
 
   constructor(
     readonly id: string,
-    readonly definition: ScheduleDefinition,
+    public definition: ScheduleDefinition,
   ) {}
 }
 
@@ -50,6 +50,8 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
 }
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
-  const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp, options } = definition;
+  const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
+  // Journals up to 0.2.0 lack it, and a new declaration would fire an `every` at once.
+  const { explicit_retries: _, ...options } = definition.options;
   return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
 }

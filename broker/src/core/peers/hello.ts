@@ -37,6 +37,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.maxConcurrency);
   peer.software = request.software ?? null;
   peer.silenceMs = request.max_silence_ms ?? 0;
+  peer.wantsResults = request.after_results === true;
   identify(core, peer);
   if (peer.mode !== 'client') {
     recognise(core, peer, request);

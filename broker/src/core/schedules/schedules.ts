@@ -8,6 +8,7 @@
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
 import { admit, createJob } from '../jobs/submission.js';
+import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -32,6 +33,10 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
+    if (known.definition.options.explicit_retries !== request.options.explicit_retries) {
+      known.definition = definition;
+      core.records.schedules.add(known);
+    }
     return answer(core, peer, 'scheduled', request.request_id, known);
   }
   const fault = usesFault(request.options.uses ?? {}, core.policy.resources);
@@ -177,7 +182,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   schedule.earlierJobIds = activeJobIds(core, schedule).slice(-MAX_EARLIER_JOBS);
   schedule.lastJobId = id;
   core.counters.enqueued++;
-  admit(core, createJob(core, id, definitionOf(task, options, null), args));
+  admit(core, createJob(core, id, withTaskRetries(core, definitionOf(task, options, null), options), args));
 }
 
 /** The next slot: `all` keeps every one, `latest` goes on in the future. */

@@ -6,6 +6,7 @@ import { countOf, type Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
+import { countedNeeds } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
 export function hasRunningWork(core: Core): boolean {
@@ -19,7 +20,7 @@ export class Budget {
   #isHostTaken = false;
 
   constructor(private readonly core: Core) {
-    for (const { run } of core.holds.values()) this.take(run.terms.needs);
+    for (const { run } of core.holds.values()) this.take(countedNeeds(core, run.terms));
   }
 
   take(needs: Needs | null): void {

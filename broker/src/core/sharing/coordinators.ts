@@ -14,7 +14,7 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   if (core.coordinators.has(execution) || execution.session !== null) return;
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
-  execution.terms = { ...execution.terms, needs: null };
+  execution.terms = { ...execution.terms, needs: null, units: undefined };
   // Its parts do the work that could crash an executor, and each has its own count.
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);

@@ -56,13 +56,13 @@ export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): 
   return { name, silenceMs, excused, needs, identity, mark, outlives: attributes['outlivesExecutor'] === true };
 }
 
-/** Running work takes the resources that the policy now gives it, and keeps those that it had. */
+/** Running work takes the resources that the policy now gives it, and keeps those that it had, with their units. */
 export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;
   if (peer === null) return;
   const needs = core.coordinators.has(execution) ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
   const renewed = termsOf(core, job, peer, needs);
-  const terms = { ...renewed, outlives: renewed.outlives || before.outlives };
+  const terms = { ...renewed, outlives: renewed.outlives || before.outlives, units: before.units };
   if (JSON.stringify(terms) === JSON.stringify(before)) return;
   execution.terms = terms;
   if (terms.needs !== null) takeHold(core, execution);

@@ -1,13 +1,15 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
+import { stoppingDependency } from '../jobs/dependencies.js';
 import { opOf } from '../jobs/job-contents.js';
 import { routeOf } from '../jobs/settlement.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
-import { countOf, type Needs } from '../model/needs.js';
+import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
 import { isPausedFor, place, queueLimit } from './placement.js';
 import { needsOn } from './policy.js';
+import { countedNeeds } from './units.js';
 
 const SHOWN_JOBS = 10;
 const NAMED_JOBS = 3;
@@ -20,6 +22,9 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
     const jobs = job.definition.after.filter((id) => core.jobs.has(id));
     return { reason: 'dependency', message: named(jobs), jobs: jobs.slice(0, SHOWN_JOBS) };
   }
+  const stopping = stoppingDependency(core, job);
+  if (stopping !== undefined)
+    return { reason: 'dependency', message: `job ${stopping}, which is still stopping`, jobs: [stopping] };
   const until = job.dueAt ?? job.createdAt;
   if (job.state === 'scheduled') return { reason: 'time', message: 'its start time', until };
   if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };
@@ -85,8 +90,9 @@ function rivals(
 ): { message: string; jobs: string[] } {
   const holders = new Set<string>();
   for (const other of core.executions.values())
-    if (isRival(other.terms.needs) && (other.isBusy || !core.coordinators.has(other))) holders.add(other.job.id);
-  for (const { run, jobId } of core.holds.values()) if (isRival(run.terms.needs)) holders.add(jobId);
+    if (isRival(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
+      holders.add(other.job.id);
+  for (const { run, jobId } of core.holds.values()) if (isRival(countedNeeds(core, run.terms))) holders.add(jobId);
   const ahead = core.claims
     .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))
     .map((claim) => claim.job.id);
@@ -114,22 +120,25 @@ export function resourcesView(core: Core): ResourcesView {
     if (needs !== null) lanes.push({ jobs: lane.jobs.items, needs });
   }
   const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {
-    const demand = demandView(core, lanes, ({ uses }) => countOf(uses, name));
-    return { name, capacity, used: demand.holders.reduce((sum, { count }) => sum + count, 0), ...demand };
+    const demand = demandView(core, lanes, ({ uses }) => countOf(uses, name), name);
+    const used = demand.holders.reduce((sum, { count }) => sum + count, 0);
+    return { name, capacity, units: core.policy.units.get(name), used, ...demand };
   });
   return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)) };
 }
 
-function demandView(core: Core, lanes: readonly Waiters[], unitsOf: (needs: Needs) => number): DemandView {
+function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Needs) => number, name = ''): DemandView {
   const holders = [...core.holds.values()].flatMap(({ run, jobId: job_id, task, isLeftover: stopping }) => {
     const { terms, pid, runtimeId, startedAt: since } = run;
-    const count = terms.needs === null ? 0 : unitsOf(terms.needs);
-    return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, since, stopping };
+    const count = terms.needs === null ? 0 : amountOf(terms.needs);
+    const held = unitsOf(terms.units, name);
+    const units = held.length === 0 ? undefined : held;
+    return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, units, since, stopping };
   });
   let waiting = 0;
   const first: { job: Job; count: number }[] = [];
   for (const { jobs, needs } of lanes) {
-    const count = unitsOf(needs);
+    const count = amountOf(needs);
     for (const job of count === 0 ? [] : jobs) {
       if (job.state !== 'available') continue;
       waiting++;

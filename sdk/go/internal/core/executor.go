@@ -48,6 +48,9 @@ type Order struct {
 	Attempt                           int
 	SessionID                         string
 	Cwd                               string
+	Units                             map[string][]string
+	// After is nil if the broker did not send it.
+	After []Dependency
 	// HoldsResources: the report frees resources at the broker.
 	HoldsResources bool
 }
@@ -280,6 +283,8 @@ func (e *Executor) ordered(message *Message) {
 		Attempt:        max(1, message.Attempt),
 		SessionID:      message.SessionID,
 		Cwd:            message.Cwd,
+		Units:          message.Units,
+		After:          message.After,
 		HoldsResources: len(message.Uses) > 0 || message.Exclusive,
 	}}
 	e.executions[run.ExecutionID] = run

@@ -33,6 +33,7 @@ func (e *Executor) hello() []field {
 		{"runtime_id", e.config.RuntimeID},
 		{"max_concurrency", e.config.Concurrency},
 		{"prefetch", prefetch},
+		{"after_results", true},
 		{"extensions", []string{Extension}},
 		{"pid", e.config.PID},
 		{"software", e.config.Software},

@@ -66,9 +66,11 @@ type Message struct {
 	Reason        string          `json:"reason"`
 	PingID        string          `json:"ping_id"`
 
-	Cwd       string         `json:"cwd"`
-	Uses      map[string]int `json:"uses"`
-	Exclusive bool           `json:"exclusive"`
+	Cwd       string              `json:"cwd"`
+	Uses      map[string]int      `json:"uses"`
+	Exclusive bool                `json:"exclusive"`
+	Units     map[string][]string `json:"units"`
+	After     []Dependency        `json:"after"`
 
 	Extensions  []string `json:"extensions"`
 	SessionsDir string   `json:"sessions_dir"`
@@ -91,6 +93,16 @@ type Message struct {
 	Conflict   bool            `json:"conflict"`
 	Revived    []string        `json:"revived"`
 	Unknown    []string        `json:"unknown"`
+}
+
+// Dependency is an entry of `execute.after`. Without ResultJSON and Error they did not fit.
+type Dependency struct {
+	JobID      string `json:"job_id"`
+	State      string `json:"state"`
+	Failed     bool   `json:"failed"`
+	Skipped    bool   `json:"skipped"`
+	ResultJSON string `json:"result_json"`
+	Error      *Fault `json:"error"`
 }
 
 // Fault is the `error` of a message: a refusal of the broker, or why a job did not succeed.

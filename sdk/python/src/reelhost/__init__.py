@@ -2,6 +2,7 @@
 
 from .client import AsyncClient, AsyncClientJob, Client, ClientJob, Outcome
 from .command import Completed
+from .dependency import Dependency
 from .errors import BrokerError, JobCancelled, TaskError
 from .executor import Executor
 from .job import Job
@@ -15,6 +16,7 @@ __all__ = [
     "Client",
     "ClientJob",
     "Completed",
+    "Dependency",
     "Executor",
     "Job",
     "JobCancelled",

@@ -119,10 +119,11 @@ class _Requests(Generic[H]):
         id: str | None = None,
         session: str | None = None,
         delay: float = 0,
-        retries: int = 0,
+        retries: int | None = None,
         queue: str | None = None,
         secrets: Mapping[str, str] | None = None,
         after: Iterable[str] = (),
+        run_if: Literal["success", "failure", "always"] = "success",
         priority: int = 0,
         uses: Iterable[str] | Mapping[str, int] = (),
         exclusive: bool = False,
@@ -137,10 +138,15 @@ class _Requests(Generic[H]):
         `after` has the ids of jobs that must succeed first. A higher `priority` runs first. `uses` names resources of
         the host, as `["gpu"]` or `{"cpu": 4}`; `exclusive` takes the whole host. `cwd` is the directory to which
         relative paths in `args` refer, and `umask` is that of a command task's program.
+
+        `run_if="always"` runs the job when all of `after` have ended, and `"failure"` only if one of them has failed or
+        was cancelled; otherwise it completes with `{"skipped": true}`. `retries` defaults to those of its `[[task]]`.
         """
         submission = id or uuid.uuid4().hex
         job_id = job_id_of(submission)
         terms = _terms(priority, uses, exclusive, cwd, umask, after)
+        if run_if != "success":
+            terms["run_if"] = run_if
         options = _options(timeout, retries, queue) | terms
         options["submission_id"] = submission
         if delay:
@@ -213,7 +219,7 @@ class _Requests(Generic[H]):
         timezone: str | None = None,
         overlap: Literal["skip", "queue", "allow"] = "skip",
         catch_up: Literal["latest", "all"] = "latest",
-        retries: int = 0,
+        retries: int | None = None,
         queue: str | None = None,
         priority: int = 0,
         uses: Iterable[str] | Mapping[str, int] = (),
@@ -307,7 +313,7 @@ class _Requests(Generic[H]):
             if followed is None:
                 return
             if isinstance(event, Settled):
-                followed.outcome.set_result(_outcome(event))
+                followed.outcome.set_result(outcome_of(event))
             else:
                 followed.outcome.set_exception(event.error)
 
@@ -325,9 +331,9 @@ def _member(name: str) -> Callable[[Message], Any]:
     return lambda reply: reply.members(name)
 
 
-def _options(timeout: float, retries: int, queue: str | None) -> dict[str, Any]:
+def _options(timeout: float, retries: int | None, queue: str | None) -> dict[str, Any]:
     timeout_ms = MAX_JOB_TIMEOUT_MS_EXTENSION if timeout == float("inf") else round(timeout * 1000)
-    options = {"timeout_ms": timeout_ms, "retries": retries or None, "queue": queue}
+    options = {"timeout_ms": timeout_ms, "retries": retries, "queue": queue}
     return {name: value for name, value in options.items() if value is not None}
 
 
@@ -355,7 +361,7 @@ def _names(names: Iterable[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
 
 
-def _outcome(event: Settled) -> Outcome:
+def outcome_of(event: Settled) -> Outcome:
     if event.state == "completed":
         return Outcome("completed", event.result)
     error = event.error or {}

@@ -21,6 +21,7 @@ from typing import Any, Literal, TypeVar
 from . import host_settings, job_log, own_process
 from .arguments import reader_of
 from .connection import LOG, Connection, chance, check_names
+from .dependency import read_dependency
 from .errors import TaskError
 from .job import Job
 from .protocol import Abandoned, Cancel, ExecutorCore, Log, Order, Report, Run, failure, json_text, success
@@ -253,6 +254,8 @@ class Executor:
         if "ops" in self._declarations[order.task]:
             session = _args_of(order).get("session")
             spec = session.get("spec") if isinstance(session, dict) else None
+        may_have_after = core.terms.extension and order.session_id is None
+        after = order.message.fields.get("after", None if may_have_after else ())
         return Job(
             order.job_id,
             order.task,
@@ -260,6 +263,8 @@ class Executor:
             deadline=order.deadline,
             session_id=order.session_id,
             cwd=order.message.fields.get("cwd"),
+            units=order.message.fields.get("units"),
+            after=None if after is None else [read_dependency(entry, self._socket) for entry in after],
             folder=folder,
             spec=spec if isinstance(spec, dict) else None,
             raw_args=lambda: order.message.raw("args"),

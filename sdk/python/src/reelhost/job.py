@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from . import command
+from .dependency import Dependency
 from .errors import JobCancelled, TaskError
 from .protocol import Reason
 from .protocol.limits import MAX_PROGRESS_BYTES
@@ -35,6 +36,8 @@ class Job:
         spec: Mapping[str, Any] | None = None,
         raw_args: Callable[[], str] = lambda: "{}",
         report: Callable[[Mapping[str, Any]], None] = lambda progress: None,
+        units: Mapping[str, Sequence[str]] | None = None,
+        after: Sequence[Dependency] | None = (),
     ) -> None:
         self.id = id
         self.task = task
@@ -45,6 +48,9 @@ class Job:
         self.session_id = session_id
         self.cwd = cwd
         """The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it."""
+        self.units = units or {}
+        """The units that the job holds, for each resource that names its units: `{"gpu": ["1"]}`."""
+        self._after = after
         self.spec = spec or {}
         """What the gateway says about the session, for an op."""
         self.reason: Reason | None = None
@@ -76,6 +82,14 @@ class Job:
     def raw_args(self) -> str:
         """The exact JSON text of the arguments."""
         return self._raw_args()
+
+    @property
+    def after(self) -> Sequence[Dependency]:
+        """The jobs of the option `after`, in its order. Raises `TaskError` if the broker is older than 0.3.0."""
+        if self._after is None:
+            text = "this broker does not pass on the results of dependencies; upgrade it to 0.3.0"
+            raise TaskError("unsupported_op", text, final=True)
+        return self._after
 
     @property
     def workspace(self) -> Workspace:

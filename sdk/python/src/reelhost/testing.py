@@ -10,12 +10,13 @@ import asyncio
 import inspect
 import os
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
 from .arguments import reader_of
 from .client import Outcome
+from .dependency import Dependency
 from .errors import TaskError
 from .job import Job
 from .protocol import RawJson, Reason, json_text, success
@@ -43,8 +44,12 @@ def run(
     workspace: str | os.PathLike[str] | None = None,
     cancel_after: float | None = None,
     reason: Reason = "cancel",
+    units: Mapping[str, Sequence[str]] | None = None,
+    after: Sequence[Any] = (),
 ) -> TestOutcome:
     """Runs a handler as an executor does. `workspace` is the directory of the session, `cancel_after` are seconds.
+
+    `after` has the results of its dependencies; a `TaskError` stands for one that has failed.
 
     A declared failure is the `error` of the outcome. Any other exception is a bug, so it is raised here.
     """
@@ -57,6 +62,8 @@ def run(
         session_id=None if workspace is None else "test",
         raw_args=lambda: text,
         report=progress.append,
+        units=units,
+        after=[_dependency(f"{number:032x}", end) for number, end in enumerate(after, 2)],
     )
     timer = threading.Timer(cancel_after or 0, job._cancel, [reason])
     if cancel_after is not None:
@@ -71,6 +78,11 @@ def run(
         return TestOutcome(state, error=TaskError(type, str(error)), progress=tuple(progress))
     finally:
         timer.cancel()
+
+
+def _dependency(id: str, end: Any) -> Dependency:
+    outcome = Outcome("discarded", error=end) if isinstance(end, TaskError) else Outcome("completed", json_text(end))
+    return Dependency(id, outcome.state, lambda: outcome, failed=outcome.error is not None)
 
 
 def _call(handler: Callable[..., Any], args: Any, job: Job) -> Any:

@@ -139,6 +139,7 @@ class ExecutorCore(Link):
             "runtime_id": runtime_id,
             "max_concurrency": max_concurrency,
             "prefetch": PREFETCH,
+            "after_results": True,
             "pid": pid,
             "pid_namespace": pid_namespace,
             "instance_id": instance_id,

@@ -1,0 +1,51 @@
+/**
+ * Writes `after` of `execute`: how the dependencies of a job have ended. Results and errors are included as long as they
+ * fit, and never in part. The executor asks for the others, which the journal keeps until the job has succeeded.
+ */
+import { isWithin, quote } from '@reelhost/protocol';
+import { findJob, resultOf } from '../lookup.js';
+import { hasFailed, isSkipped, type Job } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { ENVELOPE_BYTES } from '../settings.js';
+import type { Core } from '../state.js';
+import { errorText } from './job-view.js';
+
+/** The longest entry without a result or an error. */
+export const DEPENDENCY_BYTES = 100;
+/** UTF-16 units of all results and errors in one `execute`. Most jobs never read them. */
+const MAX_INCLUDED = 131_072;
+/** A UTF-16 unit has at most this many bytes in UTF-8. */
+const BYTES_PER_UNIT = 3;
+/** Left for the details of an error in an entry. */
+const DETAILS_LEVELS = 29;
+
+export function afterField(core: Core, job: Job, peer: Peer): string {
+  if (!peer.wantsResults) return '';
+  if (job.definition.after.length === 0) return ',"after":[]';
+  let room = roomFor(core, job, peer);
+  const entries = job.definition.after.map((id) => {
+    const parent = findJob(core, id);
+    // Only a damaged journal loses one. The executor's question for it then gets an error.
+    if (parent === null || parent === 'expired') return `{"job_id":"${id}","state":"discarded","failed":true}`;
+    const head = `{"job_id":"${id}","state":"${parent.state}","failed":${hasFailed(parent)}`;
+    const outcome = parent.resultBytes > room ? '' : outcomeField(core, parent);
+    const included = outcome.length > room ? '' : outcome;
+    room -= included.length;
+    return `${head}${isSkipped(parent) ? ',"skipped":true' : ''}${included}}`;
+  });
+  return `,"after":[${entries.join(',')}]`;
+}
+
+/** The frame must fit, and so must the unread orders for all slots of the executor, or its connection would be cut. */
+function roomFor({ settings }: Core, job: Job, peer: Peer): number {
+  const growth = job.secrets === null || job.secrets === 'missing' ? 0 : job.secrets.growth;
+  const taken = ENVELOPE_BYTES + job.argsBytes + growth + job.definition.after.length * DEPENDENCY_BYTES;
+  const share = settings.maxUnreadBytes / 2 / (peer.maxConcurrency + peer.prefetch);
+  return Math.min(MAX_INCLUDED, settings.extensionMaxFrameBytes / BYTES_PER_UNIT - taken, share / BYTES_PER_UNIT);
+}
+
+function outcomeField(core: Core, parent: Job): string {
+  const { state, error } = parent;
+  if (state === 'completed') return `,"result_json":${quote(resultOf(core, parent))}`;
+  return error !== null && isWithin(error.details ?? '{}', DETAILS_LEVELS) ? `,"error":${errorText(error)}` : '';
+}
