@@ -44,3 +44,20 @@ it('lets a busy coordinator and whole-host jobs take turns', () => {
   expect([coordinate(h, whole), coordinate(h, whole, 3), h.job(whole).waiting]).toEqual([[part], [], undefined]);
   expect([h.finish(part), h.finish(whole)]).toEqual([[], [second]]);
 });
+
+it('adds to each report of a coordinator what holds up its parts or its own work', () => {
+  const h = new SharedHost({}, { resources: { gpu: 1 } });
+  h.executor('t');
+  const [holder, whole] = [h.submit('t', { uses: ['gpu'] }), h.submit('t')];
+  const told = (busy?: number) => {
+    // The first report changes the mode, and the dispatcher runs after it.
+    for (const _ of [1, 2]) coordinate(h, whole, busy);
+    return h.job(whole).progress.waiting;
+  };
+  const [a, b] = [1, 2].map(() => h.submit('t', { uses: ['gpu'], queue: partsQueue(whole) }));
+  expect([told(), told(1)]).toEqual([`resource gpu, held by job ${holder}`, undefined]);
+  expect([h.finish(holder), told(), h.finish(a), h.finish(b), told()]).toEqual([[a], undefined, [b], [], undefined]);
+
+  const benchmark = h.submit('t', { exclusive: true });
+  expect([told(2), h.finish(benchmark), told(2)]).toEqual([`the host, held by job ${benchmark}`, [], undefined]);
+});

@@ -10,4 +10,4 @@ export {
 } from './pipeline/encode.js';
 export type { Recipe } from './pipeline/recipe.js';
 export { stampOf } from './pipeline/stamp.js';
-export { type Programs, type StepKind, shareOfChunk } from './pipeline/step-kinds.js';
+export type { Programs, StepKind } from './pipeline/step-kinds.js';

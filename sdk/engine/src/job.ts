@@ -38,6 +38,9 @@ export class JobLost extends Error {
   override readonly name = 'JobLost';
 }
 
+/** The gateway has ended the job because this program was silent. */
+export class JobAbandoned extends JobLost {}
+
 /** Why a job failed, for the gateway's history. */
 export interface Failure {
   readonly class: 'input' | 'runner';
@@ -46,7 +49,6 @@ export interface Failure {
   readonly op?: string | undefined;
 }
 
-export const ABANDONED = 'the gateway did not hear from this program for too long';
 const MAX_TEXT_LENGTH = 256;
 const MAX_MESSAGE_LENGTH = 1_000;
 
@@ -95,7 +97,7 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
   // An idle session gives its place to others. Its owner did not ask for that.
   if (why === 'idle_timeout') return new JobLost('it was idle for too long');
-  if (why === 'abandoned') return new JobLost(ABANDONED);
+  if (why === 'abandoned') return new JobAbandoned('the gateway did not hear from this program for too long');
   return new Cancelled(`the work was stopped: ${String(why ?? reason ?? message ?? 'its session was closed')}`);
 }
 

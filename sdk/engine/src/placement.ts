@@ -112,7 +112,7 @@ export class Placement {
   }
 
   /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */
-  async lose(why: string): Promise<void> {
+  async lose(why: string, cause?: Error): Promise<void> {
     const runnerId = this.open?.runnerId;
     // A runner that loses the same work twice may share its key with another host.
     if (runnerId !== undefined && this.#lostOn.includes(runnerId) && (await this.#isServed(this.#elsewhere()))) {
@@ -122,7 +122,7 @@ export class Placement {
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
     if (this.#lostOn.length <= MAX_LOST) return;
-    throw new SessionLost(`${this.#lostOn.length} runners were lost over this work, the last because ${why}`);
+    throw new SessionLost(`${this.#lostOn.length} runners were lost over this work, the last because ${why}`, { cause });
   }
 
   /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */

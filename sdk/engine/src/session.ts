@@ -140,7 +140,7 @@ export abstract class Session {
           result = await this.#attempt(step);
           return result;
         } catch (error) {
-          if (error instanceof JobLost) await this.placement.lose(error.message);
+          if (error instanceof JobLost) await this.placement.lose(error.message, error);
           else if (!(error instanceof Relocated)) throw error;
         }
       }

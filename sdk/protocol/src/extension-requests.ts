@@ -159,6 +159,8 @@ export function readProgress(value: JsonValue | undefined): ProgressReport | str
   if (value['held'] === true) progress.held = true;
   if (value['coordinating'] === true) progress.coordinating = true;
   if (Number.isSafeInteger(value['busy'])) progress.busy = Number(value['busy']);
+  if (Number.isSafeInteger(value['frame'])) progress.frame = Number(value['frame']);
+  if (typeof value['waiting'] === 'string') progress.waiting = value['waiting'];
   return progress;
 }
 

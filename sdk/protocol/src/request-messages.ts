@@ -137,6 +137,10 @@ export interface ProgressReport {
   readonly coordinating?: boolean;
   /** With `coordinating`: it has work of its own, so no whole-host job may start. A new integer for each such period. */
   readonly busy?: number;
+  /** Frames that an encode has written. */
+  readonly frame?: number;
+  /** Set by the broker, with `coordinating`: what holds up the job's own work or all its parts. Completes "waiting for". */
+  readonly waiting?: string;
 }
 
 interface ExecutionRef {

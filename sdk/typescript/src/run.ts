@@ -177,7 +177,7 @@ export class Run {
 
   #noteProgress(report: ProgressReport): void {
     if (this.#ended) return;
-    const { stage, percent, detail, held, coordinating, busy } = report;
+    const { stage, percent, detail, held, coordinating, busy, frame } = report;
     this.#hold(held === true);
     this.#progress = {
       stage: String(stage).slice(0, 200),
@@ -186,6 +186,7 @@ export class Run {
       ...(held === true && { held }),
       ...(coordinating === true && { coordinating }),
       ...(Number.isSafeInteger(busy) && { busy: Number(busy) }),
+      ...(Number.isSafeInteger(frame) && { frame: Number(frame) }),
     };
     if (this.#progressTimer === undefined) this.#flushProgress();
   }

@@ -12,6 +12,7 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import { coordinatorWait } from '../sharing/coordinator-wait.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { releaseHold } from '../sharing/holds.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
@@ -187,5 +188,6 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   execution.started = true;
   if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
   holdTimeLimit(core, execution, request.progress.held === true);
-  publishProgress(core, execution.job, JSON.stringify(request.progress));
+  const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;
+  publishProgress(core, execution.job, JSON.stringify({ ...request.progress, waiting }));
 }

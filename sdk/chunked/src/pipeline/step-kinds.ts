@@ -1,8 +1,5 @@
 /** The programs of an encode, by what they do. A runner places a step by its kind, never by its arguments. */
-import type { Chunk } from '../boundaries.js';
-import { frameCount } from '../clock.js';
 import type { StreamingFfprobe } from '../packets.js';
-import type { ChunkPlan } from '../plan.js';
 import type { StepEnd } from './disk.js';
 
 /**
@@ -18,10 +15,4 @@ export type StepKind = 'scan' | 'cut' | 'audio' | 'cover' | 'join';
 export interface Programs {
   readonly ffprobe: StreamingFfprobe;
   ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd>;
-}
-
-/** From 0 to 1. Released executors report the frame count only in the `detail` of their progress. */
-export function shareOfChunk(plan: ChunkPlan, chunk: Chunk, detail = ''): number | undefined {
-  const frames = /\bframe (\d+)/.exec(detail)?.[1];
-  return frames === undefined ? undefined : Math.min(1, Number(frames) / frameCount(plan, chunk));
 }

@@ -14,7 +14,7 @@ import {
   verifyChunk,
   verifyPart,
 } from '@reelhost/chunked';
-import { type ChunkSource, shareOfChunk } from '@reelhost/chunked/internal';
+import type { ChunkSource } from '@reelhost/chunked/internal';
 import { expectSuccess, type LoggedChunk, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { SessionEvent } from '../context.js';
 import { GatewayAway, ProgramFailed } from '../errors.js';
@@ -166,11 +166,7 @@ export class FleetChunkRunner implements PipelineRunner {
       encodeArgv(plan, chunk, { ...files, version }).toSpliced(-1, 0, ...limit);
     const onEvent = (event: SessionEvent): void => {
       if (event.type === 'opened') attempt.onStart(event.runnerId ?? '');
-      if (event.type !== 'progress' || event.label !== ENCODE) return;
-      // Older runners report only frames.
-      attempt.onProgress(
-        event.percent === undefined ? (shareOfChunk(plan, chunk, event.detail) ?? 0) : event.percent / 100,
-      );
+      if (event.type === 'progress' && event.label === ENCODE) attempt.onProgress((event.percent ?? 0) / 100);
     };
     const work = async (session: MediaSession): Promise<string> => {
       // The first file is uploaded before the job exists, so no runner waits for it.

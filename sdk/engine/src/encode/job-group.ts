@@ -7,7 +7,7 @@ import type { SessionEvent } from '../context.js';
 import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
 import type { FileStore } from '../file-store.js';
 import type { GatewayApi, Patience } from '../gateway-api.js';
-import { ABANDONED } from '../job.js';
+import { JobAbandoned } from '../job.js';
 import { ABANDON_AFTER_SEC } from '../keepalive.js';
 import type { MediaSession } from '../media-session.js';
 import type { Route } from '../routing.js';
@@ -47,7 +47,7 @@ const SIGNALLED = [137, 143, 255];
 
 /** When a host wakes, all deadlines have passed, its jobs are abandoned, and the network is still down. */
 function maySleepExplain(error: unknown): error is Error {
-  if (error instanceof SessionLost) return error.message.endsWith(ABANDONED);
+  if (error instanceof SessionLost) return error.cause instanceof JobAbandoned;
   return error instanceof GatewayAway || (error instanceof StoreFailed && error.status === undefined);
 }
 

@@ -41,12 +41,9 @@ export class Coordinator {
   #isOpen = false;
 
   constructor(readonly job: LocalJob) {
-    this.reporter = new Reporter(job.context);
+    this.reporter = new Reporter(job.context, () => this.steps.ownReports());
     this.steps = new StepJobs(job, this.reporter, () => this.modes.delegate());
-    this.modes = new Modes(this.reporter, {
-      inspect: () => this.steps.inspect(job.context.jobId),
-      nextReport: (signal) => this.steps.nextOwnReport(signal),
-    });
+    this.modes = new Modes(this.reporter);
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 

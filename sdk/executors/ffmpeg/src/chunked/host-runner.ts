@@ -6,6 +6,7 @@ import { extname, join } from 'node:path';
 import {
   type ChunkPlan,
   encodeArgv,
+  frameCount,
   NotChunkable,
   planChunks,
   readCommand,
@@ -22,7 +23,6 @@ import {
   type Joined,
   type Recipe,
   type StepKind,
-  shareOfChunk,
 } from '@reelhost/chunked/internal';
 import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { Plan } from '@reelhost/media';
@@ -114,9 +114,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
         const output = join(workDir, file);
         const argv = encodeArgv(plan, chunk, { input, output, version });
         // ffmpeg's own share counts from the length of the whole input.
-        const end = await steps.run(this.#place.orderOf(argv), signal, ({ detail }) => {
-          const share = shareOfChunk(plan, chunk, detail);
-          if (share !== undefined) onProgress(share);
+        const end = await steps.run(this.#place.orderOf(argv), signal, ({ frame }) => {
+          if (frame !== undefined) onProgress(Math.min(1, frame / frameCount(plan, chunk)));
         });
         expectSuccess(`chunk ${chunk.index + 1}`, end);
         checkLog(end.stderrTail);

@@ -3,36 +3,35 @@ import { Modes } from './modes.js';
 
 afterEach(() => vi.useRealTimers());
 
-it('asks the broker nothing while it has its slot, and afterwards only when a report comes back', async () => {
+it('starts its own work at once while it has its slot, and afterwards only when the broker has admitted it', async () => {
   vi.useFakeTimers();
   const { signal } = new AbortController();
-  const reporter = { coordinate: vi.fn() };
-  const [inspect, work] = [vi.fn(async () => ({})), vi.fn(async () => undefined)];
-  let echo = () => undefined;
-  const nextReport = () =>
+  const work = vi.fn(async () => undefined);
+  let wake = () => undefined;
+  const nextEcho = () =>
     new Promise((resolve) => {
-      echo = resolve;
+      wake = resolve;
     });
-  const modes = new Modes(reporter, { inspect, nextReport });
-  const brokerShows = async (view: object) => {
-    inspect.mockResolvedValue(view);
-    echo();
+  const reporter = { coordinate: vi.fn(), nextEcho, echo: undefined };
+  const modes = new Modes(reporter);
+  const runsAfter = async (echo: object) => {
+    reporter.echo = echo;
+    wake();
     await vi.advanceTimersByTimeAsync(60_000);
-    return [inspect.mock.calls.length, work.mock.calls.length];
+    return work.mock.calls.length;
   };
 
   await modes.whileBusy(work, signal);
-  expect([modes.hasSlot, reporter.coordinate.mock.calls, await brokerShows({})]).toEqual([true, [], [0, 1]]);
+  expect([modes.hasSlot, reporter.coordinate.mock.calls, await runsAfter({})]).toEqual([true, [], 1]);
 
   modes.delegate();
   void modes.whileBusy(work, signal);
   const [busy] = reporter.coordinate.mock.lastCall;
-  await vi.advanceTimersByTimeAsync(60_000);
-  expect(await brokerShows({ progress: { busy: busy - 1 } })).toEqual([2, 1]);
-  expect(await brokerShows({ progress: { busy }, waiting: { message: 'the host' } })).toEqual([3, 1]);
-  expect(await brokerShows({ progress: { busy } })).toEqual([4, 2]);
+  expect(await runsAfter({ busy: busy - 1 })).toBe(1);
+  expect(await runsAfter({ busy, waiting: 'the host' })).toBe(1);
+  expect(await runsAfter({ busy })).toBe(2);
 
   void modes.deliver(signal);
-  await brokerShows({ progress: { busy: busy + 1 } });
+  await runsAfter({ busy: busy + 1 });
   expect(reporter.coordinate.mock.calls).toEqual([[undefined], [busy], [undefined], [busy + 1]]);
 });

@@ -8,18 +8,11 @@
  *   job starts meanwhile. It leaves shortly after the last one.
  * - `delivering`: as `busy`, until the job ends or has to start over.
  *
- * Order of events for own work: report `busy` → the broker has that report and runs no whole-host job → work.
+ * Order of events for own work: report `busy` → that report comes back without `waiting` → work.
  */
-import type { JobView, Reporter } from './reporter.js';
+import type { Reporter } from './reporter.js';
 
 type Mode = 'planning' | 'waiting' | 'busy' | 'delivering';
-
-/** The coordinator's own job at the broker. */
-export interface OwnJob {
-  inspect(): Promise<JobView>;
-  /** Resolves when the broker next pushes a report of the job, or on an abort. */
-  nextReport(signal: AbortSignal): Promise<void>;
-}
 
 /** Programs that follow each other share one period. */
 const LINGER_MS = 200;
@@ -31,10 +24,7 @@ export class Modes {
   #period = Date.now();
   #linger: NodeJS.Timeout | undefined;
 
-  constructor(
-    private readonly reporter: Reporter,
-    private readonly own: OwnJob,
-  ) {}
+  constructor(private readonly reporter: Reporter) {}
 
   /** Without it, the job must leave heavy work to steps. */
   get hasSlot(): boolean {
@@ -72,22 +62,16 @@ export class Modes {
 
   #enter(mode: Exclude<Mode, 'planning'>): void {
     this.#mode = mode;
-    if (mode === 'waiting') {
-      this.#period += 1;
-      this.reporter.waitingForHost = undefined;
-    }
+    if (mode === 'waiting') this.#period += 1;
     this.reporter.coordinate(mode === 'waiting' ? undefined : this.#period);
   }
 
-  /** The broker pushes each report back, but not the end of a whole-host job. So that is checked with each report. */
   async #untilHostIsFree(signal: AbortSignal): Promise<void> {
     while (!this.hasSlot) {
       signal.throwIfAborted();
-      const reported = this.own.nextReport(signal);
-      const view = await this.own.inspect().catch(() => undefined);
-      this.reporter.waitingForHost = view?.waiting?.message;
-      if (view?.waiting === undefined && view?.progress?.busy === this.#period) return;
-      await reported;
+      const { echo } = this.reporter;
+      if (echo?.busy === this.#period && echo.waiting === undefined) return;
+      await this.reporter.nextEcho(signal);
     }
   }
 }

@@ -1,22 +1,23 @@
-/** The one progress bar of a coordinator. Each report also tells the broker that the job needs no slot or time limit. */
+/**
+ * The one progress bar of a coordinator. Each report also tells the broker that the job needs no slot or time limit.
+ * The broker pushes the report back, with the reason if the job or its steps have to wait.
+ */
+import { EventEmitter, once } from 'node:events';
 import type { ProgressReport } from '@reelhost/sdk';
 import { formatTime } from '../core/progress.js';
 import type { LocalJob } from '../local/own-command.js';
 
-/** What the broker says of a job. */
-export interface JobView {
-  readonly waiting?: { readonly message: string };
-  readonly progress?: ProgressReport;
-}
-
 const REPORT_EVERY_MS = 500;
 
 export class Reporter {
-  /** Each continues "waiting for". */
+  /** Continues "waiting for". */
   waitingForFleet: string | undefined;
-  waitingForHost: string | undefined;
+  /** The latest report that the broker has pushed back. */
+  echo: ProgressReport | undefined;
+  /** The latest report of each unfinished step. */
+  readonly steps = new Map<string, ProgressReport>();
+  readonly #echoes = new EventEmitter().setMaxListeners(0);
   #busy: number | undefined;
-  readonly #steps = new Set<() => Promise<JobView>>();
   #timer: NodeJS.Timeout | undefined;
   #obstacle: { stage: string; detail: string } | undefined;
   #share = 0;
@@ -24,12 +25,16 @@ export class Reporter {
   /** Without the chunks of earlier runs and the time spent waiting. */
   #pace: { from: number; ms: number } | undefined;
 
-  constructor(private readonly context: LocalJob['context']) {}
+  constructor(
+    private readonly context: LocalJob['context'],
+    private readonly watchOwnJob: () => AsyncIterable<ProgressReport>,
+  ) {}
 
   /** Starts the reports that give up the slot. `busy` is the period of the job's own work, if any; see modes.ts. */
   coordinate(busy: number | undefined): void {
     this.#busy = busy;
-    this.#timer ??= setInterval(() => void this.#tick().catch(() => undefined), REPORT_EVERY_MS);
+    if (this.#timer === undefined) this.#listen().catch(() => undefined);
+    this.#timer ??= setInterval(() => this.#tick(), REPORT_EVERY_MS);
     this.#report();
   }
 
@@ -43,25 +48,30 @@ export class Reporter {
     else this.show(share, finished === chunks ? 'audio and join' : `${finished} of ${chunks} chunks`);
   }
 
-  /** Shows why the step waits. The broker pushes no such reason, so each report asks for it. */
-  awaitStep(inspect: () => Promise<JobView>): { end(): void } {
-    this.#steps.add(inspect);
-    return { end: () => this.#steps.delete(inspect) };
+  /** Resolves when `echo` has changed, or on an abort. */
+  async nextEcho(signal: AbortSignal): Promise<void> {
+    // A derived signal: each probe waits here, and an AbortSignal warns of more than ten listeners.
+    await once(this.#echoes, 'echo', { signal: AbortSignal.any([signal]) }).catch(() => undefined);
   }
 
   end(): void {
     clearInterval(this.#timer);
   }
 
-  async #tick(): Promise<void> {
-    this.#report();
-    const views = await Promise.all([...this.#steps].map((inspect) => inspect()));
-    const paused = views.find(({ progress }) => progress?.stage === 'paused')?.progress;
-    const forSteps = views.every(({ waiting }) => waiting) ? views[0]?.waiting?.message : undefined;
-    const why = this.waitingForHost ?? this.waitingForFleet ?? forSteps;
+  async #listen(): Promise<void> {
+    for await (const report of this.watchOwnJob()) {
+      this.echo = report;
+      this.#echoes.emit('echo');
+    }
+  }
+
+  #tick(): void {
+    const paused = [...this.steps.values()].find(({ stage }) => stage === 'paused');
+    const why = this.echo?.waiting ?? this.waitingForFleet;
     if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
     else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
     if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
+    this.#report();
   }
 
   #report(): void {

@@ -4,7 +4,6 @@
  * does a later job that has taken over the folder of a failed one.
  */
 import { createHash } from 'node:crypto';
-import { EventEmitter, once } from 'node:events';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import {
@@ -26,7 +25,7 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import type { LocalJob } from '../local/own-command.js';
-import type { JobView, Reporter } from './reporter.js';
+import type { Reporter } from './reporter.js';
 
 export interface StepEnd {
   readonly exitCode: number;
@@ -53,7 +52,6 @@ export function digest(value: unknown): string {
 /** The steps of one job. */
 export class StepJobs {
   #client: Promise<BrokerClient> | undefined;
-  #ownReports: EventEmitter | undefined;
   readonly #list: string;
 
   constructor(
@@ -96,23 +94,11 @@ export class StepJobs {
     }
   }
 
-  async inspect(id: string): Promise<JobView> {
-    return (await (await this.#broker()).inspect('job', { id })).data as JobView;
-  }
-
-  /** Resolves when the broker next pushes a report of the coordinator itself, or on an abort. */
-  async nextOwnReport(signal: AbortSignal): Promise<void> {
-    if (this.#ownReports === undefined) {
-      const reports = new EventEmitter().setMaxListeners(0);
-      this.#ownReports = reports;
-      void (async () => {
-        const handle = (await this.#broker()).attach(this.job.context.jobId);
-        handle.outcome.catch(() => undefined);
-        for await (const _ of handle.progress()) reports.emit('report');
-      })().catch(() => undefined);
-    }
-    // A derived signal: each probe waits here, and an AbortSignal warns of more than ten listeners.
-    await once(this.#ownReports, 'report', { signal: AbortSignal.any([signal]) }).catch(() => undefined);
+  /** The coordinator's own reports, as the broker pushes them. */
+  async *ownReports(): AsyncIterable<ProgressReport> {
+    const handle = (await this.#broker()).attach(this.job.context.jobId);
+    handle.outcome.catch(() => undefined);
+    yield* handle.progress();
   }
 
   async hasEnded(id: string): Promise<boolean> {
@@ -191,10 +177,14 @@ export class StepJobs {
     signal: AbortSignal,
     onProgress?: (report: ProgressReport) => void,
   ): Promise<JobOutcome> {
-    const step = this.reporter.awaitStep(() => this.inspect(handle.jobId));
+    const { steps } = this.reporter;
+    steps.set(handle.jobId, { stage: 'queued' });
     this.onQueued();
     void (async () => {
-      for await (const report of handle.progress()) onProgress?.(report);
+      for await (const report of handle.progress()) {
+        if (steps.has(handle.jobId)) steps.set(handle.jobId, report);
+        onProgress?.(report);
+      }
     })().catch(() => undefined);
     let abort = (): void => undefined;
     try {
@@ -206,7 +196,7 @@ export class StepJobs {
       });
     } finally {
       signal.removeEventListener('abort', abort);
-      step.end();
+      steps.delete(handle.jobId);
     }
   }
 }

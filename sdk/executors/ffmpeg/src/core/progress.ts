@@ -23,6 +23,7 @@ export interface MediaProgress {
   stage: string;
   percent?: number;
   detail?: string;
+  frame?: number;
 }
 
 /** A longer line is no progress line: it is skipped to its end. */
@@ -111,6 +112,7 @@ export class ProgressMeter {
       stage: this.stage,
       ...(this.#percent === undefined ? {} : { percent: this.#percent }),
       detail: describeBlock(block, etaSec),
+      ...(block.frame !== undefined && { frame: block.frame }),
     };
   }
 
