@@ -14,6 +14,8 @@ export interface StageOptions {
   readonly label?: string;
 }
 
+type OnStored = (object: Digest & { readonly key: string }) => Promise<void>;
+
 /** Most bytes of an object that is in the store already. The runner's quota is usually lower. */
 const MAX_STAGED_BYTES = 2 ** 40;
 const MAX_INLINE_BYTES = 4 * 1024 ** 2;
@@ -37,12 +39,13 @@ export abstract class TransferSession extends Session {
   /**
    * Sends a file of the session to its place. It arrives once and whole, also if the computer is lost meanwhile.
    * With `isLast` the session closes before the download, so that the runner need not wait for it.
+   * `onStored` runs before the download, once the object would outlast this process.
    * @throws OpFailed output_too_large, publish_failed, FileDiffers, StoreFailed
    */
   async publish(
     path: string,
     to: Destination,
-    options: { contentType?: string; label?: string; isLast?: boolean } = {},
+    options: { contentType?: string; label?: string; isLast?: boolean; onStored?: OnStored | undefined } = {},
   ): Promise<Digest> {
     const { contentType = 'application/octet-stream', label = `publish ${path}` } = options;
     return await this.sent(
@@ -53,6 +56,7 @@ export abstract class TransferSession extends Session {
         args: async (jobId) => ({ path, putUrl: await putUrl(jobId), maxBytes: this.#maxOutputBytes, contentType }),
       }),
       options.isLast,
+      options.onStored,
     );
   }
 
@@ -62,6 +66,7 @@ export abstract class TransferSession extends Session {
     label: string,
     step: (putUrl: (jobId: string) => Promise<string>) => Omit<Step, 'label'>,
     isLast = false,
+    onStored?: OnStored,
   ): Promise<Digest> {
     this.#published += 1;
     const number = this.#published;
@@ -83,11 +88,10 @@ export abstract class TransferSession extends Session {
         if (digest.bytes > this.#maxOutputBytes) {
           throw new FileDiffers(`the runner has sent ${digest.bytes} bytes, more than maxOutputBytes`);
         }
-        if (isLast) {
-          // A gateway may clear a job's staging folder when the job ends.
-          key = await this.places.keep(key, digest.bytes);
-          await this.close();
-        }
+        // A gateway may clear a job's staging folder when the job ends.
+        if (isLast || onStored !== undefined) key = await this.places.keep(key, digest.bytes);
+        await onStored?.({ key, ...digest });
+        if (isLast) await this.close();
         await this.places.deliver(key, digest, to, this.moving(label, 'download'));
         return digest;
       } catch (error) {

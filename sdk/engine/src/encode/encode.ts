@@ -5,9 +5,10 @@ import { MediaError } from '@reelhost/media';
 import { MediaRejected } from '../errors.js';
 import { throwIfCancelled } from '../gateway-api.js';
 import { FleetRunner } from './fleet-runner.js';
-import type { Fleet } from './job-group.js';
+import { clearGroup, type Fleet } from './job-group.js';
 import { withOutputLocks } from './output-lock.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
+import { StoredOutputs } from './stored-outputs.js';
 import { type Wait, withWaits } from './waits.js';
 import { prepareWhole } from './whole.js';
 
@@ -25,9 +26,16 @@ export async function encode(fleet: Fleet, given: EncodeRequest, options: Encode
     // A program that listens to nothing would seem to hang.
     else if (options.onEvent === undefined && wait?.isBusy === false) fleet.warn(`the work waits: ${wait.why}`);
   };
-  return await withOutputLocks([...placed.values()], () =>
-    withWaits(fleet, onWait, (observed) => run(new FleetRunner(observed, whole, settled), request, options)),
-  );
+  return await withOutputLocks([...placed.values()], async () => {
+    const stored = await StoredOutputs.of(request, whole.names, settled);
+    return await withWaits(fleet, onWait, async (observed) => {
+      const recovered = await stored?.recover(fleet.files);
+      if (recovered === undefined) return run(new FleetRunner(observed, whole, settled, stored), request, options);
+      if (recovered.fallback !== undefined) options.onFallback?.(recovered.fallback);
+      if (options.group !== undefined) await clearGroup(fleet, { ...options, group: options.group });
+      return recovered;
+    });
+  });
 }
 
 async function run(runner: FleetRunner, request: EncodeRequest, options: EncodeOptions): Promise<EncodeResult> {

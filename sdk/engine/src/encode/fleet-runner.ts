@@ -10,6 +10,7 @@ import { FleetChunkRunner } from './chunk-runner.js';
 import { clearGroup, type Fleet } from './job-group.js';
 import { type LocalTools, localTools, ToolMissing } from './local-tools.js';
 import type { EncodeOptions, EncodeResult } from './request.js';
+import type { StoredOutputs } from './stored-outputs.js';
 import { encodeWhole, type WholeEncode } from './whole.js';
 
 export class FleetRunner implements EncodeRunner<EncodeResult> {
@@ -24,6 +25,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
     private readonly fleet: Fleet,
     private readonly whole: WholeEncode,
     private readonly options: EncodeOptions,
+    private readonly stored: StoredOutputs | undefined,
   ) {
     const { cwd = '.', tools = localTools({ cwd }) } = options;
     const named = [...whole.names.outputs.values()].at(-1) ?? '';
@@ -68,8 +70,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   async unchunked(fallback?: Fallback): Promise<EncodeResult> {
     await this.close({ keepsChunks: false });
     if (fallback !== undefined) this.options.onFallback?.(fallback.reason);
-    const result = await encodeWhole(this.fleet, this.whole, this.options);
-    return fallback === undefined ? result : { ...result, fallback: fallback.reason };
+    return await encodeWhole(this.fleet, this.whole, this.options, { stored: this.stored, fallback: fallback?.reason });
   }
 
   /** Removes the temporary files. */

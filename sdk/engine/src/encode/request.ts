@@ -26,7 +26,7 @@ export interface EncodeProgress {
 export interface EncodeOptions extends GroupOptions {
   /** The length of a chunk, from 1. Default: 60 for a preset that plans over ten minutes of video, otherwise `'off'`. */
   readonly chunkSec?: number | 'off' | undefined;
-  /** Finished chunks stay in a subfolder of it until the output is complete, so that the same call resumes. Default: none stay. */
+  /** Finished chunks, or the keys of an unchunked output, stay here until it is complete, so that the same call resumes. */
   readonly workDir?: string;
   /** Keeps them after a success too, for a caller that has yet to deliver the output. It then removes `workDir`. */
   readonly keepChunks?: boolean;

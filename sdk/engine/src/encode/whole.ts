@@ -9,6 +9,7 @@ import { removePartial } from '../places.js';
 import { type Fleet, JobGroup } from './job-group.js';
 import { requirementsOf, SessionNames } from './remote-command.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
+import type { StoredObject, StoredOutputs } from './stored-outputs.js';
 
 /** A request that can go to the fleet. */
 export interface WholeEncode {
@@ -64,6 +65,7 @@ export async function encodeWhole(
   fleet: Fleet,
   { names, requires, run }: WholeEncode,
   options: EncodeOptions,
+  { stored, fallback }: { readonly stored: StoredOutputs | undefined; readonly fallback: string | undefined },
 ): Promise<EncodeResult> {
   const { onProgress, placeOutput = (path: string) => path } = options;
   const outputs = [...names.outputs].map(([name, path]) => ({ name, path: placeOutput(path) }));
@@ -72,16 +74,35 @@ export async function encodeWhole(
     if (event.type !== 'progress' || event.label !== ENCODE || event.percent === undefined) return;
     onProgress?.({ share: event.percent / 100, finished: 0, chunks: 1 });
   };
-  const work: WholeEncode['run'] = async (session) => {
+  const facts = { outputs: outputs.map(({ path }) => path), chunks: 1, ...(fallback !== undefined && { fallback }) };
+  const work = async (session: MediaSession): Promise<EncodeResult> => {
     for (const [name, path] of names.inputs) await session.stage(path, name, { label: `stage ${basename(path)}` });
-    const result = await run(session);
-    for (const output of outputs)
-      await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
+    const result = { ...(await run(session)), ...facts };
+    if (stored !== undefined) await storeThenDownload(session, outputs, (objects) => stored.note(result, objects));
+    else
+      for (const output of outputs)
+        await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
     return result;
   };
   for (const { path } of outputs) await removePartial(path);
   const group = new JobGroup(fleet, basename(title), requires, options);
   const result = await group.run(undefined, work, { onEvent }).finally(() => group.sweep());
+  await stored?.forget();
   onProgress?.({ share: 1, finished: 1, chunks: 1 });
-  return { ...result, outputs: outputs.map(({ path }) => path), chunks: 1 };
+  return result;
+}
+
+/** No download starts before the store has every output and `note` has their keys. */
+async function storeThenDownload(
+  session: MediaSession,
+  outputs: readonly { readonly name: string; readonly path: string }[],
+  note: (objects: readonly StoredObject[]) => Promise<void>,
+  objects: readonly StoredObject[] = [],
+): Promise<void> {
+  const output = outputs[objects.length];
+  if (output === undefined) return await note(objects);
+  await session.publish(output.name, output.path, {
+    isLast: output === outputs.at(-1),
+    onStored: (object) => storeThenDownload(session, outputs, note, [...objects, object]),
+  });
 }

@@ -1,0 +1,92 @@
+/**
+ * Notes in `workDir` where the store holds the outputs of an unchunked encode. A caller that is killed during their
+ * download then only downloads them again.
+ */
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { stampOf } from '@reelhost/chunked/internal';
+import { FileDiffers, StoreFailed } from '../errors.js';
+import type { FileStore } from '../file-store.js';
+import { makeFolder } from '../folders.js';
+import { Places, removePartial } from '../places.js';
+import type { Digest } from '../transfer.js';
+import type { SessionNames } from './remote-command.js';
+import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
+
+export interface StoredObject extends Digest {
+  readonly key: string;
+}
+
+interface Note {
+  readonly stamp: string;
+  readonly result: EncodeResult;
+  /** In the order of the result's outputs. */
+  readonly objects: readonly StoredObject[];
+}
+
+const RESUMED = { code: 'resumed', message: 'resumed with the download of the finished output' };
+
+export class StoredOutputs {
+  private constructor(
+    private readonly file: string,
+    private readonly stamp: string,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** Undefined without a `workDir`. */
+  static async of(request: EncodeRequest, names: SessionNames, options: EncodeOptions): Promise<StoredOutputs | undefined> {
+    const { cwd = '.', workDir, signal, placeOutput = (path: string): string => path } = options;
+    if (workDir === undefined) return undefined;
+    const outputs = [...names.outputs.values()].map((path) => placeOutput(path));
+    const name = createHash('sha256').update(JSON.stringify(outputs)).digest('hex').slice(0, 16);
+    const stamp = await stampOf(request, [...names.inputs.values()]);
+    return new StoredOutputs(resolve(cwd, workDir, `.reelhost-${name}-stored`), stamp, signal);
+  }
+
+  /** A note that a crash has cut off is no JSON, and costs only the encode. */
+  async note(result: EncodeResult, objects: readonly StoredObject[]): Promise<void> {
+    await makeFolder(dirname(this.file));
+    await writeFile(this.file, JSON.stringify({ stamp: this.stamp, result, objects }), { flush: true });
+  }
+
+  forget(): Promise<void> {
+    return rm(this.file, { force: true });
+  }
+
+  /** Finishes the download of an earlier call, if the store still has the files. @throws EngineError */
+  async recover(files: FileStore): Promise<EncodeResult | undefined> {
+    const note = await readFile(this.file, 'utf8')
+      .then((text) => JSON.parse(text) as Note)
+      .catch(() => undefined);
+    const isDone = note?.stamp === this.stamp && (await this.#download(files, note));
+    if (note !== undefined && !isDone) await files.remove(note.objects.map(({ key }) => key));
+    await this.forget();
+    return isDone ? { ...note.result, notices: [RESUMED, ...note.result.notices] } : undefined;
+  }
+
+  async #download(files: FileStore, { result, objects }: Note): Promise<boolean> {
+    const places = new Places(files, '', this.signal);
+    for (const [at, object] of objects.entries()) {
+      const path = result.outputs[at] ?? '';
+      await removePartial(path);
+      try {
+        await places.deliver(object.key, object, path, () => undefined);
+      } catch (error) {
+        const isGone = error instanceof StoreFailed && error.status === 404;
+        if (!isGone && !(error instanceof FileDiffers)) throw error;
+        // An object is removed once it is delivered.
+        if (!(await hasDigest(path, object))) return false;
+      }
+    }
+    return true;
+  }
+}
+
+async function hasDigest(path: string, { sha256 }: Digest): Promise<boolean> {
+  if (!existsSync(path)) return false;
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  return hash.digest('hex') === sha256;
+}
