@@ -3,6 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, partsQueue } from '@reelhost/sdk';
 
+/** About an hour of the broker's backoff, for a gateway that is away. */
+const RETRIES = 60;
+
 /** Queues a step that ends the job's work at its gateway and removes its stored files. It outlasts a stopped host. */
 export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId: string): Promise<void> {
   const order = readLocalOrder(stateDir, jobId);
@@ -13,7 +16,7 @@ export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId
   try {
     // An executor of 0.2.0 ignores `clears` and runs the command, so that must do nothing.
     writeLocalOrder(stateDir, id, { schema, cwd, umask, gateway, argv: ['-version'], unchecked: false, clears: jobId });
-    await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args });
+    await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args, retries: RETRIES });
   } catch {
     // A full disk must not fail the cancel. The store's own expiry then removes the files.
   }
