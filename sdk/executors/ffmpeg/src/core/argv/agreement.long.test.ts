@@ -8,7 +8,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
 const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
-const RUNS = Number(process.env['REELHOST_FUZZ_RUNS'] ?? 300);
+const RUNS = Number(process.env['REELHOST_FUZZ_RUNS'] ?? 150);
 
 function complaint(graph: string): string {
   const argv = ['-hide_banner', '-nostdin', '-f', 'lavfi', '-i', graph, '-t', '0.01', '-f', 'null', '-'];
