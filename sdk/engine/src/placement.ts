@@ -122,7 +122,9 @@ export class Placement {
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
     if (this.#lostOn.length <= MAX_LOST) return;
-    throw new SessionLost(`${this.#lostOn.length} runners were lost over this work, the last because ${why}`, { cause });
+    throw new SessionLost(`${this.#lostOn.length} runners were lost over this work, the last because ${why}`, {
+      cause,
+    });
   }
 
   /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */

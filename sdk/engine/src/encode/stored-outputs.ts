@@ -36,7 +36,11 @@ export class StoredOutputs {
   ) {}
 
   /** Undefined without a `workDir`. */
-  static async of(request: EncodeRequest, names: SessionNames, options: EncodeOptions): Promise<StoredOutputs | undefined> {
+  static async of(
+    request: EncodeRequest,
+    names: SessionNames,
+    options: EncodeOptions,
+  ): Promise<StoredOutputs | undefined> {
     const { cwd = '.', workDir, signal, placeOutput = (path: string): string => path } = options;
     if (workDir === undefined) return undefined;
     const outputs = [...names.outputs.values()].map((path) => placeOutput(path));
