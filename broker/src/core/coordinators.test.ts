@@ -49,6 +49,7 @@ it('adds to each report of a coordinator what holds up its parts or its own work
   const h = new SharedHost({}, { resources: { gpu: 1 } });
   h.executor('t');
   const [holder, whole] = [h.submit('t', { uses: ['gpu'] }), h.submit('t')];
+  expect(h.started()).toEqual([holder, whole]);
   const told = (busy?: number) => {
     // The first report changes the mode, and the dispatcher runs after it.
     for (const _ of [1, 2]) coordinate(h, whole, busy);
@@ -59,5 +60,6 @@ it('adds to each report of a coordinator what holds up its parts or its own work
   expect([h.finish(holder), told(), h.finish(a), h.finish(b), told()]).toEqual([[a], undefined, [b], [], undefined]);
 
   const benchmark = h.submit('t', { exclusive: true });
+  expect(h.started()).toEqual([benchmark]);
   expect([told(2), h.finish(benchmark), told(2)]).toEqual([`the host, held by job ${benchmark}`, [], undefined]);
 });

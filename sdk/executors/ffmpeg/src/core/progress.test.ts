@@ -79,6 +79,7 @@ describe('progress of an encode', () => {
     expect(meter.report({ outTimeUs: 2.5e6, speed: 2.5, frame: 62, ended: false })).toEqual({
       stage: 'ffmpeg',
       percent: 25,
+      frame: 62,
       detail: 'frame 62, time 0:02.5, speed 2.5x, eta 0:03',
     });
     expect(formatTime(3725.5)).toBe('1:02:05.5');
