@@ -1,6 +1,7 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
 export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
+export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { temporaryName } from './fs/whole-file.js';
@@ -18,3 +19,4 @@ export { type OutputPart, OutputReader, readOutput } from './output/reader.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
+export { NICE, niced, programProblem } from './platform/programs.js';

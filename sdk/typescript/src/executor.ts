@@ -24,6 +24,11 @@ export interface ExecutorOptions {
    */
   readonly runtimeId?: string | undefined;
   /**
+   * Set it if this process may have had an executor with this `runtimeId` before. The broker then takes this one for a new
+   * process, and does not send it the jobs that the earlier one may have started.
+   */
+  readonly isSuccessor?: boolean | undefined;
+  /**
    * Jobs that run at the same time; default 1. A broker with the extension sends at most 1,024, because no more can be
    * resumed.
    */

@@ -62,6 +62,7 @@ export class LocalExecutor implements Executor, LinkOwner {
   state: ExecutorState = 'idle';
   readonly #options: ExecutorOptions;
   readonly #ownRuntimeId: string;
+  readonly #instanceSuffix: string;
   readonly #event: EventListener;
   readonly #abortGraceMs: number;
   readonly #runs: ExecutorRuns;
@@ -79,6 +80,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     executors += 1;
     const { name = `worker-${process.pid}` } = hostSettings();
     this.#ownRuntimeId = executors === 1 ? name : `${name}-${executors}`;
+    this.#instanceSuffix = options.isSuccessor === true ? `/${executors}` : '';
     this.#event = options.onEvent ?? stderrLog('executor');
     this.#link = new Link(options.socketPath, this);
     const outlet = {
@@ -187,7 +189,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       prefetch: PREFETCH,
       after_results: true,
       extensions: [EXTENSION],
-      ...processFields(),
+      ...processFields(this.#instanceSuffix),
       software,
       max_silence_ms: maxSilenceMs,
       resume: entries as unknown as JsonObject[],

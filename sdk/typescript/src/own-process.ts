@@ -12,9 +12,9 @@ function ownInstanceId(): string {
   return instanceId;
 }
 
-/** The fields of `hello` that identify this process. */
-export function processFields(): { pid: number; pid_namespace: string | undefined; instance_id: string } {
-  return { pid: process.pid, pid_namespace: pidNamespace(), instance_id: ownInstanceId() };
+/** The fields of `hello` that identify this process. A `suffix` tells its executors of one name apart. */
+export function processFields(suffix = ''): { pid: number; pid_namespace: string | undefined; instance_id: string } {
+  return { pid: process.pid, pid_namespace: pidNamespace(), instance_id: ownInstanceId() + suffix };
 }
 
 function pidNamespace(): string | undefined {

@@ -63,5 +63,9 @@ export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartSt
 
 /** Whether the broker has a connection of this executor. */
 export function isConnected({ executor, pid }: UpPartStatus, { connected }: BrokerStatus): boolean {
-  return connected.some((each) => (each.name ?? each.runtimeId) === executor || (pid !== null && each.pid === pid));
+  return connected.some((each) => {
+    const name = each.name ?? each.runtimeId;
+    // All tasks have one pid.
+    return name === executor || (pid !== null && each.pid === pid && !name.startsWith('task:'));
+  });
 }

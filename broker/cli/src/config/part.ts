@@ -19,6 +19,8 @@ export interface PartPlan {
   readonly vital: boolean;
   /** One of our programs, which knows `--check`. */
   readonly isOurs: boolean;
+  /** A task. One process serves all such parts, each with its own arguments and environment. */
+  readonly isShared?: boolean;
   /** Missing: that of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */

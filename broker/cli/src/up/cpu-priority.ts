@@ -1,22 +1,21 @@
 /** Runs an owner's executor at the host's CPU priority. */
 
 import type { ChildProcess } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
-import { getPriority, setPriority } from 'node:os';
+import { writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { NICE, niced } from '@reelhost/daemon/internal';
 import { NICENESS } from '@reelhost/daemon/platform';
 import type { PartPlan } from '../config/part.js';
 import { missingProgram } from './part-check.js';
 
-const NICE = ['/usr/bin/nice', '/bin/nice'].find((path) => existsSync(path));
 /** Linux lets a user change one session's priority in this time. */
 const SESSION_RETRY_MS = 110;
 
-/** The command to spawn. `nice` acts before the first thread or child exists; a later call would miss those. */
+/** The command to spawn. */
 export function commandOf(plan: PartPlan): [file: string, args: readonly string[]] {
   const { file, args, cpuPriority = 'normal' } = plan;
   // A missing program must fail the spawn itself, which names it.
-  if (cpuPriority === 'normal' || NICE === undefined || missingProgram(plan) !== null) return [file, args];
-  return [NICE, ['-n', String(Math.max(0, NICENESS[cpuPriority] - getPriority())), '--', file, ...args]];
+  return cpuPriority === 'normal' || missingProgram(plan) !== null ? [file, args] : niced(file, args, cpuPriority);
 }
 
 /** Lowers its session too: Linux shares the CPU between sessions first, and each part has its own. */

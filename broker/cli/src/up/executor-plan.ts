@@ -132,6 +132,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     env: { ...base.env, [PARENT_PIPE_VARIABLE]: '1' },
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
+    isShared: true,
   };
 }
 

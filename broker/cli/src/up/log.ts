@@ -5,6 +5,7 @@
 import type { Readable } from 'node:stream';
 import { createLog, stderrOutput } from '@reelhost/daemon';
 import { HostLog, type UpLog } from '../client/host-log.js';
+import { textOf } from '../client/json-fields.js';
 import { LEVELS, lineText, readLine } from '../client/log-line.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { colorsFor, fitted } from '../terminal/terminal.js';
@@ -16,6 +17,9 @@ export interface UpOutput {
   /** Why a part failed last, in its own words. */
   readonly lastErrorOf: (part: string) => string | null;
 }
+
+/** Stands for the process that serves all tasks. Its lines name their own part, if they concern one. */
+export const SHARED_PART = 'tasks';
 
 const DETAILED: Readonly<Record<string, number>> = { trace: 10, debug: 20 };
 /** A longer line of a part is taken in pieces of this length. */
@@ -31,7 +35,8 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   const hostLog = new HostLog(stateDir);
   const show = showOn(stream, logLevel);
   const lastErrors = new Map<string, string>();
-  const take = (line: string, part?: string): void => {
+  const take = (line: string, from?: string): void => {
+    const part = from === SHARED_PART ? (textOf(readLine(line)['part']) ?? from) : from;
     const event = readLine(line, part);
     hostLog.write(JSON.stringify(event));
     const reason = event['reason'] ?? event['msg'];

@@ -2,11 +2,9 @@
  * Asks each part whether it could start, and starts nothing. Our programs check their own flags and files (`--check`),
  * so the command has no copy of their rules.
  */
-import { accessSync, constants, statSync } from 'node:fs';
-import { delimiter, resolve } from 'node:path';
+import { programProblem } from '@reelhost/daemon/internal';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { PartPlan } from '../config/part.js';
-import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
 
@@ -65,18 +63,6 @@ function refusalIn(line: string): Refusal | null {
 }
 
 /** Why the part's program cannot be started; null if it can. */
-export function missingProgram({ file, env, workingDir = '.' }: PartPlan): string | null {
-  if (!isFolder(workingDir)) return `its working_dir ${workingDir} is not a folder`;
-  const places = file.includes('/') ? [workingDir] : (env['PATH'] ?? '').split(delimiter);
-  if (places.some((folder) => isProgram(resolve(folder, file)))) return null;
-  return file.includes('/') ? `${file} is not a program that this user can run` : `there is no ${file} on PATH`;
-}
-
-function isProgram(file: string): boolean {
-  try {
-    accessSync(file, constants.X_OK);
-    return statSync(file).isFile();
-  } catch {
-    return false;
-  }
+export function missingProgram({ file, env, workingDir }: PartPlan): string | null {
+  return programProblem(file, env['PATH'], workingDir);
 }

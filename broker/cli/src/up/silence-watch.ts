@@ -34,7 +34,7 @@ function silentParts(
   const silent = new Map<string, number>();
   for (const { name, kind, executor, state } of parts) {
     if (state.phase !== 'running') continue;
-    const own = connected.find((each) => each.pid === state.pid || each.name === executor);
+    const own = connected.find(({ name }) => name === executor) ?? connected.find(({ pid }) => pid === state.pid);
     const runsForMs = Date.now() - state.since;
     const silentMs = Math.min(runsForMs, (kind === 'broker' ? brokerSilentMs : own?.silentMs) ?? 0);
     if (silentMs > limitMs) silent.set(name, silentMs);

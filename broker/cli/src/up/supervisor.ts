@@ -1,8 +1,8 @@
 /**
  * Carries out the decisions of core/supervision.ts. Starts each part in a process group of its own, ends the processes
- * that a dead part left in its group, and wakes up for restarts.
+ * that a dead part left in its group, and wakes up for restarts. Tasks share one process, see shared-process.ts.
  */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import type { PartPlan, PartView } from '../config/part.js';
 import {
@@ -16,36 +16,46 @@ import {
   stepPart,
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
-import type { UpOutput } from './log.js';
+import { SHARED_PART, type UpOutput } from './log.js';
+import { SharedProcess } from './shared-process.js';
 
 /** What the supervisor needs from outside. */
 export interface SupervisorSurroundings extends UpOutput {
   readonly clock: () => number;
   readonly policy: () => RestartPolicy;
   /** Called when an executor has exited, before it starts again. Resolves with whether it had a job; never rejects. */
-  readonly onExecutorExit: (executor: string, exit: Omit<PartExit, 'at'>) => Promise<boolean>;
+  readonly onExecutorExit: (executor: string, exit: Exit) => Promise<boolean>;
   /** Called after every change. */
   readonly onChange: () => void;
   /** Called when a part without which nothing works is given up. */
   readonly onVitalFailure: (part: PartView) => void;
 }
 
+type Exit = Omit<PartExit, 'at'>;
+
 interface Part {
   readonly plan: PartPlan;
   state: PartState;
   timer: NodeJS.Timeout | undefined;
   isHurried?: boolean;
+  /** The process that serves it now, if it is a task. */
+  shared?: SharedProcess | undefined;
+  /** Its time to stop is over. */
+  isOverdue?: boolean;
   readonly stopped: Promise<void>;
   readonly resolveStopped: () => void;
 }
 
 /** Longest stop of a part after a second signal, in milliseconds. */
 const HURRY_MS = 3_000;
+/** A task without grace ends within 4 s. If it does not, its process is stuck for all tasks. */
+const OVERDUE_TASK_MS = 10_000;
 
 /** Keeps parts running until it is stopped. */
 export class Supervisor {
   readonly #parts = new Map<string, Part>();
   readonly #around: SupervisorSurroundings;
+  #shared: SharedProcess | undefined;
 
   constructor(around: SupervisorSurroundings) {
     this.#around = around;
@@ -94,10 +104,10 @@ export class Supervisor {
   /** Shortens the stop of a part: asks it again if it is stopping, and kills it soon after. */
   hurry(name: string): void {
     const part = this.#parts.get(name);
-    if (part === undefined || part.isHurried === true) return;
+    if (part === undefined || part.isHurried === true || part.isOverdue === true) return;
     part.isHurried = true;
     if (part.state.phase !== 'stopping' || part.state.pid === null) return;
-    signal(part.state.pid, 'SIGTERM');
+    terminate(part, part.state.pid);
     this.#endLater(part, part.state.pid, HURRY_MS);
   }
 
@@ -124,7 +134,7 @@ export class Supervisor {
           part.timer = setTimeout(() => this.#input(part, { type: 'timeElapsed' }), effect.at - this.#around.clock());
           break;
         case 'terminate':
-          signal(effect.pid, 'SIGTERM');
+          terminate(part, effect.pid);
           this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
@@ -132,7 +142,7 @@ export class Supervisor {
           break;
         case 'reapGroup':
           clearTimeout(part.timer);
-          signal(-effect.pid, 'SIGKILL');
+          if (part.plan.isShared !== true) signal(-effect.pid, 'SIGKILL');
           break;
         case 'settled':
           clearTimeout(part.timer);
@@ -144,7 +154,20 @@ export class Supervisor {
 
   #spawn(part: Part): void {
     const { plan } = part;
-    const { follow } = this.#around;
+    const child = plan.isShared === true ? this.#share(part) : this.#spawnOwn(part);
+    const { pid } = child;
+    if (pid === undefined) {
+      child.once('error', ({ message }) => this.#input(part, { type: 'spawnFailed', message }));
+      return;
+    }
+    lowerPriority(child, plan.cpuPriority);
+    this.#around.log('info', 'up.part_started', { part: plan.name, pid });
+    // Its state is complete only after this turn.
+    queueMicrotask(() => this.#input(part, { type: 'started', pid }));
+  }
+
+  #spawnOwn(part: Part): ChildProcess {
+    const { plan } = part;
     const child = spawn(...commandOf(plan), {
       cwd: plan.workingDir,
       detached: true,
@@ -152,31 +175,58 @@ export class Supervisor {
       // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
       stdio: 'pipe',
     });
-    for (const output of [child.stdout, child.stderr]) follow(plan.name, output);
-    // A process that has left the group may keep a pipe open. That must not keep `up` alive.
-    for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
-    child.once('error', (error) => {
-      if (child.pid === undefined) this.#input(part, { type: 'spawnFailed', message: error.message });
-    });
-    child.stdin?.on('error', () => {});
-    child.once('exit', (code, signalName) => void this.#exited(part, child.pid, { code, signal: signalName }));
-    // Its state is complete only after this turn.
-    if (child.pid !== undefined) {
-      const { pid } = child;
-      lowerPriority(child, plan.cpuPriority);
-      this.#around.log('info', 'up.part_started', { part: plan.name, pid });
-      queueMicrotask(() => this.#input(part, { type: 'started', pid }));
-    }
+    this.#attend(child, plan.name, plan.executor !== undefined, (exit) => this.#ended([part], child.pid, exit));
+    return child;
   }
 
-  async #exited(part: Part, pid: number | undefined, exit: Omit<PartExit, 'at'>): Promise<void> {
-    const { name, executor } = part.plan;
-    const { log, clock, onExecutorExit } = this.#around;
+  #share(part: Part): ChildProcess {
+    if (this.#shared?.takesTasks !== true) {
+      const end = (names: Iterable<string>, exit: Exit): void => {
+        const parts = [...names].flatMap((name) => this.#parts.get(name) ?? []);
+        this.#ended(parts, shared.child.pid, exit);
+      };
+      const shared = new SharedProcess((name, exit) => end([name], exit));
+      this.#attend(shared.child, SHARED_PART, true, (exit) => {
+        const names = [...shared.members];
+        shared.members.clear();
+        end(names, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null });
+      });
+      this.#shared = shared;
+    }
+    part.shared = this.#shared;
+    part.shared.start(part.plan);
+    return part.shared.child;
+  }
+
+  #attend(child: ChildProcess, name: string, isExecutor: boolean, onExit: (exit: Exit) => void): void {
+    for (const output of [child.stdout, child.stderr]) if (output) this.#around.follow(name, output);
+    // A process that has left the group may keep a pipe open. That must not keep `up` alive.
+    for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
+    child.on('error', () => {});
+    child.stdin?.on('error', () => {});
+    child.once('exit', (code, signalName) => {
+      // Its children must be gone before the broker hands its resources on.
+      if (isExecutor && child.pid !== undefined) signal(-child.pid, 'SIGKILL');
+      onExit({ code, signal: signalName });
+    });
+  }
+
+  /** Parts that end together share the excuse of a job: one task's jobs must not get the idle tasks given up. */
+  #ended(parts: readonly Part[], pid: number | undefined, exit: Exit): void {
+    const reports = parts.map(
+      ({ plan }) => plan.executor !== undefined && this.#around.onExecutorExit(plan.executor, exit),
+    );
+    const inJob = Promise.all(reports).then((hadJobs) => hadJobs.includes(true));
+    for (const part of parts) void this.#exited(part, pid, exit, inJob);
+  }
+
+  async #exited(part: Part, pid: number | undefined, exit: Exit, hadJob: Promise<boolean>): Promise<void> {
+    const { name } = part.plan;
+    const { log, clock } = this.#around;
     const wasAsked = part.state.phase === 'stopping';
     clearTimeout(part.timer);
-    // Its children must be gone before the broker hands its resources on.
-    if (executor !== undefined && pid !== undefined) signal(-pid, 'SIGKILL');
-    const inJob = executor !== undefined && (await onExecutorExit(executor, exit));
+    part.shared = undefined;
+    const inJob = await hadJob;
     if (!wasAsked) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob });
     this.#input(part, { type: 'exited', ...exit, inJob });
     // By then its last words have been read.
@@ -202,7 +252,16 @@ export class Supervisor {
   #endLater(part: Part, pid: number, afterMs: number): void {
     clearTimeout(part.timer);
     part.timer = setTimeout(() => {
-      this.#around.log('warn', 'up.part_ended_by_force', { part: part.plan.name, pid, afterMs });
+      const { plan, shared, isOverdue } = part;
+      // A task that has just ended has no process any more.
+      if (plan.isShared === true && shared === undefined) return;
+      part.isOverdue = true;
+      const hasBystanders = [...(shared?.members ?? [])].some((name) => this.#parts.get(name)?.isOverdue !== true);
+      if (hasBystanders && isOverdue !== true) {
+        terminate(part, pid);
+        return this.#endLater(part, pid, OVERDUE_TASK_MS);
+      }
+      this.#around.log('warn', 'up.part_ended_by_force', { part: plan.name, pid, afterMs });
       endGroup(pid);
     }, afterMs);
   }
@@ -210,6 +269,11 @@ export class Supervisor {
   #changed(): void {
     this.#around.onChange();
   }
+}
+
+function terminate({ plan, shared }: Part, pid: number): void {
+  if (plan.isShared === true) shared?.stop(plan.name);
+  else signal(pid, 'SIGTERM');
 }
 
 function endGroup(pid: number): void {

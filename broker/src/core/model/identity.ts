@@ -38,8 +38,9 @@ export function identityOf(
   return RANDOM_PART.test(runtimeId) || (extension && pid === null) ? 'n' : `c:${pid}:${nonce}`;
 }
 
+/** The id that marks the programs of its process. A suffix from `/` on only tells the executors of that process apart. */
 export function instanceIdOf(identity: string | null): string | null {
-  return identity?.startsWith('i:') ? identity.slice(2) : null;
+  return identity?.startsWith('i:') ? identity.slice(2).replace(/\/.*/s, '') : null;
 }
 
 /** Whether two identities prove the same process. A runtime id is enough for a session, but not to end a job. */

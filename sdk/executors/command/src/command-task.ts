@@ -11,33 +11,16 @@ import {
   type TaskDefinition,
   TaskError,
 } from '@reelhost/sdk';
-import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
-import type { Guardian } from '@reelhost/session-ops/process/guardian';
-import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
-import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { Capture } from './capture.js';
-import { type CommandTemplate, type Launch, launchOf } from './launch.js';
+import { type CommandTemplate, launchOf } from './launch.js';
 import { flushRun } from './output-flush.js';
-import { openPipes } from './output-pipes.js';
+import { type CommandHost, runProgram } from './program-run.js';
 
 export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
   readonly maxStdoutBytes: number;
   readonly idempotent: boolean;
 }
-
-/** What all jobs of the executor share. */
-export interface CommandHost {
-  readonly env: Readonly<Record<string, string>>;
-  readonly priority: Priority | undefined;
-  readonly guardian: Guardian;
-  readonly hold: WorkHold;
-  nextMarker(): string;
-}
-
-const KILL_AFTER_MS = 5_000;
-/** The SDK gives a handler 3 s once the executor's grace period is over. */
-const KILL_AFTER_STOPPING_MS = 2_000;
 
 const START_PROBLEMS: Readonly<Record<string, string>> = {
   ENOENT: 'it or its interpreter was not found; install it, or put its full path in the command',
@@ -74,7 +57,7 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
     job.progress(report);
   };
   const isChanged = watchChanges();
-  const outcome = await supervise(host, job, progress, launch, {
+  const outcome = await runProgram(host, job, progress, launch, {
     onStdout: (chunk) => capture.stdout(chunk),
     onStderr(chunk) {
       capture.stderr(chunk);
@@ -87,56 +70,18 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
     const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
     throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`);
   }
-  if (!outcome.treeGone) job.log.warn(`a process of ${name} survived SIGKILL`);
   // A program may answer SIGTERM with exit code 0, although its work is incomplete.
   if (outcome.stopped !== null) throw job.signal.reason;
-  const { exitCode, signal } = outcome;
+  const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
     await flushRun({ ...launch, isChanged }, job);
-    return { exitCode, ...capture.result() };
+    return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
   const { latestLine } = capture;
   throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}`, {
     details: { exitCode, ...(signal !== null && { signal }), ...capture.tails() },
   });
-}
-
-/** Runs the program at the host's priority, and suspends it while the host may not work. */
-async function supervise(
-  host: CommandHost,
-  job: TaskContext,
-  progress: TaskContext['progress'],
-  { program, argv, cwd, env, umask }: Launch,
-  readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
-): Promise<ChildOutcome> {
-  let release: (() => void) | undefined;
-  const [stdout, stderr] = await openPipes([readers.onStdout, readers.onStderr], job.log.warn);
-  const request: ChildRequest = {
-    ...readers,
-    program,
-    argv,
-    cwd,
-    env,
-    umask,
-    marker: host.nextMarker(),
-    stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
-    signal: job.signal,
-    get killAfterMs(): number {
-      return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
-    },
-    onStarted(pid, _stop, tree) {
-      if (host.priority !== undefined) {
-        yieldToOthers(pid, host.priority);
-        yieldSessions([pid], host.priority);
-      }
-      release = host.hold.attend(tree, { timeLimitMs: Number.POSITIVE_INFINITY, sessionDir: cwd, progress });
-    },
-  };
-  const outcome = await runChild(request, host.guardian);
-  release?.();
-  await Promise.all([stdout?.close(), stderr?.close()]);
-  return outcome;
 }
 
 function progressOf(stage: string, line: string): ProgressReport {

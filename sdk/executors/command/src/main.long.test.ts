@@ -61,7 +61,9 @@ test("runs in the submitter's directory, and reports output and failures", async
 });
 
 test('names a missing program, and the signal that killed one', async () => {
-  expect((await (await serve(['no-such-program'])).outcome()).error.message).toContain('not found');
+  for (const flags of [[], ['--priority=lowest']]) {
+    expect((await (await serve(['no-such-program'], ...flags)).outcome()).error.message).toContain('not found');
+  }
   const killed = await serve(['sh', '-c', 'head -c 99999 /dev/zero; head -c 99999 /dev/zero >&2; kill -9 $$']);
   expect((await killed.outcome()).error).toMatchObject({
     message: 'sh was killed by SIGKILL',
@@ -95,6 +97,25 @@ test('a program has its priority from the start', async () => {
 test('a program can open its output streams by name', async () => {
   const { outcome } = await serve(['sh', '-c', 'echo a; echo b > /dev/stdout; echo c > /dev/stderr']);
   expect((await outcome()).result).toEqual({ exitCode: 0, stdout: 'a\nb\n', stderr: 'c\n' });
+});
+
+test('leftovers may finish, and those that are killed are named', async () => {
+  const { cwd, executor, outcome } = await serve(['sh', '-c', '{s}'], '--concurrency=3');
+  const [late, endless, escaped] = await Promise.all(
+    [
+      `setsid sh -c '(sleep 0.3; echo file > out; echo late) &' &`,
+      'for n in 1 2; do setsid sleep 600 >/dev/null 2>&1 & done; echo $!',
+      `env -i setsid sh -c 'touch ready; until [ -e go ]; do sleep 0.1; done; echo stray' & until [ -e ready ]; do sleep 0.1; done`,
+    ].map(async (s) => (await outcome({ s })).result),
+  );
+  expect(late).toEqual({ exitCode: 0, stdout: 'late\n', stderr: '' });
+  expect(readFileSync(join(cwd, 'out'), 'utf8')).toBe('file\n');
+  expect(endless.warnings).toEqual([expect.stringContaining('killed sleep (2 times)')]);
+  expect(processTable().get(Number(endless.stdout))?.isAlive).not.toBe(true);
+  expect(executor.events).toContainEqual(expect.objectContaining({ event: 'job.log', msg: endless.warnings[0] }));
+  expect(escaped.warnings).toEqual([expect.stringContaining('still has the output of sh open')]);
+  const next = await Promise.all([1, 2, 3].map(() => outcome({ s: 'touch go; sleep 0.5' })));
+  expect(next.map(({ result }) => result.stdout)).toEqual(['', '', '']);
 });
 
 /** Exits with 0 on SIGTERM, and has a child in another session. */

@@ -1,73 +1,34 @@
-/** `reelhost executor command`: one process serves one program as a task. */
-import { getPriority, setPriority } from 'node:os';
+/** `reelhost executor command`: serves one program as a task, or under `reelhost up` all tasks of the host. */
 import type { Logger } from '@reelhost/daemon';
-import { ownVersion } from '@reelhost/daemon/own-version';
-import { NICENESS } from '@reelhost/daemon/platform';
+import { SHARED_FLAG } from '@reelhost/daemon/internal';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { watchGate } from '@reelhost/daemon/work-gate';
-import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/internal';
-import { createGuardian } from '@reelhost/session-ops/process/guardian';
-import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
-import { WorkHold } from '@reelhost/session-ops/process/work-hold';
-import { commandTask } from './command-task.js';
 import { type Invocation, readInvocation, USAGE } from './options.js';
-
-/** Meant for this process alone: the program may itself be `reelhost`, or use an SDK. */
-const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
+import { serveShared } from './shared-tasks.js';
+import { TaskProcess } from './task-process.js';
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
 export function run(argv: readonly string[]): Promise<number> {
-  const read = (): ReturnType<typeof readInvocation> => readInvocation(argv);
+  const program = { name: 'command', usage: USAGE };
+  if (argv[0] === SHARED_FLAG && process.send !== undefined) {
+    return runExecutor({ ...program, read: () => ({}), logLevel: () => 'info', serve: (_, log) => serveShared(log) });
+  }
   return runExecutor<Invocation>({
-    name: 'command',
-    usage: USAGE,
-    read,
+    ...program,
+    read: () => readInvocation(argv, process.env),
     logLevel: ({ options }) => options['log-level'],
-    serve,
+    serve: serveAlone,
   });
 }
 
-async function serve({ name, task, options }: Invocation, log: Logger): Promise<void> {
-  const swept = sweepOrphans();
-  if (swept > 0) log.warn({ event: 'orphans.ended', count: swept });
-  const owner = ownerMarker();
-  const guardian = createGuardian(owner);
-  const hold = new WorkHold();
-  const env = Object.fromEntries(
-    Object.entries(process.env).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
-  );
-  // Programs inherit it. Set only after their start, it would miss their first threads and children.
-  if (options.priority !== undefined) setPriority(Math.max(getPriority(), NICENESS[options.priority]));
-  const host = { env, guardian, hold, priority: options.priority, nextMarker: markerSequence(owner) };
-  const executor = createExecutor({
-    socketPath: options.socket,
-    maxConcurrency: options.concurrency,
-    software: `reelhost-executor-command/${ownVersion(import.meta.url)}`,
-    onEvent: eventsTo(log),
-    tasks: { [name]: commandTask(task, host) },
-  });
-  const gate = watchGate(
-    () => options['state-dir'],
-    (now) => hold.apply(now),
-  );
-  const endSignals = onStopSignal(() => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}));
+async function serveAlone(invocation: Invocation, log: Logger): Promise<void> {
+  const tasks = new TaskProcess(log);
+  const task = tasks.serve(invocation, process.env, log);
+  const endSignals = onStopSignal(task.stop);
   try {
-    await executor.start();
-    if (executor.state === 'ready') log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
-    await executor.finished;
+    await task.finished;
   } finally {
-    gate.close();
-    await guardian.stop();
+    await tasks.close();
     endSignals();
   }
-}
-
-function eventsTo(log: Logger): EventListener {
-  // A job's lines are its output, so the log level does not filter them.
-  const jobLog = log.child({}, { level: 'info' });
-  return (event, { level, ...fields }) => {
-    if (event === 'job.log') jobLog[level as 'info' | 'warn' | 'error']({ event, ...fields });
-    else log.debug({ event, ...fields });
-  };
 }

@@ -2,6 +2,7 @@
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
+import { programProblem } from '@reelhost/daemon/internal';
 import {
   anyText,
   describeOptions,
@@ -60,8 +61,8 @@ export interface Invocation {
   readonly options: OptionValues<typeof OPTIONS>;
 }
 
-/** @throws UsageError */
-export function readInvocation(argv: readonly string[]): Invocation | 'help' | 'check' {
+/** @param env the task's environment @throws UsageError */
+export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv): Invocation | 'help' | 'check' {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
   const flags = argv.slice(0, end);
   const command = argv.slice(end + 1);
@@ -78,7 +79,7 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' | '
   const [program = '', ...templates] = command;
   const workingDir = folder === undefined ? undefined : resolve(folder);
   const task: CommandTask = {
-    program: locate(program, workingDir),
+    program: locate(program, env['HOME'] || homedir(), workingDir),
     templates,
     defaults,
     workingDir,
@@ -87,12 +88,15 @@ export function readInvocation(argv: readonly string[]): Invocation | 'help' | '
     idempotent: options.idempotent === 'true',
     outputs: options.outputs,
   };
-  return flags.includes('--check') ? 'check' : { name, task, options };
+  if (!flags.includes('--check')) return { name, task, options };
+  const fault = programProblem(task.program, env['PATH'], workingDir);
+  if (fault !== null) throw new UsageError(fault);
+  return 'check';
 }
 
 /** A relative path is resolved once, so the submitter's directory never decides which program runs. */
-function locate(program: string, workingDir = '.'): string {
-  if (program.startsWith('~/')) return resolve(homedir(), program.slice(2));
+function locate(program: string, home: string, workingDir = '.'): string {
+  if (program.startsWith('~/')) return resolve(home, program.slice(2));
   return program.includes('/') ? resolve(workingDir, program) : program;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
  * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
+ * Making one takes a process, so later jobs open it again through /proc.
  */
 import { closeSync, constants, openSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -10,50 +11,80 @@ import { join } from 'node:path';
 
 /** A process that escaped the tree may keep a pipe open. */
 const DRAIN_MS = 1_500;
+/** Linux's flag for a descriptor that only names a file. It is neither a reader nor a writer of the FIFO. */
+const O_PATH = 0o10000000;
 
 export interface OutputPipe {
   /** The write end, for the program. */
   readonly descriptor: number;
-  /** Call it when the program has ended. Resolves when its output is read. */
-  close(): Promise<void>;
+  /** Call it when the program has ended. Resolves when its output is read: with false if a process still has it open. */
+  close(): Promise<boolean>;
 }
 
 type Reader = (chunk: Buffer) => void;
 
-/** One pipe for each reader. None where sockets will do, or where FIFOs cannot be made. */
-export async function openPipes(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
-  if (process.platform !== 'linux') return [];
-  const pipes: OutputPipe[] = [];
-  let folder: string | undefined;
-  try {
-    folder = await mkdtemp(join(tmpdir(), 'reelhost-pipes-'));
-    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
-    const { execa } = await import('execa');
-    await execa('mkfifo', Object.keys(readers), { cwd: folder, env, extendEnv: false, cleanup: false });
-    for (const [at, reader] of readers.entries()) pipes.push(openPipe(join(folder, String(at)), reader));
-    return pipes;
-  } catch (error) {
-    warn(`the program cannot open /dev/stdout or /dev/stderr by name: ${(error as Error).message}`);
-    await Promise.all(pipes.map((pipe) => pipe.close()));
-    return [];
-  } finally {
-    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+export class PipePool {
+  /** FIFOs that no process has open. */
+  readonly #free: number[] = [];
+
+  /** One pipe for each reader. None where sockets will do, or where FIFOs cannot be made. */
+  async open(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
+    if (process.platform !== 'linux') return [];
+    const pipes: OutputPipe[] = [];
+    try {
+      while (this.#free.length < readers.length) this.#free.push(...(await makeFifos(readers.length)));
+      for (const reader of readers) pipes.push(this.#connect(this.#free.pop() as number, reader));
+      return pipes;
+    } catch (error) {
+      warn(`the program cannot open /dev/stdout or /dev/stderr by name: ${(error as Error).message}`);
+      await Promise.all(pipes.map((pipe) => pipe.close()));
+      return [];
+    }
+  }
+
+  #connect(fifo: number, reader: Reader): OutputPipe {
+    const [fd, descriptor] = openEnds(fifo);
+    const stream = new Socket({ fd, readable: true, writable: false }).on('data', reader);
+    const closed = new Promise((resolve) => stream.once('close', resolve).on('error', resolve));
+    return {
+      descriptor,
+      close: async (): Promise<boolean> => {
+        closeSync(descriptor);
+        // After a stall timers fire before reads, so allow one more read.
+        const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
+        await closed;
+        clearTimeout(deadline);
+        // A writer that is left must never reach the output of another job.
+        if (stream.readableEnded) this.#free.push(fifo);
+        else closeSync(fifo);
+        return stream.readableEnded;
+      },
+    };
   }
 }
 
-function openPipe(path: string, reader: Reader): OutputPipe {
-  const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  const descriptor = openSync(path, constants.O_WRONLY);
-  const stream = new Socket({ fd, readable: true, writable: false }).on('data', reader);
-  const closed = new Promise((resolve) => stream.once('close', resolve).on('error', resolve));
-  return {
-    descriptor,
-    async close(): Promise<void> {
-      closeSync(descriptor);
-      // After a stall timers fire before reads, so allow one more read.
-      const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
-      await closed;
-      clearTimeout(deadline);
-    },
-  };
+async function makeFifos(count: number): Promise<number[]> {
+  const folder = await mkdtemp(join(tmpdir(), 'reelhost-pipes-'));
+  try {
+    const names = Array.from({ length: count }, (_, at) => String(at));
+    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
+    const { execa } = await import('execa');
+    await execa('mkfifo', ['-m', '600', ...names], { cwd: folder, env, extendEnv: false, cleanup: false });
+    return names.map((name) => openSync(join(folder, name), O_PATH));
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** Gives the FIFO up if that fails: a program may have changed its mode. */
+function openEnds(fifo: number): [read: number, write: number] {
+  const opened = [fifo];
+  try {
+    const read = openSync(`/proc/self/fd/${fifo}`, constants.O_RDONLY | constants.O_NONBLOCK);
+    opened.push(read);
+    return [read, openSync(`/proc/self/fd/${fifo}`, constants.O_WRONLY)];
+  } catch (error) {
+    for (const descriptor of opened) closeSync(descriptor);
+    throw error;
+  }
 }

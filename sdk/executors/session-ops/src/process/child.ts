@@ -2,8 +2,8 @@
  * Runs one program: no shell, no input, an environment built from nothing, a process group of its own. Memory stays
  * bounded, however much the program prints.
  *
- * Order of events: start → the guardian learns of it → output goes to the caller as it comes → `exit` → the rest of the
- * tree is killed → the pipes are drained, at most DRAIN_MS → outcome. A run ends with `exit` and not with `close`,
+ * Order of events: start → the guardian learns of it → output goes to the caller as it comes → `exit` → the grace of
+ * leftovers, if any → the rest of the tree is killed → the pipes are drained, at most DRAIN_MS → outcome. A run ends with `exit` and not with `close`,
  * because a grandchild may hold the pipe open.
  *
  * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A broken bound sends SIGKILL at
@@ -14,6 +14,7 @@ import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import type { Guardian } from './guardian.js';
+import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
 import { MARKER_VARIABLE } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
@@ -53,6 +54,8 @@ export interface ChildRequest {
   /** Receives a function that stops the tree for a reason of the caller's (a quota). */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
+  /** For a trusted program: what it leaves behind may finish. Default: it is killed at once. */
+  leftovers?: LeftoverGrace;
 }
 
 /** Why a run was stopped before its own end. */
@@ -69,6 +72,10 @@ export type ChildOutcome =
       durationMs: number;
       /** False when some process of the tree survived SIGKILL for seconds. */
       treeGone: boolean;
+      /** The names of the processes that outlasted the grace of `leftovers`. */
+      killed?: readonly string[];
+      /** A process outside the tree still had the output open. */
+      isOutputCut?: boolean;
     }
   | { kind: 'not_started'; code: string; message: string };
 
@@ -78,6 +85,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const startedAt = performance.now();
   if (request.signal?.aborted) return endedEarly('aborted');
 
+  const { leftovers } = request;
+  const forksBefore = leftovers === undefined ? Number.NaN : countForks();
   let child: ReturnType<typeof launch>;
   const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
   try {
@@ -124,17 +133,21 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   if (request.signal?.aborted) stop('aborted');
 
   const { code, signal } = await exit;
+  const isClear = leftovers !== undefined && hasLeftNothing(tree, forksBefore);
+  // A stop still applies, so what is left has until its SIGKILL to write its last output.
+  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(tree, leftovers);
   exited = true;
   const durationMs = Math.round(performance.now() - startedAt);
   clearTimeout(killTimer);
   clearTimeout(limit);
   request.signal?.removeEventListener('abort', onAbort);
-  const treeGone = await sweepTree(tree);
+  const treeGone = isClear || (await sweepTree(tree));
   guardian?.release(pid);
-  await withDeadline(drained, DRAIN_MS);
+  const isDrained = await withDeadline(drained, DRAIN_MS);
   for (const pipe of pipes) pipe.destroy();
   const exitCode = code ?? 128 + (constants.signals[signal as NodeJS.Signals] ?? 0);
-  return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone };
+  const losses = { ...(killed.length > 0 && { killed }), ...(!isDrained && { isOutputCut: true }) };
+  return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone, ...losses };
 }
 
 function launch(request: ChildRequest): ChildProcess {
@@ -183,8 +196,11 @@ function ended(stream: NodeJS.ReadableStream): Promise<void> {
   });
 }
 
-async function withDeadline(work: Promise<unknown>, ms: number): Promise<void> {
+/** Resolves with whether the work ended in time. */
+async function withDeadline(work: Promise<unknown>, ms: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  await Promise.race([work, new Promise((resolve) => (timer = setTimeout(resolve, ms)))]);
+  const late = new Promise<boolean>((resolve) => (timer = setTimeout(resolve, ms, false)));
+  const isInTime = await Promise.race([work.then(() => true), late]);
   clearTimeout(timer);
+  return isInTime;
 }

@@ -38,11 +38,11 @@ export function limited<C extends Command>(command: C, fileBytes: number, thread
 
 /**
  * Makes a program that was just started give way to all others, and the first to be ended when the computer runs out of
- * memory.
+ * memory. `isNiced`: it starts under `nice`, whose increment would add to a priority that is set here.
  */
-export function yieldToOthers(pid: number, priority: Priority): void {
+export function yieldToOthers(pid: number, priority: Priority, isNiced = false): void {
   try {
-    setPriority(pid, NICENESS[priority]);
+    if (!isNiced) setPriority(pid, NICENESS[priority]);
     if (process.platform === 'linux') writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
   } catch {
     // It has ended already.

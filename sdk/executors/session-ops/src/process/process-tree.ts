@@ -58,7 +58,8 @@ export function treeMembers(
   return [...members];
 }
 
-function livingMembers(tree: ProcessTree): number[] {
+/** The processes of a tree that have not ended. */
+export function livingMembers(tree: ProcessTree): number[] {
   const table = processTable();
   return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive);
 }

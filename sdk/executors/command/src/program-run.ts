@@ -1,0 +1,118 @@
+/** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
+import { basename } from 'node:path';
+import { NICE, niced } from '@reelhost/daemon/internal';
+import type { TaskContext } from '@reelhost/sdk';
+import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
+import type { Guardian } from '@reelhost/session-ops/process/guardian';
+import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import type { Launch } from './launch.js';
+import type { PipePool } from './output-pipes.js';
+
+/** What all jobs of a task share. */
+export interface CommandHost {
+  readonly env: Readonly<Record<string, string>>;
+  readonly priority: Priority | undefined;
+  readonly guardian: Guardian;
+  readonly hold: WorkHold;
+  readonly pipes: PipePool;
+  nextMarker(): string;
+}
+
+/** `warnings` say what was cut off. They are in the job's log already. */
+export type ProgramOutcome = ChildOutcome & { readonly warnings: string[] };
+
+const KILL_AFTER_MS = 5_000;
+/** The SDK gives a handler 3 s once the executor's grace period is over. */
+const KILL_AFTER_STOPPING_MS = 2_000;
+/** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
+const LEFTOVER_GRACE_MS = 5_000;
+const MAX_NAMES_SHOWN = 10;
+/** How `nice` exits when it cannot start the program. */
+const NICE_FAILURES: Readonly<Record<number, string>> = { 126: 'EACCES', 127: 'ENOENT' };
+
+export async function runProgram(
+  host: CommandHost,
+  job: TaskContext,
+  progress: TaskContext['progress'],
+  launch: Launch,
+  readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
+): Promise<ProgramOutcome> {
+  const { cwd, env, umask } = launch;
+  const { priority } = host;
+  // This process cannot lower its own priority for them: it serves other tasks too, and could never raise it again.
+  const [program, argv] =
+    priority === undefined ? [launch.program, launch.argv] : niced(launch.program, launch.argv, priority);
+  const isNiced = argv !== launch.argv;
+  let firstWords = '';
+  const onStderr = (chunk: Buffer): void => {
+    if (firstWords.length < 1_000) firstWords += chunk.toString('utf8', 0, 1_000);
+    readers.onStderr(chunk);
+  };
+  let release: (() => void) | undefined;
+  let isHeld = false;
+  const [stdout, stderr] = await host.pipes.open([readers.onStdout, onStderr], job.log.warn);
+  const request: ChildRequest = {
+    onStdout: readers.onStdout,
+    onStderr,
+    program,
+    argv,
+    cwd,
+    env,
+    umask,
+    marker: host.nextMarker(),
+    stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
+    signal: job.signal,
+    get killAfterMs(): number {
+      return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
+    },
+    leftovers: { graceMs: LEFTOVER_GRACE_MS, isHeld: () => isHeld && !job.signal.aborted },
+    onStarted(pid, _stop, tree) {
+      if (priority !== undefined) {
+        yieldToOthers(pid, priority, isNiced);
+        yieldSessions([pid], priority);
+      }
+      release = host.hold.attend(tree, {
+        timeLimitMs: Number.POSITIVE_INFINITY,
+        sessionDir: cwd,
+        progress(report) {
+          isHeld = report.held === true;
+          progress(report);
+        },
+      });
+    },
+  };
+  const outcome = await runChild(request, host.guardian);
+  release?.();
+  const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
+  if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
+  const code = NICE_FAILURES[outcome.exitCode];
+  if (isNiced && code !== undefined && firstWords.startsWith(`${NICE}: `) && firstWords.includes(launch.program)) {
+    return { kind: 'not_started', code, message: firstWords, warnings: [] };
+  }
+  const warnings = warningsOf(basename(launch.program), outcome, isRead);
+  for (const warning of warnings) job.log.warn(warning);
+  return { ...outcome, warnings };
+}
+
+function warningsOf(name: string, outcome: Extract<ChildOutcome, { kind: 'ended' }>, isRead: boolean): string[] {
+  const { killed = [], treeGone, isOutputCut } = outcome;
+  const warnings: string[] = [];
+  if (killed.length > 0) {
+    const when = `still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`;
+    warnings.push(`killed ${listed(killed)}, ${when}; if its work matters, make ${name} wait for it`);
+  }
+  if (!treeGone) warnings.push(`a process of ${name} survived SIGKILL`);
+  if (!isRead || isOutputCut === true) {
+    warnings.push(`a process outside the job still has the output of ${name} open; what it writes from now on is lost`);
+  }
+  return warnings;
+}
+
+/** For example `xz, sleep (3 times)`. */
+function listed(names: readonly string[]): string {
+  const counts = new Map<string, number>();
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const shown = [...counts].map(([name, count]) => (count === 1 ? name : `${name} (${count} times)`));
+  return [...shown.slice(0, MAX_NAMES_SHOWN), ...(shown.length > MAX_NAMES_SHOWN ? ['…'] : [])].join(', ');
+}

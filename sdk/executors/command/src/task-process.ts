@@ -1,0 +1,100 @@
+/** Serves tasks. Each has its own connection, environment and priority; they share the guard and the watch of the gate. */
+import type { Logger } from '@reelhost/daemon';
+import { programProblem } from '@reelhost/daemon/internal';
+import { ownVersion } from '@reelhost/daemon/own-version';
+import { watchGate } from '@reelhost/daemon/work-gate';
+import { createExecutor, type EventListener } from '@reelhost/sdk';
+import { createGuardian } from '@reelhost/session-ops/process/guardian';
+import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
+import { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import { commandTask } from './command-task.js';
+import type { Invocation } from './options.js';
+import { PipePool } from './output-pipes.js';
+import type { CommandHost } from './program-run.js';
+
+/** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
+const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
+const MAX_RUNTIME_ID_BYTES = 120;
+
+export interface ServedTask {
+  /** Rejects when the broker refuses the task for good. */
+  readonly finished: Promise<void>;
+  /** A second call ends the grace of running jobs. */
+  stop(): void;
+}
+
+export class TaskProcess {
+  readonly #owner = ownerMarker();
+  readonly #guardian = createGuardian(this.#owner);
+  readonly #nextMarker = markerSequence(this.#owner);
+  readonly #pipes = new PipePool();
+  readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;
+  /** By state directory. */
+  readonly #holds = new Map<string | undefined, { readonly hold: WorkHold; close(): void }>();
+
+  constructor(log: Logger) {
+    const swept = sweepOrphans();
+    if (swept > 0) log.warn({ event: 'orphans.ended', count: swept });
+  }
+
+  serve({ name, task, options }: Invocation, variables: NodeJS.ProcessEnv, log: Logger): ServedTask {
+    const { REELHOST_EXECUTOR_NAME: id = '', REELHOST_STOP_GRACE_MS: grace = '' } = variables;
+    const env = Object.fromEntries(
+      Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
+    );
+    // It is served all the same: the program may be installed later, or lie on a disk that is not mounted yet.
+    const problem = programProblem(task.program, env['PATH'], task.workingDir);
+    if (problem !== null) log.warn({ event: 'task.unrunnable', task: name, reason: problem });
+    const host: CommandHost = {
+      env,
+      priority: options.priority,
+      hold: this.#holdOf(options['state-dir']),
+      guardian: this.#guardian,
+      pipes: this.#pipes,
+      nextMarker: this.#nextMarker,
+    };
+    const executor = createExecutor({
+      socketPath: options.socket,
+      runtimeId: id !== '' && Buffer.byteLength(id) <= MAX_RUNTIME_ID_BYTES ? id : undefined,
+      isSuccessor: true,
+      stopGraceMs: /^\d{1,9}$/.test(grace) ? Number(grace) : undefined,
+      maxConcurrency: options.concurrency,
+      software: this.#software,
+      onEvent: eventsTo(log),
+      tasks: { [name]: commandTask(task, host) },
+    });
+    const finished = executor.start().then(() => {
+      if (executor.state === 'ready')
+        log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
+      return executor.finished;
+    });
+    return { finished, stop: () => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}) };
+  }
+
+  /** Ends whatever the tasks have left. */
+  async close(): Promise<void> {
+    for (const { close } of this.#holds.values()) close();
+    await this.#guardian.stop();
+  }
+
+  #holdOf(stateDir: string | undefined): WorkHold {
+    const known = this.#holds.get(stateDir);
+    if (known !== undefined) return known.hold;
+    const hold = new WorkHold();
+    const { close } = watchGate(
+      () => stateDir,
+      (gate) => hold.apply(gate),
+    );
+    this.#holds.set(stateDir, { hold, close });
+    return hold;
+  }
+}
+
+function eventsTo(log: Logger): EventListener {
+  // A job's lines are its output, so the log level does not filter them.
+  const jobLog = log.child({}, { level: 'info' });
+  return (event, { level, ...fields }) => {
+    if (event === 'job.log') jobLog[level as 'info' | 'warn' | 'error']({ event, ...fields });
+    else log.debug({ event, ...fields });
+  };
+}
