@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
-import { SourceCacheFolder } from '@reelhost/daemon/internal';
+import { outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Refusal } from '@reelhost/daemon/refusal';
@@ -29,6 +29,7 @@ import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } 
 import type { BrokerOptions } from './options.js';
 import { ExecutorSockets, firstPolicy, readPolicyFile } from './policy-file.js';
 import { connectionLimit, SocketServer } from './socket/server.js';
+import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
 import { SpaceReserve } from './state/space-reserve.js';
 
@@ -95,11 +96,17 @@ export async function serveLocked(
   };
   const take = (input: Input): void => driver.take(input);
   const degradation = new Degradation(take, log);
+  const knownJobs = {
+    running: () => new Map([...engine.view.executions].map(([id, { job }]) => [id, job.id])),
+    isKept: (id: string) => journal.findJob(id) !== null,
+  };
+  const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);
   const driver = new Driver({
     engine,
     settings,
     journal,
     directories,
+    output,
     log,
     onCommitFailed: (error) => {
       if (!isDiskTrouble(error)) throw error;
@@ -130,7 +137,7 @@ export async function serveLocked(
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
-  const maintenance = new Maintenance(journal.database, kept, journal.census);
+  const maintenance = new Maintenance(journal.database, kept, journal.census, (id) => output.changed(id));
   const shrinkWal = (): void => {
     try {
       maintenance.truncateWal();
@@ -151,6 +158,8 @@ export async function serveLocked(
     socketGuard(server, isLocked, log),
     executorSockets,
     gateWatch,
+    // A borrowed journal comes without the host's limits.
+    ...(options.borrow ? [] : [output]),
   ];
   let endChores = (): void => undefined;
   try {
@@ -168,6 +177,7 @@ export async function serveLocked(
     const unclosed = new Set(opened.state.sessions.map(({ id }) => id));
     const swept = directories.sweep((id) => unclosed.has(id), `${opened.generation}`);
     if (swept.directories > 0) log.info({ event: 'sessions.swept', directories: swept.directories });
+    if (!options.borrow) output.open();
     await executorSockets.follow(policy);
     await server.listen();
     if (!options.borrow) noteAddress(stateDirectory, place.path, log);
@@ -197,6 +207,7 @@ export async function serveLocked(
     return 0;
   } finally {
     endChores();
+    output.close();
     server.close();
     executorSockets.close();
     driver.abandon();

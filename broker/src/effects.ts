@@ -7,11 +7,13 @@ import { type Effect, putSecrets } from './core/index.js';
 import type { Journal } from './journal/journal.js';
 import type { LateReplies } from './late-replies.js';
 import type { Connection } from './socket/connection.js';
+import type { OutputStore } from './state/output-store.js';
 import type { SessionDirectories } from './state/session-directories.js';
 
 export interface EffectParts extends Connections {
   readonly journal: Pick<Journal, 'readArgs'>;
   readonly directories: SessionDirectories;
+  readonly output: Pick<OutputStore, 'write' | 'changed'> | undefined;
   readonly lateReplies: LateReplies;
   /** A peer is behind with reading. */
   readonly onCongested: () => void;
@@ -47,6 +49,7 @@ export class Effects {
         return undefined;
       case 'execute': {
         const { job, secrets, to } = effect;
+        this.parts.output?.changed(job.id);
         const args = job.args ?? this.parts.journal.readArgs(job);
         const revealed = secrets === null ? args : putSecrets(args, secrets.values);
         const connection = this.#send(to, effect.head + revealed + effect.tail);
@@ -57,6 +60,8 @@ export class Effects {
         // Ends after its last message. To the core it is closed at once, so that it gets no more work.
         this.parts.open.get(effect.to)?.end();
         return this.parts.take({ kind: 'closed', from: effect.to });
+      case 'writeOutput':
+        return this.parts.output?.write(effect);
       case 'removeSessionDirectory':
         return this.#removeDirectory(effect.sessionId);
       case 'log':

@@ -31,6 +31,14 @@ export type Effect =
       readonly tail: string;
     }
   | { readonly kind: 'closeConnection'; readonly to: ConnectionId }
+  /** `data` is base64. */
+  | {
+      readonly kind: 'writeOutput';
+      readonly source: { readonly jobId: string; readonly executionId: string; readonly attempt: number };
+      readonly stream: 'stdout' | 'stderr';
+      readonly offset: number;
+      readonly data: string;
+    }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }
   | {

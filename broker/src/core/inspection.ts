@@ -152,7 +152,9 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   if (job === null) return;
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(job.error);
-  const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs });
+  const stopping =
+    (isFinal(job.state) && [...core.executions.values()].some((run) => run.job.id === job.id)) || undefined;
+  const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
   const more = courseFields(job) + sharingOf(core, job) + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }

@@ -102,6 +102,8 @@ export const LIMITS = {
   retainHours: row('hours', 168, 1, 87_600, '`not_found`', 'age at which a finished job is forgotten'),
   retainJobs: row('count', 200_000, 0, 100_000_000, '`not_found`', 'finished jobs that are kept'),
   retainMib: row('MiB', 1_024, 1, 1_048_576, '`not_found`', 'journal size above which the oldest finished jobs go'),
+  maxOutputBytes: row('bytes', 64 * MIB, 1_024, 1_024 * GIB, 'its middle goes', 'output of a job'),
+  maxOutputTotalBytes: row('bytes', GIB, 65_536, MIB * GIB, 'the oldest goes', 'output of all jobs'),
   maxWalBytes: row(
     'bytes',
     256 * MIB,
@@ -155,6 +157,7 @@ const INSIDE: readonly (readonly [LimitKey, LimitKey, number])[] = [
   ['maxTimeoutMs', 'extensionMaxTimeoutMs', 0],
   ['defaultTimeoutMs', 'maxTimeoutMs', 0],
   ['defaultTimeoutMs', 'extensionMaxTimeoutMs', 0],
+  ['maxOutputBytes', 'maxOutputTotalBytes', 0],
   ['defaultRetries', 'maxRetries', 0],
   ['sessionGraceMs', 'maxSessionGraceMs', 0],
 ];

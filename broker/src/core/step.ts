@@ -52,7 +52,10 @@ export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince'
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
   readonly isPaused: boolean;
-  readonly executions: ReadonlyMap<string, Pick<Readonly<Execution>, 'phase' | 'terms'>>;
+  readonly executions: ReadonlyMap<
+    string,
+    Pick<Readonly<Execution>, 'phase' | 'terms'> & { readonly job: { readonly id: string } }
+  >;
   readonly records: { readonly jobs: { readonly size: number } };
   readonly effects: readonly Effect[];
   /** Characters of all replies since the last turn ended. */

@@ -33,6 +33,7 @@ export class Maintenance {
     private readonly database: Database,
     private readonly retention: Retention,
     private readonly census = new Census(database),
+    private readonly onForgotten: (jobId: string) => void = () => undefined,
   ) {
     this.#sql = statementsOf(database);
   }
@@ -74,7 +75,10 @@ export class Maintenance {
     const dropped = this.database
       .transaction((): number => {
         const jobs = this.#finished(before, limit);
-        for (const seq of jobs) removed.push(deleteJob(this.#sql, seq) as number);
+        for (const { seq, id } of jobs) {
+          removed.push(deleteJob(this.#sql, seq) as number);
+          this.onForgotten(id);
+        }
         if (jobs.length > 0 || before === Number.MAX_SAFE_INTEGER) return jobs.length;
         const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
         return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, limit).changes;
@@ -84,12 +88,12 @@ export class Maintenance {
     return dropped;
   }
 
-  /** Numbers of jobs that ended before a time, without dependencies and those of open sessions. */
-  #finished(before: number, limit: number): number[] {
-    const text = `SELECT outcomes.seq FROM outcomes CROSS JOIN jobs USING (seq) WHERE completed_at < ?
+  /** The jobs that ended before a time, without dependencies and those of open sessions. */
+  #finished(before: number, limit: number): { seq: number; id: string }[] {
+    const text = `SELECT outcomes.seq, jobs.id FROM outcomes CROSS JOIN jobs USING (seq) WHERE completed_at < ?
       AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND (session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL)) ORDER BY completed_at LIMIT ?`;
-    return this.#sql(text).pluck().all(before, limit) as number[];
+    return this.#sql(text).all(before, limit) as { seq: number; id: string }[];
   }
 
   /** Removes some arguments of finished jobs in open sessions. Returns false if there are none. */

@@ -161,6 +161,8 @@ export interface HelloOk extends Base<'hello_ok'> {
     readonly max_timeout_ms?: number;
     /** Free space that executors leave on the disk of the sessions. */
     readonly host_reserve_bytes: number;
+    /** Output that is kept of a job. A broker without it does not know `output`. */
+    readonly max_output_bytes?: number;
   };
   readonly resume?: readonly { readonly execution_id: string; readonly wanted: boolean }[];
 }

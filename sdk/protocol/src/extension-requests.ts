@@ -29,6 +29,7 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'watch'
       | 'interrupted'
       | 'progress'
+      | 'output'
       | 'watch_registry'
       | 'inspect'
       | 'retry'
@@ -55,6 +56,8 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     }
     case 'progress':
       return readProgressRequest(envelope);
+    case 'output':
+      return readOutput(envelope);
     case 'watch_registry': {
       const task_prefix = envelope.value('task_prefix') ?? '';
       return task_prefix === '' || isBoundedText(task_prefix, limits.maxNameBytes)
@@ -126,6 +129,17 @@ function readCloseSession(envelope: Envelope, { sessionGraceMs, maxSessionGraceM
     return refuse('invalid_session', `grace_ms must be a whole number in 0..${maxSessionGraceMs}`);
   }
   return accept({ type: 'close_session', request_id: envelope.requestId, session_id, grace_ms });
+}
+
+function readOutput(envelope: Envelope): RequestResult {
+  const ids = reportIds(envelope);
+  if (ids === undefined) return refuse('invalid_execution', BAD_REPORT_IDS);
+  const [stream, offset, data] = ['stream', 'offset', 'data'].map((name) => envelope.value(name));
+  if (stream !== 'stdout' && stream !== 'stderr') return refuse('invalid_request', 'stream must be stdout or stderr');
+  if (typeof offset !== 'number' || !Number.isInteger(offset) || offset < 0 || offset >= 2 ** 48)
+    return refuse('invalid_request', 'offset must be a whole number below 2^48');
+  if (typeof data !== 'string' || /[^A-Za-z0-9+/=]/.test(data)) return refuse('invalid_request', 'data must be base64');
+  return accept({ type: 'output', request_id: envelope.requestId, ...ids, stream, offset, data });
 }
 
 function readProgressRequest(envelope: Envelope): RequestResult {

@@ -227,6 +227,9 @@ export type Request =
   | (Base<'watch'> & { readonly job_ids: readonly string[] })
   | (Base<'interrupted'> & ExecutionRef)
   | (Base<'progress'> & ExecutionRef & { readonly progress: ProgressReport })
+  /** `data` is base64. `offset` counts the bytes that the execution has printed before, on both streams. */
+  | (Base<'output'> &
+      ExecutionRef & { readonly stream: 'stdout' | 'stderr'; readonly offset: number; readonly data: string })
   /** Only tasks whose key begins with the prefix are shown; an empty one shows all. */
   | (Base<'watch_registry'> & { readonly task_prefix: string })
   | (Base<'retry'> & { readonly job_id: string })

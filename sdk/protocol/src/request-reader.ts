@@ -39,6 +39,7 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'watch',
   'interrupted',
   'progress',
+  'output',
   'watch_registry',
   'inspect',
   'retry',
@@ -118,6 +119,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'watch':
     case 'interrupted':
     case 'progress':
+    case 'output':
     case 'watch_registry':
     case 'inspect':
     case 'retry':

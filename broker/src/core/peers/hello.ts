@@ -106,6 +106,7 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
     max_tasks_per_message: settings.maxTasksPerMessage,
     max_timeout_ms: settings.extensionMaxTimeoutMs,
     host_reserve_bytes: settings.hostReserveBytes,
+    max_output_bytes: settings.maxOutputBytes,
   };
   const broker = { version, generation, instance };
   const fields = { extensions: [EXTENSION], broker, sessions_dir: sessionsDir, limits, resume };

@@ -10,7 +10,7 @@ import { opOf } from '../jobs/job-contents.js';
 import { afterFailure, brokerError, endExecution, interrupt } from '../jobs/settlement.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
-import { type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
+import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { coordinatorWait } from '../sharing/coordinator-wait.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
@@ -190,4 +190,19 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   holdTimeLimit(core, execution, request.progress.held === true);
   const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;
   publishProgress(core, execution.job, JSON.stringify({ ...request.progress, waiting }));
+}
+
+/** Handles `output`. A job that is given secrets, as those of a gateway are, could print them, so none of it is kept. */
+export function reportOutput(core: Core, peer: Peer, request: RequestOf<'output'>): void {
+  const execution = findExecution(core, peer, request);
+  if (execution === null) return;
+  const { job, executionId, phase } = execution;
+  // A cancelled job may still print while it stops, but not one that has gone on to its next attempt.
+  const isCurrent = phase !== 'detached' || isFinal(job.state);
+  if (isCurrent && job.definition.sessionId === null && !job.hasSecrets) {
+    const { stream, offset, data } = request;
+    const source = { jobId: job.id, executionId, attempt: job.attempt };
+    core.effects.push({ kind: 'writeOutput', source, stream, offset, data });
+  }
+  reply(core, peer, 'accepted', request.request_id, '');
 }

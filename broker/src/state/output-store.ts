@@ -1,0 +1,197 @@
+/**
+ * The output of jobs: writes what executors send, removes that of forgotten jobs, and keeps all within its limit. The
+ * oldest goes first, and that of running jobs last.
+ *
+ * The command executor writes its files itself, so sizes come from the disk. The directory is listed only when it has
+ * changed, and a job is measured only while it runs and once after that. A job that prints nothing costs nothing here.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate as nextRound } from 'node:timers/promises';
+import type { Logger } from '@reelhost/daemon';
+import { OutputWriter, pathOf, piecesIn, REMOVED, removePiece } from '@reelhost/daemon/internal';
+import { isJobId } from '@reelhost/protocol';
+import type { Effect, Settings } from '../core/index.js';
+import type { Chore } from '../guards/housekeeping.js';
+
+export interface KnownJobs {
+  /** The job id of each execution, by execution id. */
+  running(): ReadonlyMap<string, string>;
+  isKept(jobId: string): boolean;
+}
+
+interface Entry {
+  bytes: number;
+  writtenAt: number;
+}
+
+/** What a folder or file takes at least. Counting it also bounds their number. */
+const BLOCK_BYTES = 4_096;
+const SLICE_MS = 5;
+/** The pause after a listing is this many times as long as the listing. */
+const LISTING_PAUSE = 50;
+/** Some file systems have coarse times, so a directory counts as changed for this long. */
+const COARSE_MS = 2_000;
+/** Removing a little more than necessary spares the next rounds their sort. */
+const LOW_WATER = 0.95;
+
+export class OutputStore implements Chore {
+  readonly everyMs = 500;
+  /** By job id. */
+  readonly #entries = new Map<string, Entry>();
+  /** Jobs to measure, or to remove if the journal has forgotten them. */
+  readonly #changed = new Set<string>();
+  /** By execution id. */
+  readonly #writers = new Map<string, OutputWriter>();
+  #bytes = 0;
+  #listedAt = 0;
+  #listAgainAt = 0;
+  #sliceEnd = 0;
+  #round: Promise<void> | undefined;
+  #isClosed = false;
+  #lastProblem: string | undefined;
+
+  constructor(
+    private readonly directory: string,
+    private readonly limits: Pick<Settings, 'maxOutputBytes' | 'maxOutputTotalBytes' | 'hostReserveBytes'>,
+    private readonly jobs: KnownJobs,
+    private readonly log: Logger,
+  ) {}
+
+  /** Makes the directory. Executors never do, because they may run as another user. */
+  open(): void {
+    try {
+      if (!existsSync(this.directory)) mkdirSync(this.directory, { mode: 0o700 });
+    } catch (error) {
+      this.#warn(error);
+    }
+  }
+
+  write({ source, stream, data, offset }: Extract<Effect, { kind: 'writeOutput' }>): void {
+    const writer = this.#writers.get(source.executionId) ?? new OutputWriter(this.directory, source, this.limits);
+    this.#writers.set(source.executionId, writer);
+    const wasWhole = writer.problem === undefined;
+    writer.write(stream, Buffer.from(data, 'base64'), offset);
+    if (wasWhole && writer.problem !== undefined)
+      this.log.warn({ event: 'job.log', jobId: source.jobId, msg: `output is not kept: ${writer.problem}` });
+  }
+
+  /** A job starts again, or retention has forgotten it. */
+  changed(jobId: string): void {
+    if (this.#entries.has(jobId)) this.#changed.add(jobId);
+  }
+
+  run(): Promise<void> {
+    this.#round ??= this.#look()
+      .catch((error: unknown) => this.#warn(error))
+      .finally(() => {
+        this.#round = undefined;
+      });
+    return this.#round;
+  }
+
+  /** Ends a round that is under way, before the journal closes. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #look(): Promise<void> {
+    await this.#list();
+    if (this.#changed.size + this.#writers.size === 0) return;
+    const executions = this.jobs.running();
+    for (const id of this.#writers.keys()) if (!executions.has(id)) this.#writers.delete(id);
+    await this.#each([...this.#changed], (id, isRunning) => {
+      if (!isRunning) this.#changed.delete(id);
+      if (isRunning || this.jobs.isKept(id)) this.#measure(id);
+      else this.#forget(id);
+    });
+    const { maxOutputTotalBytes } = this.limits;
+    if (this.#bytes <= maxOutputTotalBytes) return;
+    const oldestFirst = [...this.#entries]
+      .filter(([, { bytes }]) => bytes > 0)
+      .sort(([, a], [, b]) => a.writtenAt - b.writtenAt)
+      .map(([id]) => id);
+    await this.#each(oldestFirst, (id, isRunning) => {
+      if (!isRunning && this.#bytes > maxOutputTotalBytes * LOW_WATER) this.#evict(id);
+    });
+    await this.#each(oldestFirst, (id, isRunning) => isRunning && this.#trim(id));
+  }
+
+  async #list(): Promise<void> {
+    const begun = performance.now();
+    if (begun < this.#listAgainAt) return;
+    const changedAt = statSync(this.directory, { throwIfNoEntry: false })?.mtimeMs;
+    if (changedAt === undefined) return this.open();
+    const now = Date.now();
+    if (changedAt < this.#listedAt - COARSE_MS && now >= this.#listedAt) return;
+    for (const name of await readdir(this.directory)) {
+      const id = name.replace(REMOVED, '');
+      if (!this.#entries.has(id) && isJobId(id)) this.#changed.add(id);
+    }
+    this.#listedAt = now;
+    this.#listAgainAt = begun + (performance.now() - begun) * LISTING_PAUSE;
+  }
+
+  /** Works in slices, so that no request waits long. */
+  async #each(ids: readonly string[], work: (id: string, isRunning: boolean) => unknown): Promise<void> {
+    let running: ReadonlySet<string> | undefined;
+    for (const id of ids) {
+      if (performance.now() > this.#sliceEnd) {
+        await nextRound();
+        this.#sliceEnd = performance.now() + SLICE_MS;
+        running = undefined;
+      }
+      if (this.#isClosed) return;
+      running ??= new Set(this.jobs.running().values());
+      try {
+        work(id, running.has(id));
+      } catch (error) {
+        this.#warn(error);
+      }
+    }
+  }
+
+  #measure(id: string): void {
+    const folder = join(this.directory, id);
+    const entry = { bytes: 0, writtenAt: 0 };
+    for (const name of existsSync(folder) ? ['.', ...readdirSync(folder)] : []) {
+      const { size = 0, mtimeMs = 0 } = statSync(join(folder, name), { throwIfNoEntry: false }) ?? {};
+      entry.bytes += Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
+      entry.writtenAt = Math.max(entry.writtenAt, mtimeMs);
+    }
+    this.#bytes += entry.bytes - (this.#entries.get(id)?.bytes ?? 0);
+    this.#entries.set(id, entry);
+  }
+
+  #forget(id: string): void {
+    for (const name of [id, id + REMOVED]) rmSync(join(this.directory, name), { recursive: true, force: true });
+    this.#bytes -= this.#entries.get(id)?.bytes ?? 0;
+    this.#entries.delete(id);
+  }
+
+  #evict(id: string): void {
+    rmSync(join(this.directory, id), { recursive: true, force: true });
+    this.#measure(id);
+    writeFileSync(join(this.directory, id + REMOVED), '', { mode: 0o600 });
+  }
+
+  /** Shortens the output of a running job. Its first piece and the one that is being written stay. */
+  #trim(id: string): void {
+    const folder = join(this.directory, id);
+    const pieces = piecesIn(folder).filter(({ gap }) => gap === undefined);
+    let excess = this.#bytes - this.limits.maxOutputTotalBytes;
+    for (const piece of pieces.slice(1, -1)) {
+      if (excess <= 0) break;
+      excess -= statSync(pathOf(folder, piece), { throwIfNoEntry: false })?.size ?? 0;
+      removePiece(folder, piece, pieces.at(-1)?.run ?? 0);
+    }
+    this.#measure(id);
+  }
+
+  #warn(error: unknown): void {
+    const { code = '', message } = error as NodeJS.ErrnoException;
+    if (code !== this.#lastProblem) this.log.warn({ event: 'output.upkeep_failed', reason: message });
+    this.#lastProblem = code;
+  }
+}
