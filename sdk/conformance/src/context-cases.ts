@@ -66,7 +66,7 @@ export const CONTEXT_CASES: readonly ConformanceCase<ExecutorSubject>[] = [
       } else client.reply(asked, 'result', { result: 'large' });
       const report = await subject.take(peer, 'succeeded', ids);
       peer.reply(report, 'accepted');
-      client.cut();
+      await client.close();
       same(endsOf(report), [[FIRST, 'completed', false, 'large']], 'after');
     },
   },
