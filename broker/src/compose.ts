@@ -29,6 +29,7 @@ import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } 
 import type { BrokerOptions } from './options.js';
 import { ExecutorSockets, firstPolicy, readPolicyFile } from './policy-file.js';
 import { connectionLimit, SocketServer } from './socket/server.js';
+import { CommandOrders } from './state/command-orders.js';
 import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
 import { SpaceReserve } from './state/space-reserve.js';
@@ -69,9 +70,11 @@ export async function serveLocked(
   if (opened.setAside !== null) log.error({ event: 'journal.set_aside', path: opened.setAside });
   if (opened.lost !== null) log.error({ event: 'journal.lost', path: opened.path, ...opened.lost });
   const directories = new SessionDirectories(stateDirectory);
+  const orders = new CommandOrders(stateDirectory, journal, log);
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
   const engine = createEngine(settings, opened, directories, {
     policy,
+    takeClaim: (jobId) => orders.takeClaim(jobId),
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, place.path);
@@ -106,6 +109,7 @@ export async function serveLocked(
     settings,
     journal,
     directories,
+    orders,
     output,
     log,
     onCommitFailed: (error) => {
@@ -137,7 +141,10 @@ export async function serveLocked(
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
-  const maintenance = new Maintenance(journal.database, kept, journal.census, (id) => output.changed(id));
+  const maintenance = new Maintenance(journal.database, kept, journal.census, (id) => {
+    orders.forget(id);
+    output.changed(id);
+  });
   const shrinkWal = (): void => {
     try {
       maintenance.truncateWal();
@@ -158,6 +165,7 @@ export async function serveLocked(
     socketGuard(server, isLocked, log),
     executorSockets,
     gateWatch,
+    orders,
     // A borrowed journal comes without the host's limits.
     ...(options.borrow ? [] : [output]),
   ];
@@ -178,6 +186,7 @@ export async function serveLocked(
     const swept = directories.sweep((id) => unclosed.has(id), `${opened.generation}`);
     if (swept.directories > 0) log.info({ event: 'sessions.swept', directories: swept.directories });
     if (!options.borrow) output.open();
+    orders.sweep();
     await executorSockets.follow(policy);
     await server.listen();
     if (!options.borrow) noteAddress(stateDirectory, place.path, log);
@@ -275,10 +284,11 @@ export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,
   directories: SessionDirectories,
-  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused'> = {
+  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused' | 'takeClaim'> = {
     policy: {},
     reloadPolicy: () => ({}),
     isPaused: () => false,
+    takeClaim: () => false,
   },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;

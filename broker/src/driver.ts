@@ -29,6 +29,7 @@ import { type Disk, DiskQueue } from './journal/log-sync.js';
 import { LateReplies } from './late-replies.js';
 import { SilenceWatch } from './silence-watch.js';
 import { Connection } from './socket/connection.js';
+import type { CommandOrders } from './state/command-orders.js';
 import type { OutputStore } from './state/output-store.js';
 import type { SessionDirectories } from './state/session-directories.js';
 import { UnreadBound } from './unread-bound.js';
@@ -67,6 +68,7 @@ export interface DriverParts {
   readonly settings: Settings;
   readonly journal: Pick<Journal, 'commit' | 'readArgs'> & { wal(): Disk | null };
   readonly directories: SessionDirectories;
+  readonly orders?: CommandOrders;
   readonly output?: OutputStore;
   readonly log: Logger;
   /** Called when a turn could not be committed; true when another attempt makes sense at once. */
@@ -101,7 +103,7 @@ export class Driver {
   #onSettled = (): void => undefined;
 
   constructor(private readonly parts: DriverParts) {
-    const { engine, settings, log, journal, directories, output } = parts;
+    const { engine, settings, log, journal, directories, orders, output } = parts;
     this.#engine = engine;
     this.#disk = journal.wal();
     this.#intake = new Intake(engine, settings, log);
@@ -112,7 +114,7 @@ export class Driver {
       this.#intake.fault(connection, code, message, now()),
     );
     this.#effects = new Effects({
-      ...{ ...connections, journal, directories, output, lateReplies: this.#lateReplies },
+      ...{ ...connections, journal, directories, orders, output, lateReplies: this.#lateReplies },
       onCongested: () => {
         this.#unread.check();
         this.plan();

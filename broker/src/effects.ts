@@ -7,6 +7,7 @@ import { type Effect, putSecrets } from './core/index.js';
 import type { Journal } from './journal/journal.js';
 import type { LateReplies } from './late-replies.js';
 import type { Connection } from './socket/connection.js';
+import type { CommandOrders } from './state/command-orders.js';
 import type { OutputStore } from './state/output-store.js';
 import type { SessionDirectories } from './state/session-directories.js';
 
@@ -14,6 +15,7 @@ export interface EffectParts extends Connections {
   readonly journal: Pick<Journal, 'readArgs'>;
   readonly directories: SessionDirectories;
   readonly output: Pick<OutputStore, 'write' | 'changed'> | undefined;
+  readonly orders: CommandOrders | undefined;
   readonly lateReplies: LateReplies;
   /** A peer is behind with reading. */
   readonly onCongested: () => void;
@@ -64,6 +66,8 @@ export class Effects {
         return this.parts.output?.write(effect);
       case 'removeSessionDirectory':
         return this.#removeDirectory(effect.sessionId);
+      case 'closeOrder':
+        return this.parts.orders?.succeeded(effect.jobId);
       case 'log':
         this.parts.log[effect.level]({ event: effect.event, ...effect.fields });
         return undefined;

@@ -39,6 +39,8 @@ export type Effect =
       readonly offset: number;
       readonly data: string;
     }
+  /** Removes the environment and standard input of a job that has succeeded. */
+  | { readonly kind: 'closeOrder'; readonly jobId: string }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }
   | {

@@ -1,4 +1,4 @@
-/** What the core may ask while it decides. It changes nothing, except that it makes directories and sockets. */
+/** What the core may ask while it decides. It changes nothing, except for directories, sockets and claims. */
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
@@ -42,6 +42,8 @@ export interface World {
   reloadPolicy(): HostPolicy | string;
   /** Makes the directory of a session. One that is there already is kept. @throws the error of the file system */
   makeDirectory(sessionId: string): void;
+  /** Whether a process of the host's owner has announced a `retry` of this job. It counts once. */
+  takeClaim(jobId: string): boolean;
 }
 
 export interface Processes {

@@ -2,6 +2,7 @@
  * Handles `retry`: runs a failed job again under its id, and revives the jobs that ended because of it. A finished job
  * never changes, so a new one replaces it, in memory and in the journal.
  */
+import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -14,6 +15,7 @@ import { admit, createJob } from './submission.js';
 
 /** An id in a JSON array, with its quotes and comma. */
 const LISTED_ID_BYTES = 35;
+const OWNER_ONLY = "only the host's owner can run it again, with: reelhost retry";
 
 export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): void {
   const { job_id: id } = request;
@@ -22,11 +24,13 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
+  const mayRun = permission(core, id);
+  if (!mayRun(old)) return refuse(core, peer, request, 'retry_rejected', OWNER_ONLY, ',"reason":"owner_only"');
   const { maxLiveJobs } = core.settings;
   if (core.jobs.size >= maxLiveJobs)
     return refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
   const job = replace(core, old);
-  const revived = reviveDependents(core, id);
+  const revived = reviveDependents(core, id, mayRun);
   log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
   const listed = revived.slice(
     0,
@@ -58,7 +62,17 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
 }
 
-function reviveDependents(core: Core, rootId: string): string[] {
+/** A job with an order runs the owner's command or uses the owner's variables, so only the owner's retry revives it. */
+function permission(core: Core, retriedId: string): (job: Job) => boolean {
+  let isOwners: boolean | undefined;
+  return (job) => {
+    if (!hasCommandOrder(job.id)) return true;
+    isOwners ??= core.world.takeClaim(retriedId);
+    return isOwners;
+  };
+}
+
+function reviveDependents(core: Core, rootId: string, mayRun: (job: Job) => boolean): string[] {
   // The journal does not know the jobs of the open turn yet.
   const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
   const ids = [rootId];
@@ -69,7 +83,7 @@ function reviveDependents(core: Core, rootId: string): string[] {
       if (job === null || job === 'expired') continue;
       // One with `run_if` that has not run yet waits for the new outcome.
       if (core.jobs.has(id)) link(core, job);
-      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
+      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null && mayRun(job))
         ids.push(replace(core, job).id);
     }
   }

@@ -6,6 +6,7 @@
  */
 
 import { BROKER_FAILURES, type BrokerFailure, wholeOfQueue } from '@reelhost/protocol';
+import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
 import {
@@ -131,6 +132,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   if (job.blockers > 0) unlink(core, job);
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
   core.recent.add(job);
+  if (hasCommandOrder(job.id) && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
   tellSubscribers(core, job);
   core.queuedFirings.get(job.id)?.();
   core.queuedFirings.delete(job.id);

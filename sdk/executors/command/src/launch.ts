@@ -1,9 +1,11 @@
 /** Decides how a job's program starts: arguments, directory and environment. */
-import { stat } from 'node:fs/promises';
+import { realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
+import type { OrderedCommand } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { orderedVariables, orderOf } from './job-order.js';
 
 export interface CommandTemplate {
   /** An absolute path, or a name to find on `PATH`. */
@@ -22,30 +24,47 @@ export interface Launch {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
   readonly umask: number | undefined;
+  /** The path of the standard input. Default: empty. */
+  readonly stdin: string | undefined;
   /** The arguments and the values in them. Any may be a path. */
   readonly words: readonly string[];
   /** Absolute paths. Undefined if the task declares none. */
   readonly outputs: readonly string[] | undefined;
 }
 
-/** @throws TaskError `invalid_args`, `command_failed` */
+type Program = Omit<Launch, 'env' | 'stdin'>;
+
+/** @throws TaskError `invalid_args`, `no_order`, `command_failed` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
+  const order = orderOf(job);
+  const start = order?.command === undefined ? filledTemplate(task, job) : asOrdered(order.command);
+  const { program, cwd } = start;
+  if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
+    const problem = `its working directory ${cwd} is not accessible`;
+    throw new TaskError('command_failed', `${basename(program)} cannot start: ${problem}`);
+  }
+  const variables = order === undefined ? env : { ...orderedVariables(env, order), ...order.templates };
+  // A shell's PWD keeps the links by which the user came there.
+  const logical = order?.command && variables['PWD'];
+  const isSame = logical !== undefined && (await realpath(logical).catch(() => undefined)) === cwd;
+  return {
+    ...start,
+    env: { ...variables, PWD: isSame ? logical : cwd, REELHOST_JOB_ID: job.jobId },
+    stdin: order?.stdin,
+  };
+}
+
+function filledTemplate(task: CommandTemplate, job: TaskContext): Program {
   const { program, templates } = task;
   const cwd = task.workingDir ?? job.cwd ?? process.cwd();
   const values = { ...task.defaults, ...parseValues(job.rawArgs) };
   const argv = fillArguments(templates, values, job.cwd ?? cwd);
   const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
-  if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
-    const problem = `its working directory ${cwd} is not accessible`;
-    throw new TaskError('command_failed', `${basename(program)} cannot start: ${problem}`);
-  }
-  return {
-    program,
-    argv,
-    cwd,
-    env: { ...env, PWD: cwd, REELHOST_JOB_ID: job.jobId },
-    umask: job.umask,
-    words: [...argv, ...placeholdersOf(templates).map((name) => String(values[name]))],
-    outputs,
-  };
+  const words = [...argv, ...placeholdersOf(templates).map((name) => String(values[name]))];
+  return { program, argv, cwd, umask: job.umask, words, outputs };
+}
+
+/** Nothing is filled in. */
+function asOrdered({ argv: [program = '', ...argv], cwd, umask }: OrderedCommand): Program {
+  return { program, argv, cwd, umask, words: argv, outputs: undefined };
 }

@@ -1,4 +1,5 @@
 /** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
+import { closeSync } from 'node:fs';
 import { basename } from 'node:path';
 import { NICE, niced } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
@@ -8,6 +9,7 @@ import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-o
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
+import { openStdin } from './stdin.js';
 
 /** What all jobs of a task share. */
 export interface CommandHost {
@@ -51,6 +53,7 @@ export async function runProgram(
   };
   let release: (() => void) | undefined;
   let isHeld = false;
+  const stdin = openStdin(launch.stdin);
   const [stdout, stderr] = await host.pipes.open([readers.onStdout, onStderr], job.log.warn);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
@@ -61,7 +64,7 @@ export async function runProgram(
     env,
     umask,
     marker: host.nextMarker(),
-    stdio: stdout && stderr && { outputs: [stdout.descriptor, stderr.descriptor] },
+    stdio: { stdin, outputs: stdout && stderr && [stdout.descriptor, stderr.descriptor] },
     signal: job.signal,
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
@@ -84,6 +87,7 @@ export async function runProgram(
   };
   const outcome = await runChild(request, host.guardian);
   release?.();
+  if (stdin !== undefined) closeSync(stdin);
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
   if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
   const code = NICE_FAILURES[outcome.exitCode];

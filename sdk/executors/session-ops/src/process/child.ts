@@ -24,7 +24,8 @@ export const PROGRESS_FD = 5;
 
 /** For a program in the user's pipeline. It gets the sockets themselves, so a slow reader slows it down. */
 export interface ChildStdio {
-  stdin?: Socket | undefined;
+  /** Or a descriptor. */
+  stdin?: Socket | number | undefined;
   /** Replaces `onStdout`. */
   stdout?: Socket | undefined;
   /** Descriptors for standard output and error. They replace `onStdout` and `onStderr`. */

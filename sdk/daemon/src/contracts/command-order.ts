@@ -1,0 +1,85 @@
+/**
+ * What the owner gives a job outside the journal: a command line, an environment, standard input. These are files in
+ * the private folder `commands/`, under the job's id, so neither a gateway nor another user of the socket can make,
+ * read or change them. `submit` writes them before it enqueues, the command executor reads them, the broker removes them.
+ */
+import { existsSync, lstatSync } from 'node:fs';
+import { join } from 'node:path';
+import { isForeign } from '@reelhost/protocol';
+import { readOwnedFile } from '../fs/owned-file.js';
+
+export { hasCommandOrder } from '@reelhost/protocol/internal';
+
+/** The tasks of `submit -- COMMAND`. Only their resources limit how many jobs of the second run at once. */
+export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;
+
+/** `command` lasts as long as the job is listed. The others go as soon as it cannot run again. */
+export const ORDER_FILES = ['env', 'stdin', 'command'] as const;
+export type OrderFile = (typeof ORDER_FILES)[number];
+
+/** The file `command`. */
+export interface OrderedCommand {
+  readonly schema: 'reelhost.command/1';
+  /** The program as it was typed, then its arguments. */
+  readonly argv: readonly string[];
+  readonly cwd: string;
+  readonly umask: number;
+}
+
+/** The file `env`. Every order has one, and no job with an order runs without it. */
+export interface OrderedEnvironment {
+  readonly schema: 'reelhost.environment/1';
+  /** From the submitter's shell: all variables for a command, those of `pass_env` for a task. Null: it was unset. */
+  readonly inherited: Readonly<Record<string, string | null>>;
+  /** From `--env NAME`. */
+  readonly named: Readonly<Record<string, string>>;
+  /** From `--env NAME=VALUE`. They may contain `{uses.NAME}`. */
+  readonly templates: Readonly<Record<string, string>>;
+  readonly hasStdin: boolean;
+}
+
+const JOB_ID = /^[0-9a-f]{32}$/;
+
+export function isCommandTask(task: string): boolean {
+  return task === COMMAND_TASKS.plain || task === COMMAND_TASKS.withUses;
+}
+
+export function ordersFolder(stateDir: string): string {
+  return join(stateDir, 'commands');
+}
+
+/** Whether the owner has ever written an order. Until then a host does not serve {@link COMMAND_TASKS}. */
+export function hasOrdersFolder(stateDir: string): boolean {
+  return existsSync(ordersFolder(stateDir));
+}
+
+export function orderFile(stateDir: string, jobId: string, kind: OrderFile): string {
+  return join(ordersFolder(stateDir), `${jobId}.${kind}`);
+}
+
+/** Null if there is none, or this user may not read it. */
+export function readOrderedCommand(stateDir: string, jobId: string): OrderedCommand | null {
+  return readOrder<OrderedCommand>(stateDir, jobId, 'command', 'reelhost.command/1');
+}
+
+/** Null if there is none, or this user may not read it. */
+export function readOrderedEnvironment(stateDir: string, jobId: string): OrderedEnvironment | null {
+  return readOrder<OrderedEnvironment>(stateDir, jobId, 'env', 'reelhost.environment/1');
+}
+
+/** Drops the cause of a failure, because a parser's message quotes the text. */
+function readOrder<Order extends { readonly schema: string }>(
+  stateDir: string,
+  jobId: string,
+  kind: OrderFile,
+  schema: Order['schema'],
+): Order | null {
+  try {
+    const folder = lstatSync(ordersFolder(stateDir));
+    if (!JOB_ID.test(jobId) || !folder.isDirectory() || isForeign(folder)) return null;
+    const order = JSON.parse(readOwnedFile(orderFile(stateDir, jobId, kind))) as Order;
+    return order.schema === schema ? order : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * A claim says that a living process of the owner is submitting or retrying a job. The broker keeps a claimed order that
+ * has no job yet, and takes a claim as the proof that a `retry` is the owner's. It is an empty file whose name has all
+ * facts, so it is never torn. It ends with its process and needs no flush.
+ */
+import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { makePrivateFolder } from '../fs/private-folder.js';
+import { bootId, isEarlierBoot } from '../platform/boot.js';
+import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
+import { hasProcessEnded, processMark } from '../platform/processes.js';
+import { ordersFolder } from './command-order.js';
+
+export interface Claim {
+  readonly jobId: string;
+  isAlive(): boolean;
+  release(): void;
+}
+
+/** A process in another PID namespace cannot be looked up, so its claim expires. */
+const UNSEEN_FOR_MS = 3_600_000;
+
+/** Creates the folder of the orders. @throws the error of the file system */
+export function openClaims(stateDir: string): void {
+  makePrivateFolder(claimsFolder(stateDir));
+}
+
+/** Call {@link openClaims} first. @throws the error of the file system */
+export function claimJob(stateDir: string, jobId: string): Claim {
+  const facts = [jobId, process.pid, processMark(process.pid) ?? '', bootId() ?? '', pidNamespace()];
+  const name = facts.map(encodeURIComponent).join(',');
+  writeFileSync(join(claimsFolder(stateDir), name), '', { mode: 0o600 });
+  return claimOf(stateDir, name);
+}
+
+/** Also those of processes that have ended. */
+export function readClaims(stateDir: string): Claim[] {
+  const folder = claimsFolder(stateDir);
+  return existsSync(folder) ? readdirSync(folder).map((name) => claimOf(stateDir, name)) : [];
+}
+
+function claimsFolder(stateDir: string): string {
+  return join(ordersFolder(stateDir), 'claims');
+}
+
+function claimOf(stateDir: string, name: string): Claim {
+  const file = join(claimsFolder(stateDir), name);
+  const [jobId = '', pid, mark = '', boot, namespace] = name.split(',');
+  return {
+    jobId,
+    isAlive(): boolean {
+      if (isEarlierBoot(boot)) return false;
+      if (!isOtherPidNamespace(namespace)) return !hasProcessEnded(Number(pid), decodeURIComponent(mark) || null);
+      return Date.now() - (statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) < UNSEEN_FOR_MS;
+    },
+    release: () => rmSync(file, { force: true }),
+  };
+}
