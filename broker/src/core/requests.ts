@@ -25,6 +25,7 @@ import {
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
 import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
+import { holdForClient, releaseForClient } from './sharing/client-holds.js';
 import { reloadPolicy } from './sharing/policy.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
 
@@ -106,4 +107,6 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   set_priority: setPriority,
   reload_policy: reloadPolicy,
   executor_exited: executorExited,
+  hold: holdForClient,
+  release: releaseForClient,
 };

@@ -20,6 +20,7 @@ import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
+import { clientLeft } from './sharing/client-holds.js';
 import { readGate, renewTerms } from './sharing/policy.js';
 import { Core, type Degraded, hangUp } from './state.js';
 
@@ -112,6 +113,7 @@ export class Engine {
       case 'heard':
         return executorHeard(core, peer);
       case 'closed':
+        clientLeft(core, peer);
         return peerClosed(core, peer);
       case 'fault':
         executorUnreadable(core, peer, input.message);

@@ -259,6 +259,7 @@ export type BrokerMessage =
   | (Base<'watching'> & { readonly job_ids: readonly string[]; readonly unknown: readonly string[] })
   | (Base<'retried'> & { readonly job_id: string; readonly job: JobView; readonly revived: readonly string[] })
   | (Base<'priority_set'> & { readonly job_id: string; readonly priority: number })
+  | (Base<'hold_state'> & { readonly state: 'held' | 'wanted' | 'refused'; readonly message: string })
   | (Base<'exit_noted'> & { readonly jobs: number })
   | JobSettled
   | (Base<'job_progress'> & { readonly job_id: string; readonly progress: ProgressReport })

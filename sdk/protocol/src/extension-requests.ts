@@ -1,5 +1,6 @@
 /** The requests that only exist on a `reelhost.1` connection. */
 import { type Envelope, isBoundedText } from './envelope.js';
+import { readHoldRequest } from './hold-requests.js';
 import { isJobId } from './job-ids.js';
 import type { JsonValue } from './json/raw.js';
 import {
@@ -36,6 +37,8 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'set_priority'
       | 'reload_policy'
       | 'executor_exited'
+      | 'hold'
+      | 'release'
   ) {
     case 'open_session':
       return readOpenSession(envelope, limits);
@@ -72,6 +75,9 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     }
     case 'set_priority':
       return readSetPriority(envelope);
+    case 'hold':
+    case 'release':
+      return readHoldRequest(envelope);
     case 'reload_policy':
       return accept({ type: 'reload_policy', request_id });
     case 'executor_exited': {

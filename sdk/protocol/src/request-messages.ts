@@ -2,7 +2,7 @@
  * The messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads them from
  * envelopes.
  */
-import type { ResourceCounts } from './host-policy.js';
+import type { ResourceCounts, ResourceUnits } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
 
 /** The name of the extension in `hello.extensions`. */
@@ -235,6 +235,17 @@ export type Request =
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | Base<'reload_policy'>
+  /** Resources for a client's own work. `name` tells waiting jobs who is in their way. */
+  | (Base<'hold'> & {
+      readonly hold_id: string;
+      readonly name: string;
+      readonly uses: ResourceCounts;
+      readonly units: ResourceUnits;
+      readonly timeout_ms: number;
+      readonly pid: number | undefined;
+      readonly pid_namespace: string | undefined;
+    })
+  | (Base<'release'> & { readonly hold_id: string })
   /** From a supervisor. `reason` continues "executor NAME". */
   | (Base<'executor_exited'> & { readonly name: string; readonly reason: string })
   | Inspect;

@@ -46,6 +46,8 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'set_priority',
   'reload_policy',
   'executor_exited',
+  'hold',
+  'release',
 ]);
 
 /** Reads one request; see the head of this file. */
@@ -126,6 +128,8 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'set_priority':
     case 'reload_policy':
     case 'executor_exited':
+    case 'hold':
+    case 'release':
       return readExtensionRequest(envelope, limits);
   }
   const message = `no message has the type ${envelope.type}`;

@@ -35,6 +35,7 @@ import type { EventListener } from './executor.js';
 import type { ConnectionTerms } from './hello-reply.js';
 import type { CancelReply, JobHandle, WatchedJob } from './job-handle.js';
 import { JobWatches } from './job-watches.js';
+import { processFields } from './own-process.js';
 import { RegistryWatch } from './registry-watch.js';
 import { UnservedTasks } from './unserved-tasks.js';
 
@@ -83,6 +84,25 @@ export interface RetryReply {
   readonly revived: readonly string[];
 }
 
+/** Resources for a client's own work. A connection has one hold. */
+export interface HoldRequest {
+  /** Random, and the same for the whole life of the client. */
+  readonly id: string;
+  /** Waiting jobs show it as "held by the NAME". */
+  readonly name: string;
+  readonly uses?: EnqueueRequest['uses'];
+  /** Which named units of a resource; default all. */
+  readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** The hold ends after this time unless it is extended. */
+  readonly timeoutMs: number;
+}
+
+/** `message` says what is in the way. */
+export interface HoldReply {
+  readonly state: 'held' | 'wanted' | 'refused';
+  readonly message: string;
+}
+
 const TERMS = 'priority, after, uses, exclusive and cwd';
 const REPEATABLE = { repeatable: true };
 
@@ -96,6 +116,7 @@ export class BrokerClient implements ConnectionOwner {
   readonly #jobs: JobWatches;
   readonly #registry: RegistryWatch;
   readonly #unserved: UnservedTasks;
+  #process: ReturnType<typeof processFields> | undefined;
 
   private constructor(options: ClientOptions) {
     this.#event = options.onEvent ?? stderrLog('client');
@@ -231,6 +252,29 @@ export class BrokerClient implements ConnectionOwner {
   /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running. */
   async executorExited(name: string, reason: string): Promise<{ readonly jobs: number }> {
     return { jobs: Number((await this.#extended('executor_exited', { name, reason })).value('jobs') ?? 0) };
+  }
+
+  /**
+   * Holds resources for work that is no job, or extends the hold. It never waits for them. `wanted`: it is still held,
+   * but a job waits. After a reconnect, hold or release again.
+   * @throws BrokerError `unknown_message` from a broker before 0.3.0
+   */
+  async hold(request: HoldRequest): Promise<HoldReply> {
+    const { id, name, uses, units, timeoutMs } = request;
+    this.#process ??= processFields();
+    const { pid, pid_namespace } = this.#process;
+    const fields = { hold_id: id, name, uses, units, timeout_ms: timeoutMs, pid, pid_namespace };
+    const reply = await this.#extended('hold', fields, { repeatable: false });
+    const state = reply.value('state');
+    return {
+      state: state === 'held' || state === 'wanted' ? state : 'refused',
+      message: String(reply.value('message')),
+    };
+  }
+
+  /** Ends a hold, if there is one with this id. @throws BrokerError */
+  async release(holdId: string): Promise<void> {
+    await this.#extended('release', { hold_id: holdId }, { repeatable: false });
   }
 
   /** Opens a session, or returns the open one with this id. @throws BrokerError */

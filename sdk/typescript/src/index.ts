@@ -23,7 +23,15 @@ export {
   submissionJobId,
   type WaitingView,
 } from '@reelhost/protocol';
-export { BrokerClient, type ClientOptions, type InspectQuery, type RetryReply, type SessionRequest } from './client.js';
+export {
+  BrokerClient,
+  type ClientOptions,
+  type HoldReply,
+  type HoldRequest,
+  type InspectQuery,
+  type RetryReply,
+  type SessionRequest,
+} from './client.js';
 export type { EnqueueRequest, JobTerms, ScheduleRequest } from './client-requests.js';
 export type {
   JobInfo,

@@ -1,13 +1,15 @@
 /** The claim of one execution on the host. It ends when the work has stopped, which may be long after its job. */
 import type { StoredExecution } from './job.js';
-import type { Peer } from './peer.js';
 import type { Timer } from './timers.js';
+
+/** The `jobId` of a client's hold, whose `task` is its name. See sharing/client-holds.ts. */
+export const NO_JOB = '';
 
 export class Hold {
   /** Its job has ended or was requeued. Only then does the hold need a row of its own in the journal. */
   isLeftover = false;
   /** The executor that came back with this work after the broker had given it up, and owes its report. */
-  connection: Peer | null = null;
+  connection: { inFlight: number } | null = null;
   timer: Timer | null = null;
 
   constructor(

@@ -1,6 +1,7 @@
 /** A connected process. Its registrations and capacity end with the connection. */
 
 import { RawJson, type TaskDeclaration } from '@reelhost/protocol';
+import type { Hold } from './hold.js';
 import { isSameProcess } from './identity.js';
 import type { StoredExecution } from './job.js';
 import { NO_RULES, type Rules } from './needs.js';
@@ -55,6 +56,8 @@ export class Peer {
   readonly watches = new Set<string>();
   /** Ids of requests without a reply. */
   readonly outstanding = new Set<string>();
+  /** Its last hold as a client, held or not. The journal has a row for it. */
+  hold: Hold | null = null;
   helloTimer: Timer | null = null;
   /** The peer has refused work. It gets none before this monotonic ms. */
   refusingUntil = 0;

@@ -19,7 +19,7 @@ export function pickUnits(core: Core, needs: Needs): ResourceUnits | undefined {
   return picked.length === 0 ? undefined : Object.fromEntries(picked);
 }
 
-function freeUnits(core: Core, name: string): string[] {
+export function freeUnits(core: Core, name: string): string[] {
   const free = new Set(core.policy.units.get(name));
   let unnamed = 0;
   for (const { run } of core.holds.values()) {

@@ -3,6 +3,7 @@ import { type DemandView, type ResourcesView, usesFault, type WaitingView, whole
 import { stoppingDependency } from '../jobs/dependencies.js';
 import { opOf } from '../jobs/job-contents.js';
 import { routeOf } from '../jobs/settlement.js';
+import { NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
@@ -92,12 +93,18 @@ function rivals(
   for (const other of core.executions.values())
     if (isRival(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
       holders.add(other.job.id);
-  for (const { run, jobId } of core.holds.values()) if (isRival(countedNeeds(core, run.terms))) holders.add(jobId);
+  const clients: string[] = [];
+  for (const { run, jobId, task } of core.holds.values()) {
+    if (!isRival(countedNeeds(core, run.terms))) continue;
+    if (jobId === NO_JOB) clients.push(`the ${task}`);
+    else holders.add(jobId);
+  }
   const ahead = core.claims
     .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))
     .map((claim) => claim.job.id);
   let message = what;
-  if (holders.size > 0) message += `, held by ${named([...holders])}`;
+  const names = holders.size > 0 ? [...clients, named([...holders])] : clients;
+  if (names.length > 0) message += `, held by ${names.join(' and ')}`;
   if (ahead.length > 0) message += `, behind ${named(ahead)}`;
   return { message, jobs: [...holders, ...ahead].slice(0, SHOWN_JOBS) };
 }

@@ -1,0 +1,126 @@
+/**
+ * A client's hold: resources for work that is no job, such as a request to a model server. It never waits and never goes
+ * before a job. Asking again extends it, and tells the client when a job wants it.
+ *
+ * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
+ * the disk. A restarted broker therefore counts it as held until the client is back or dead.
+ */
+import { usesFault } from '@reelhost/protocol';
+import type { ResourceUnits } from '@reelhost/protocol/internal';
+import { dispatch } from '../jobs/dispatch.js';
+import { Hold, NO_JOB } from '../model/hold.js';
+import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
+import { type Needs, unitsOf } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
+import { Budget } from './budget.js';
+import { awaitEnd, releaseHold } from './holds.js';
+import { freeUnits } from './units.js';
+
+type Request = RequestOf<'hold'>;
+type Wish = { readonly needs: Needs; readonly units: ResourceUnits | undefined };
+
+const keyOf = (holdId: string): string => `hold.${holdId}`;
+
+/** Handles `hold`. */
+export function holdForClient(core: Core, peer: Peer, request: Request): void {
+  const key = keyOf(request.hold_id);
+  if (peer.hold !== null && peer.hold.run.executionId !== key) {
+    return refuse(core, peer, request, 'invalid_request', 'a connection has one hold_id');
+  }
+  // Jobs that came in this turn must have made their claims.
+  dispatch(core);
+  const present = core.holds.get(key);
+  const wish = wishOf(core, request);
+  core.holds.delete(key);
+  const obstacle = obstacleOf(core, wish);
+  if (obstacle === null) keep(core, peer, request, wish, present);
+  else if (present !== undefined) {
+    const { needs, units } = present.run.terms;
+    keep(core, peer, request, { needs: needs ?? wish.needs, units }, present);
+  }
+  const state = obstacle === null ? 'held' : present === undefined ? 'refused' : 'wanted';
+  reply(
+    core,
+    peer,
+    'hold_state',
+    request.request_id,
+    `,"state":"${state}","message":${JSON.stringify(obstacle ?? '')}`,
+  );
+}
+
+/** Handles `release`, also of a hold that does not exist. */
+export function releaseForClient(core: Core, peer: Peer, request: RequestOf<'release'>): void {
+  releaseHold(core, keyOf(request.hold_id));
+  reply(core, peer, 'accepted', request.request_id, '');
+}
+
+/** The work may go on without the connection, so the hold stays until its process is dead or its time is over. */
+export function clientLeft(core: Core, { hold }: Peer): void {
+  if (hold === null) return;
+  const key = hold.run.executionId;
+  if (core.holds.get(key) !== hold) return void core.records.holds.set(key, null);
+  hold.timer?.cancel();
+  hold.isLeftover = true;
+  awaitEnd(core, hold);
+}
+
+/** The work cannot be told which device to use. So of named units it takes those that it names, or else all. */
+function wishOf({ policy }: Core, request: Request): Wish {
+  const named = Object.keys(request.uses).flatMap((name) => {
+    const chosen = unitsOf(request.units, name);
+    const units = chosen.length > 0 ? chosen : policy.units.get(name);
+    return units === undefined ? [] : [[name, units] as const];
+  });
+  const uses = { ...request.uses, ...Object.fromEntries(named.map(([name, units]) => [name, units.length])) };
+  return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
+}
+
+function obstacleOf(core: Core, { needs, units = {} }: Wish): string | null {
+  if (core.draining || core.degraded !== null) return 'the broker takes no work now';
+  const fault = usesFault(needs.uses, core.policy.resources);
+  if (fault !== undefined) return fault;
+  const budget = new Budget(core);
+  for (const claim of core.claims) budget.take(claim.needs);
+  if (budget.lack(needs) === 'host') return 'a job needs the whole host';
+  const [scarce] = budget.scarce(needs);
+  if (scarce !== undefined) return `a job needs resource ${scarce}`;
+  for (const [name, wanted] of Object.entries(units)) {
+    const free = freeUnits(core, name);
+    const taken = wanted.find((unit) => !free.includes(unit));
+    if (taken !== undefined) return `resource ${name} has no free unit ${taken}`;
+  }
+  return null;
+}
+
+function keep(core: Core, peer: Peer, request: Request, wish: Wish, present: Hold | undefined): void {
+  const key = keyOf(request.hold_id);
+  const stored = peer.hold;
+  if (stored === null) {
+    // The client's last connection may not have ended yet.
+    for (const other of core.peers.values()) if (other.hold?.run.executionId === key) other.hold = null;
+  }
+  const found =
+    stored === null
+      ? request.pid && core.world.processes.find(request.pid, request.pid_namespace ?? null)
+      : { pid: stored.run.pid, mark: stored.run.terms.mark };
+  const { pid = null, mark = null } = found || {};
+  const terms: ExecutionTerms = { ...NO_TERMS, ...wish, identity: key, mark };
+  // A clock that stands still: the row does not say when the hold was last extended.
+  const clock = { since: hostTime(core), heldAt: hostTime(core) };
+  const startedAt = present?.run.startedAt ?? core.now.wall;
+  const run = { executionId: key, runtimeId: peer.runtimeId, pid, extension: true, idempotent: false, startedAt };
+  const longestMs = Math.max(request.timeout_ms, stored?.timeoutMs ?? 0);
+  const hold = new Hold({ ...run, clock, terms }, NO_JOB, request.name, longestMs);
+  const isStored = stored?.timeoutMs === longestMs && JSON.stringify(stored.run.terms) === JSON.stringify(terms);
+  if (!isStored) core.records.holds.set(key, hold);
+  present?.timer?.cancel();
+  hold.timer = after(core, request.timeout_ms, () => {
+    log(core, 'warn', 'hold.expired', { name: request.name, runtimeId: peer.runtimeId, peerPid: pid });
+    releaseHold(core, key);
+  });
+  core.holds.set(key, hold);
+  // Units that a reload has taken from it are free now.
+  core.dispatchWanted ||= present !== undefined && !isStored;
+  peer.hold = hold;
+}

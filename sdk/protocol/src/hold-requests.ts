@@ -1,0 +1,35 @@
+/** Reads `hold` and `release`: resources for a client's own work. docs/reference/local-protocol.md, Sharing a host. */
+import { type Envelope, isBoundedText } from './envelope.js';
+import { isCount, type ResourceUnits, readUses, unitsFault } from './host-policy.js';
+import { MAX_ID_BYTES, MAX_JOB_TIMEOUT_MS } from './limits.js';
+import { SESSION_ID } from './request-messages.js';
+import { accept, type RequestResult, refuse } from './request-result.js';
+
+export function readHoldRequest(envelope: Envelope): RequestResult {
+  const invalid = (message: string): RequestResult => refuse('invalid_request', message);
+  const { requestId: request_id } = envelope;
+  const hold_id = envelope.value('hold_id');
+  if (typeof hold_id !== 'string' || !SESSION_ID.test(hold_id))
+    return invalid(`hold_id must match ${SESSION_ID.source}`);
+  if (envelope.type === 'release') return accept({ type: 'release', request_id, hold_id });
+  const name = envelope.value('name');
+  if (!isBoundedText(name, MAX_ID_BYTES)) return invalid(`name must have 1 to ${MAX_ID_BYTES} bytes without NUL`);
+  const timeout_ms = envelope.value('timeout_ms');
+  if (!isCount(timeout_ms, MAX_JOB_TIMEOUT_MS)) return invalid(`timeout_ms must be in 1..${MAX_JOB_TIMEOUT_MS}`);
+  const uses = readUses(envelope.value('uses') ?? []);
+  if (typeof uses === 'string') return invalid(uses);
+  const units = envelope.value('units') ?? {};
+  if (typeof units !== 'object' || Array.isArray(units)) return invalid('units must be an object');
+  for (const [resource, list] of Object.entries(units)) {
+    const fault = Object.hasOwn(uses, resource) ? unitsFault(list) : 'is not in uses';
+    if (fault !== undefined) return invalid(`units: a resource ${fault}`);
+  }
+  const pid = envelope.value('pid') ?? undefined;
+  if (pid !== undefined && !isCount(pid, Number.MAX_SAFE_INTEGER)) return invalid('pid must be a process id');
+  const pid_namespace = envelope.value('pid_namespace') ?? undefined;
+  if (pid_namespace !== undefined && !isBoundedText(pid_namespace, MAX_ID_BYTES)) {
+    return invalid(`pid_namespace must have 1 to ${MAX_ID_BYTES} bytes without NUL`);
+  }
+  const fields = { hold_id, name, timeout_ms, uses, units: units as ResourceUnits, pid, pid_namespace };
+  return accept({ type: 'hold', request_id, ...fields });
+}
