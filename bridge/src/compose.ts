@@ -12,6 +12,7 @@ import { Driver } from './driver.js';
 import { openJournal } from './journal.js';
 import { SocketLink } from './link/socket-link.js';
 import { suspendClock } from './link/suspend-clock.js';
+import { ModelServer } from './model/model-server.js';
 import type { BridgeOptions } from './options.js';
 import { openStatusFile } from './status-file.js';
 import { BrokerLink } from './work/broker-link.js';
@@ -33,7 +34,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   const emit = (input: UpstreamInput): void => driver?.input(input);
   const gate = watchGate(
     () => stateDir,
-    ({ isOpen }) => emit({ kind: 'pauseChanged', paused: !isOpen }),
+    ({ isOpen, holdsRunning }) => emit({ kind: 'pauseChanged', paused: !isOpen, holdsRunning }),
     () => log('warn', 'control.unreadable', { file: 'bridge.control.json' }),
   );
   const upstream = options.create({ rows, paused: !gate.current().isOpen, now: clock.now(), version });
@@ -49,6 +50,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
     },
   );
   const link = new SocketLink(dial, emit);
+  const model = options.model && new ModelServer(options.model, emit);
   const work = new BrokerLink({
     socketPath: options.socketPath,
     owner: `${identity.kind}:${identity.name}@${gateway.host}`,
@@ -64,7 +66,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   );
   try {
     return await new Promise<number>((onExit) => {
-      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, onExit });
+      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, onExit });
       driver.input({ kind: 'timePassed' });
       work.start();
     });
@@ -72,6 +74,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
     endSignals();
     driver?.stop();
     link.stop();
+    model?.stop();
     await work.stop();
     gate.close();
     closeStatus();

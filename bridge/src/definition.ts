@@ -4,6 +4,7 @@ import type { BridgeStatusFile, HOST_FILES } from '@reelhost/daemon/host-files';
 import type { Command } from 'commander';
 import type { Upstream } from './core/upstream.js';
 import type { DialOptions, Endpoint } from './link/socket-link.js';
+import type { ModelTarget } from './model/model-target.js';
 
 export type UpstreamDefinition = {
   /** The value of `--protocol`, and the name of its queue at the broker. */
@@ -24,6 +25,8 @@ export type UpstreamDefinition = {
 export type ConfiguredUpstream = {
   readonly endpoint: Endpoint;
   readonly identity: Pick<BridgeStatusFile, 'kind' | 'name'>;
+  /** The owner's model server, if the protocol relays requests to one. */
+  readonly model?: ModelTarget | undefined;
   readonly create: (start: UpstreamStart) => Upstream;
 };
 

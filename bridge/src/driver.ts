@@ -17,6 +17,7 @@ import {
 } from './core/upstream.js';
 import type { Journal } from './journal.js';
 import type { SocketLink } from './link/socket-link.js';
+import type { ModelServer } from './model/model-server.js';
 import type { BrokerLink } from './work/broker-link.js';
 import { codeOf } from './work/broker-replies.js';
 
@@ -27,6 +28,7 @@ export type DriverParts = {
   readonly journal: Journal;
   readonly link: SocketLink;
   readonly work: BrokerLink;
+  readonly model?: ModelServer | undefined;
   readonly onExit: (code: number) => void;
 };
 
@@ -95,18 +97,24 @@ export class Driver {
   }
 
   #perform(order: UpstreamOrder): void {
-    const { link, work, onExit } = this.parts;
+    const { link, work, model, onExit } = this.parts;
     switch (order.kind) {
       case 'dial':
         return link.dial(order.generation, order.keep);
       case 'send':
         return link.send(order.generation, order.text);
       case 'ping':
-        return link.ping(order.generation);
+        return link.ping(order.generation, order.mark);
       case 'closeLink':
         return link.close(order.generation, order.code, order.reason);
       case 'destroyLink':
         return link.destroy(order.generation);
+      case 'listModels':
+      case 'callModel':
+      case 'pauseCall':
+      case 'resumeCall':
+      case 'abortCall':
+        return model?.perform(order);
       case 'log':
         this.#unlogged.push(order);
         return;

@@ -16,6 +16,7 @@ import Database from 'better-sqlite3';
 import { serve } from './compose.js';
 import { ConfigError } from './config-error.js';
 import { checkUpgrade } from './link/upgrade-check.js';
+import { checkModelServer } from './model/model-check.js';
 import { type BridgeOptions, definitionOf, readOptions } from './options.js';
 
 /** Runs the daemon with arguments as after `reelhost bridge`. Resolves with the exit code once it has ended. */
@@ -57,6 +58,12 @@ export async function checkUpstream(argv: readonly string[], skewMs: number | nu
   };
   const upgrade = argv.length === 0 ? [] : await checkUpgrade(dial);
   return [...(await definitionOf(argv).check({ skewMs, dial })), ...upgrade];
+}
+
+/** For `reelhost doctor`: asks the model server of these arguments for its models. It does not dial the gateway. */
+export async function checkModel(argv: readonly string[]): Promise<CheckResult[]> {
+  const options = readOptions(argv);
+  return typeof options === 'number' || options.model === undefined ? [] : [await checkModelServer(options.model)];
 }
 
 function refuseSecond({ message, pid }: LockedError): number {

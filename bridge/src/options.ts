@@ -47,10 +47,10 @@ export function readOptions(argv: readonly string[]) {
   const raw = command.opts<Raw>();
   const { stateDir, logLevel, check } = raw;
   const socketPath = socketOf(raw.socket);
-  const { endpoint, identity, create } = definition.configure(command);
+  const { endpoint, identity, model, create } = definition.configure(command);
   const ca = raw.caFile === undefined ? undefined : trusting(readNamedFile('--ca-file', raw.caFile, readCaFile)).ca;
   const dial: DialOptions = { ...endpoint, ca, environment: process.env };
-  return { stateDir, logLevel, check, socketPath, definition, dial, identity, create };
+  return { stateDir, logLevel, check, socketPath, definition, dial, identity, model, create };
 }
 
 /** Finds the socket at the start, so that a wrong path is an error and not an endless wait. @throws ConfigError */

@@ -19,12 +19,14 @@ export type LinkEvent = {
   | { readonly kind: 'linkPressed'; readonly pressed: boolean }
   | { readonly kind: 'textReceived'; readonly data: Uint8Array }
   | { readonly kind: 'binaryReceived' }
-  | { readonly kind: 'pongReceived' }
+  /** `mark`: that of its ping. The peer has then read everything that was sent before that ping. */
+  | { readonly kind: 'pongReceived'; readonly mark?: number }
 );
 
 export type LinkOrder = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
   | { readonly kind: 'dial'; readonly keep?: number }
-  | { readonly kind: 'destroyLink' | 'ping' }
+  | { readonly kind: 'destroyLink' }
+  | { readonly kind: 'ping'; readonly mark?: number }
   | { readonly kind: 'send'; readonly text: string }
   | { readonly kind: 'closeLink'; readonly code: number; readonly reason: string }
 );

@@ -4,15 +4,18 @@
  */
 import type { BridgeView } from '@reelhost/daemon/host-files';
 import type { LinkEvent, LinkOrder } from './link.js';
+import type { ModelEvent, ModelOrder } from './model-server.js';
 import type { WorkEvent, WorkOrder } from './work.js';
 
 /** Everything that can happen to an upstream, in the past tense. */
 export type UpstreamInput =
   | LinkEvent
   | WorkEvent
+  | ModelEvent
   /** Comes several times a second. */
   | { readonly kind: 'timePassed' }
-  | { readonly kind: 'pauseChanged'; readonly paused: boolean }
+  /** `holdsRunning`: running work must stop too. */
+  | { readonly kind: 'pauseChanged'; readonly paused: boolean; readonly holdsRunning?: boolean }
   /** A signal asked the process to end. The second one means: at once. */
   | { readonly kind: 'stopRequested'; readonly reason: string };
 
@@ -27,7 +30,12 @@ export type LogOrder = {
 };
 
 /** What the driver has to do, in this order, once the rows are durable. */
-export type UpstreamOrder = LinkOrder | WorkOrder | LogOrder | { readonly kind: 'exit'; readonly code: number };
+export type UpstreamOrder =
+  | LinkOrder
+  | WorkOrder
+  | ModelOrder
+  | LogOrder
+  | { readonly kind: 'exit'; readonly code: number };
 
 /** Two processes of one boot agree about the time to within this. */
 export const RESTART_MARGIN_MS = 1_000;

@@ -32,7 +32,26 @@ export type TaskRequest = {
   readonly exclusive: boolean;
 };
 
+/** What the bridge holds at the broker for work that is no job. `name` tells a waiting job who is in its way. */
+export type HoldRequest = {
+  readonly name: string;
+  readonly uses: Readonly<Record<string, number>>;
+  /** The named units that it needs of a resource. */
+  readonly units: Readonly<Record<string, readonly string[]>>;
+  readonly timeoutMs: number;
+};
+
+/**
+ * - `wanted`: the bridge has the hold, but a job waits for it.
+ * - `unsupported`: the broker is too old.
+ * - `unknown`: no reply came.
+ */
+export type HoldState = 'held' | 'wanted' | 'refused' | 'unsupported' | 'unknown';
+
 export type WorkOrder =
+  /** Takes or extends the bridge's one hold. `ticket` comes back with the answer. */
+  | { readonly kind: 'takeHold'; readonly ticket: number; readonly request: HoldRequest }
+  | { readonly kind: 'releaseHold' }
   /** `id` is the job's id at the broker. Without a request nothing starts, and an unknown job fails as `not_found`. */
   | { readonly kind: 'followTask'; readonly id: string; readonly request: TaskRequest | null }
   | { readonly kind: 'cancelTask'; readonly id: string }
@@ -56,6 +75,7 @@ export type WorkOrder =
   | { readonly kind: 'recallOp'; readonly ref: OpRef };
 
 export type WorkEvent =
+  | { readonly kind: 'holdAnswered'; readonly ticket: number; readonly state: HoldState; readonly message: string }
   | { readonly kind: 'taskProgressed'; readonly id: string; readonly progress: Progress }
   | { readonly kind: 'taskSettled'; readonly id: string; readonly outcome: OpOutcome }
   | { readonly kind: 'brokerConnected' }

@@ -106,7 +106,9 @@ export class SocketLink {
       if (socket.readyState !== WebSocket.OPEN) return;
       this.emit(isBinary ? { kind: 'binaryReceived', generation } : { kind: 'textReceived', generation, data });
     });
-    socket.on('pong', () => this.emit({ kind: 'pongReceived', generation }));
+    socket.on('pong', (data) =>
+      this.emit({ kind: 'pongReceived', generation, ...(data.length > 0 && { mark: Number(String(data)) }) }),
+    );
     socket.on('error', (error) => {
       if ('code' in error && error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') tooLarge = true;
       failure ??= failed(causeOf(error, url, route));
@@ -131,9 +133,9 @@ export class SocketLink {
     this.#measure(current);
   }
 
-  ping(generation: number): void {
+  ping(generation: number, mark?: number): void {
     const socket = this.#open.get(generation)?.socket;
-    if (socket?.readyState === WebSocket.OPEN) socket.ping();
+    if (socket?.readyState === WebSocket.OPEN) socket.ping(mark?.toString());
   }
 
   /** Begins the close handshake. The upstream destroys the socket when that takes too long. */

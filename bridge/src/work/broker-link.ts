@@ -22,6 +22,7 @@ import {
   USED,
   within,
 } from './broker-replies.js';
+import { HoldKeeper } from './hold-keeper.js';
 import { TaskFollower } from './task-follower.js';
 
 const PROBE_EVERY_MS = 3_000;
@@ -71,10 +72,12 @@ export class BrokerLink {
   readonly #inherited = new Set<string>();
   readonly #owners: readonly unknown[];
   readonly #tasks: TaskFollower;
+  readonly #hold: HoldKeeper;
 
   constructor(private readonly options: BrokerLinkOptions) {
     this.#owners = [options.owner, options.earlierOwner];
     this.#tasks = new TaskFollower(options.queue, options.emit);
+    this.#hold = new HoldKeeper(options.emit);
   }
 
   /** Connects, however long that takes. */
@@ -94,6 +97,10 @@ export class BrokerLink {
   /** Carries out one order. Its outcome arrives as an event. */
   perform(order: WorkOrder): void {
     switch (order.kind) {
+      case 'takeHold':
+        return void this.#hold.take(this.#client, order.ticket, order.request);
+      case 'releaseHold':
+        return this.#hold.release(this.#client);
       case 'followTask':
         if (this.#client !== null) void this.#tasks.follow(this.#client, order.id, order.request);
         return;

@@ -80,6 +80,12 @@ export class Conversation {
       case 'bye':
         connection.saidBye = true;
         return undefined;
+      // This gateway sends no `llm.request`.
+      case 'llm.response.start':
+      case 'llm.response.chunk':
+      case 'llm.response.end':
+      case 'llm.error':
+        return undefined;
       default:
         return this.#inOrder(connection, message, text);
     }

@@ -24,6 +24,7 @@ import {
   unlessZero,
 } from './fields.js';
 import { CANCEL_GRACE_SEC, DEAD_AFTER_SEC, HEARTBEAT_SEC, MAX_PAYLOAD_BYTES, MAX_SESSION_SEC } from './limits.js';
+import { llmFromGateway } from './llm-messages.js';
 import { CANCEL_REASONS } from './names.js';
 import { fromRunner, heldJobs, heldJobsOut } from './runner-messages.js';
 
@@ -141,6 +142,7 @@ export const fromGateway = {
     write: fromRunner.drain.write,
   },
   bye: { read: z.object({ reason: orElse(shownProse, '') }), write: fromRunner.bye.write },
+  ...llmFromGateway,
 } as const;
 export type Welcome = z.infer<typeof fromGateway.welcome.read>;
 export type GatewayHeartbeat = z.infer<typeof fromGateway.heartbeat.read>;

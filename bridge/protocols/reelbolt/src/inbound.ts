@@ -10,6 +10,7 @@ import type { z } from 'zod';
 import { type Ids, idFault, type PAYLOADS, schemasOf, type TypeOf } from './envelope.js';
 import { isId } from './fields.js';
 import { MAX_MESSAGE_BYTES, MAX_PAYLOAD_BYTES } from './limits.js';
+import { requestIdText } from './llm-messages.js';
 import { CLOSE_CODES, type CloseCode, type Direction, ENVELOPE_VERSION, type MessageType, SCOPES } from './names.js';
 import { isJsonObject, type JsonObject, memberText, utf8Bytes } from './raw-json.js';
 
@@ -45,6 +46,7 @@ export type Remains = {
   readonly jobId?: string | undefined;
   readonly sessionId?: string | undefined;
   readonly opId?: string | undefined;
+  readonly requestId?: string | undefined;
 };
 
 export type Malformed = Remains & {
@@ -78,6 +80,7 @@ function remainsOf(envelope: JsonObject): Remains {
     jobId: idOf(envelope['jobId']),
     sessionId: idOf(envelope['sessionId']),
     opId: typeof payload['opId'] === 'string' && payload['opId'] !== '' ? payload['opId'] : undefined,
+    ...('requestId' in payload && { requestId: requestIdText.safeParse(payload['requestId']).data }),
   };
 }
 

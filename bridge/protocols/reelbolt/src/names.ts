@@ -39,6 +39,12 @@ export const SCOPES = {
   cancel: 'job',
   drain: 'connection',
   bye: 'connection',
+  'llm.request': 'connection',
+  'llm.response.start': 'connection',
+  'llm.response.chunk': 'connection',
+  'llm.response.end': 'connection',
+  'llm.error': 'connection',
+  'llm.cancel': 'connection',
 } as const;
 export type MessageType = keyof typeof SCOPES;
 

@@ -20,6 +20,7 @@ import {
   signatureText,
   timestamp,
 } from './fields.js';
+import { llmFromRunner, localLlmOut } from './llm-messages.js';
 import { COMPLETE_OUTCOMES, CONTAINER_JOB_TYPE, CONTAINER_MODES, FAIL_CLASSES, REJECT_REASONS } from './names.js';
 
 const heldJob = z.object({ jobId: idText, leaseEpoch: count });
@@ -72,6 +73,7 @@ const capabilitiesOut = z.strictObject({
   filters: namesOut,
   ops: namesOut,
   labels: namesOut,
+  localLlm: localLlmOut.optional(),
 });
 
 const deviceFields = {
@@ -179,5 +181,6 @@ export const fromRunner = {
     write: z.strictObject({ reason: name, deadlineSec: count.optional() }),
   },
   bye: { read: z.object({ reason: name }), write: z.strictObject({ reason: name }) },
+  ...llmFromRunner,
 } as const;
 export type Hello = z.infer<typeof fromRunner.hello.read>;

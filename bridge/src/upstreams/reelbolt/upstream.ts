@@ -10,6 +10,7 @@ import { wholeNumber } from '../../whole-number.js';
 import { checkClock } from './clock-check.js';
 import { BridgeState, DEFAULT_SETTINGS, readAssignment, type Settings, statusOf, step } from './core/index.js';
 import { deviceIdentity, type Identity, poolIdentity } from './identity.js';
+import { declareRelay, relayOf } from './relay-flags.js';
 
 type Raw = {
   gateway: string;
@@ -54,6 +55,7 @@ function declare(command: Command): void {
       wholeNumber(0, 3_600),
       DEFAULT_SETTINGS.drainIdleMs / 1_000,
     );
+  declareRelay(command);
 }
 
 function addJobType(name: string, others: readonly string[]): string[] {
@@ -72,9 +74,11 @@ function configure(command: Command): ConfiguredUpstream {
   const raw = command.opts<Raw>();
   const url = gatewayUrl(raw.gateway, raw.insecureDev === true, CONNECT_PATH);
   const identity = identityOf(raw);
+  const relay = relayOf(command, identity.kind);
   return {
     endpoint: { url, subprotocol: SUBPROTOCOL, maxMessageBytes: MAX_MESSAGE_BYTES },
     identity,
+    model: relay?.target,
     create: ({ rows, paused, now, version }) => {
       const settings: Settings = {
         slots: raw.slots,
@@ -88,6 +92,7 @@ function configure(command: Command): ConfiguredUpstream {
         drainLimitMs: raw.drainLimitSec * 1_000,
         drainIdleMs: raw.drainIdleSec * 1_000,
         instance: randomUUID(),
+        relay: relay?.settings,
       };
       return upstreamOf(new BridgeState(settings, rows.map(readAssignment), paused, now), identity, url);
     },

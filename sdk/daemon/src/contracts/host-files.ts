@@ -56,6 +56,23 @@ export interface BridgeView {
   readonly notOffered: readonly { readonly task: string; readonly reason: string }[];
   readonly skewMs: number | null;
   readonly jobs: readonly BridgeJob[];
+  /** Only if the bridge relays requests to a model server. */
+  readonly model?: ModelRelayView;
+}
+
+export interface ModelRelayView {
+  readonly url: string;
+  /** Null until the server has listed its models. */
+  readonly serverKind: string | null;
+  readonly models: readonly string[];
+  /** Why it could not be asked for them the last time. */
+  readonly problem: string | null;
+  readonly concurrency: number;
+  readonly active: number;
+  /** Requests since the bridge started. `failed` includes the server's own errors; `refused` ones never reached it. */
+  readonly served: number;
+  readonly failed: number;
+  readonly refused: number;
 }
 
 export interface BridgeJob {

@@ -8,8 +8,9 @@ import { leave } from './connection.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { beginHandover } from './handover.js';
 import { beat } from './leases.js';
+import { modelsChangedAt } from './relay/model-offer.js';
 import type { BridgeState, Obstacle, OpenLink } from './state.js';
-import { freeSlots, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
+import { freeSlots, hasCalls, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
 
 /** How long an obstacle must last before `drain`. A restart of the broker or a short exclusive job is over sooner. */
 const GRACE_MS: Readonly<Record<Obstacle, number>> = {
@@ -72,7 +73,15 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (link.successor !== null || now < link.renewAfter) return;
   const isRecovered = now >= recoveredAt(state, link);
-  if (!isRecovered && now < outdatedAt(state, link)) return;
+  if (!isRecovered && now < Math.min(outdatedAt(state, link), modelsOutdatedAt(state, link))) {
+    link.renewalWaitsSince = null;
+    return;
+  }
+  // A relayed answer cannot move to another connection.
+  if (hasCalls(state)) {
+    link.renewalWaitsSince ??= now;
+    return;
+  }
   if (!isRecovered) log(turn, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
   const { obstacle, last } = state.availability;
   if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
@@ -90,6 +99,12 @@ function outdatedAt({ broker, capabilities, capabilitiesSince, declared }: Bridg
   if (broker !== 'ready' || sameCapabilities(declared, capabilities)) return Number.POSITIVE_INFINITY;
   const isLoss = declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
   return Math.max(capabilitiesSince + (isLoss ? LOSS_MS : GAIN_MS), link.openedAt + RENEW_MS);
+}
+
+function modelsOutdatedAt(state: BridgeState, link: OpenLink): number {
+  // Our own gateway relays nothing.
+  if (state.relay === null || isOwnGateway(state)) return Number.POSITIVE_INFINITY;
+  return Math.max(modelsChangedAt(state.relay), link.openedAt + RENEW_MS);
 }
 
 /** Tells the gateway when it has a wrong number of free slots. */

@@ -14,7 +14,7 @@ import { endJob, failure } from './endings.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
 import type { Drain, OpenLink } from './state.js';
-import { holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
+import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 
 /** How long `bye` waits for the answer to the last heartbeat. */
 const CONFIRM_MS = 3_000;
@@ -74,7 +74,7 @@ function endOn(turn: Turn, drain: Drain): void {
   if (turn.now >= hardEndOf(drain)) return exit(turn, drain);
   // The broker continues to close a session that did not stop. It does not delay the end.
   const stuck = [...turn.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
-  const isBusy = usedSlots(turn.state) > stuck;
+  const isBusy = usedSlots(turn.state) > stuck || hasCalls(turn.state);
   const link = openLink(turn.state);
   if (link === null) {
     if (turn.state.link.phase === 'closing') return;
@@ -115,6 +115,7 @@ function leaveDrained(turn: Turn, link: OpenLink): void {
   const { state, now, random } = turn;
   const hasJobs = state.jobs.size > 0;
   if (hasJobs ? now < link.leaveBy : usedSlots(state) > 0) return;
+  if (hasCalls(state) && now < link.leaveBy) return;
   // The leases outlive the connection. The next one resumes the jobs, perhaps at another instance of the gateway.
   const waitMs = hasJobs
     ? backoffMs(state.attempt, random, true)

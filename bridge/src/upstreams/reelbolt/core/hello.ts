@@ -1,6 +1,7 @@
 /** Writes `hello`: who this runner is and what it can do. */
 import { type Auth, PROTOCOL_VERSION, type RunnerDraft, writeOutbound } from '@reelhost/reelbolt-protocol';
 import { REDIAL } from './close-codes.js';
+import { declareModels } from './relay/model-offer.js';
 import { nextId, type Turn } from './turn.js';
 
 type Running = Extract<RunnerDraft, { type: 'hello' }>['payload']['running'];
@@ -8,7 +9,7 @@ type Running = Extract<RunnerDraft, { type: 'hello' }>['payload']['running'];
 /** Returns why it cannot be sent, or null. `auth` is null when the identity file cannot be read any more. */
 export function sayHello(turn: Turn, auth: Auth | null, running: Running): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
-  const { settings, declared, generation, supersededAt } = turn.state;
+  const { settings, declared, generation, supersededAt, relay } = turn.state;
   const { agentVersion, os, arch, slots, labels } = settings;
   const capabilities = {
     protocolVersion: PROTOCOL_VERSION,
@@ -18,6 +19,7 @@ export function sayHello(turn: Turn, auth: Auth | null, running: Running): strin
     slots,
     ...declared,
     ...(labels.length > 0 && { labels }),
+    ...(relay !== null && { localLlm: declareModels(relay) }),
   };
   const superseded = supersededAt.filter((at) => at > turn.now - REDIAL.conflictWindowMs).length;
   const payload = {

@@ -1,4 +1,5 @@
 /** What the machine knows of its connection. Times are those of state.ts. */
+import { SendWindow } from './relay/send-window.js';
 
 /** A heartbeat without an answer. */
 export type Ask = {
@@ -29,6 +30,7 @@ export class OpenLink {
   proven = false;
   /** The socket is full. No progress is sent until it drains. */
   pressed = false;
+  readonly relayWindow = new SendWindow();
   /** See gateway-kind.ts. */
   hasMilliseconds = false;
   /** Until then the gateway may still repeat the ops of resumed jobs. */
@@ -37,6 +39,8 @@ export class OpenLink {
   successor: { readonly generation: number; readonly giveUpAt: number } | null = null;
   failedHandovers = 0;
   renewAfter = 0;
+  /** Since when a due renewal has waited for relayed requests. */
+  renewalWaitsSince: number | null = null;
 
   /**
    * - `maxPayloadBytes`: `welcome.maxInlineBytes`, at most 4 MiB

@@ -9,6 +9,7 @@ import type { StatusView } from '../../../core/upstream.js';
 import type { Progress } from '../../../core/work.js';
 import { NO_CAPABILITIES } from './capabilities.js';
 import type { Link } from './link-state.js';
+import { Relay, type RelaySettings } from './relay/relay-state.js';
 
 export * from './link-state.js';
 
@@ -33,6 +34,8 @@ export type Settings = {
   readonly drainIdleMs: number;
   /** Random UUID of this process. Message ids are made from it. */
   readonly instance: string;
+  /** Set if the owner shares a model server. */
+  readonly relay?: RelaySettings | undefined;
 };
 
 export const DEFAULT_SETTINGS = {
@@ -230,6 +233,8 @@ export class BridgeState {
   readonly jobs: Map<string, Assignment>;
   readonly offers = new Map<string, Offer>();
   readonly teardowns = new Map<string, Teardown>();
+  /** Null unless the owner shares a model server. */
+  readonly relay: Relay | null;
   messages = 0;
   /** Useless messages since the beginning of this minute. See noise.ts. */
   noise = { since: 0, count: 0, byEvent: new Map<string, number>() };
@@ -243,6 +248,7 @@ export class BridgeState {
   ) {
     this.link = { phase: 'down', redialAt: lastStepAt + FIRST_DIAL_MS };
     this.capabilitiesSince = lastStepAt;
+    this.relay = settings.relay === undefined ? null : new Relay(settings.relay);
     this.availability = { obstacle: null, since: lastStepAt, last: null };
     // Idle time counts from now: an op may have run in a restored session all the time.
     this.jobs = new Map(jobs.map((job) => [job.jobId, { ...job, lastOpAt: lastStepAt }]));

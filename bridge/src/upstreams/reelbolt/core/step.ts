@@ -18,6 +18,8 @@ import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
 import * as ops from './ops.js';
+import { relayInput, relayOn } from './relay/relay.js';
+import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
 import type { BridgeState } from './state.js';
 import { log, openLink, type Turn } from './turn.js';
@@ -68,6 +70,7 @@ function followSuccessor(turn: Turn, input: Input): void {
 function apply(turn: Turn, input: Input): void {
   const { state } = turn;
   trackHost(turn, input);
+  if (state.relay !== null) relayInput(turn, state.relay, input);
   switch (input.kind) {
     case 'timePassed':
       return;
@@ -136,6 +139,7 @@ function received(turn: Turn, data: Uint8Array): void {
   if (inbound.kind === 'ignored') return unknownReceived(turn, inbound.type ?? '');
   if (inbound.kind === 'malformed') {
     ops.malformedOp(turn, inbound);
+    requests.malformedRequest(turn, inbound);
     return connection.refuse(turn, inbound);
   }
   const { message } = inbound;
@@ -156,6 +160,10 @@ function received(turn: Turn, data: Uint8Array): void {
       return endings.cancelled(turn, message.jobId, message.payload);
     case 'drain':
       return draining.gatewayDrained(turn, link, message.payload.reason, message.payload.deadlineSec);
+    case 'llm.request':
+      return requests.requested(turn, link, message.payload);
+    case 'llm.cancel':
+      return requests.cancelled(turn, message.payload.requestId);
     case 'bye':
       return noise(turn, 'info', 'gateway.bye', { reason: message.payload.reason.slice(0, 120) });
   }
@@ -172,6 +180,7 @@ function conclude(turn: Turn): void {
   ops.flushProgress(turn);
   const link = openLink(turn.state);
   if (link !== null && turn.now >= link.nextBeatAt) leases.beat(turn);
+  if (turn.state.relay !== null) relayOn(turn, turn.state.relay);
   draining.drainOn(turn);
   endings.deliverEndings(turn);
   announceSlots(turn);

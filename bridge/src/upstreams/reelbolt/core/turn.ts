@@ -98,6 +98,11 @@ export function heldSlots(state: BridgeState): number {
   return [...state.jobs.values()].filter((job) => ['held', 'owed'].includes(phaseOf(state, job))).length;
 }
 
+/** Whether a request to the model server is in progress. */
+export function hasCalls({ relay }: BridgeState): boolean {
+  return relay !== null && relay.calls.size > 0;
+}
+
 export type Refusal = { readonly reason: RejectReason; readonly message: string };
 
 /** Why no job is accepted now, whatever it is. */

@@ -1,0 +1,3 @@
+/** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+export { LLM_LIMITS, LLM_ROUTES, type LlmErrorCode, type LlmRequest, type LlmRoute } from './llm-messages.js';
+export { utf8Bytes } from './raw-json.js';

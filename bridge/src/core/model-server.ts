@@ -1,0 +1,35 @@
+/**
+ * What the owner's model server can be asked, and what it reports. An order names a path, never an address or a header.
+ * A `reason` is our own text: it quotes nothing that the server sent.
+ */
+
+/** An upstream numbers its calls. Nothing is reported of one after its end, its failure or `abortCall`. */
+export type ModelOrder =
+  | { readonly kind: 'listModels' }
+  | {
+      readonly kind: 'callModel';
+      readonly call: number;
+      readonly path: string;
+      /** JSON text to POST. Null: GET. */
+      readonly body: string | null;
+      readonly isStream: boolean;
+    }
+  | { readonly kind: 'pauseCall' | 'resumeCall' | 'abortCall'; readonly call: number };
+
+export type ModelList = { readonly serverKind: string; readonly models: readonly string[] };
+
+export type ModelEvent =
+  | ({ readonly kind: 'modelsListed' } & ModelList)
+  | { readonly kind: 'listingFailed'; readonly reason: string }
+  | {
+      readonly kind: 'callAnswered';
+      readonly call: number;
+      readonly status: number;
+      readonly contentType: string | null;
+      /** The size that the server announces. */
+      readonly bytes: number | null;
+    }
+  /** Whole characters. Bytes that are not UTF-8 become U+FFFD. */
+  | { readonly kind: 'callContinued'; readonly call: number; readonly text: string }
+  | { readonly kind: 'callEnded'; readonly call: number }
+  | { readonly kind: 'callFailed'; readonly call: number; readonly reason: string };

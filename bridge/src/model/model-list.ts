@@ -1,0 +1,61 @@
+/** Asks the model server what it serves. */
+import type { ModelList } from '../core/model-server.js';
+import { ModelError, requestModel } from './model-request.js';
+import type { ModelTarget } from './model-target.js';
+
+const LIST_MS = 10_000;
+const MAX_LIST_BYTES = 4 * 1024 * 1024;
+
+/** The kind of a server by the `owned_by` that it gives its models. */
+const KINDS: ReadonlyMap<unknown, string> = new Map([
+  ['library', 'ollama'],
+  ['llamacpp', 'llamacpp'],
+  ['organization_owner', 'lmstudio'],
+  ['vllm', 'vllm'],
+]);
+
+type Entry = { readonly id?: unknown; readonly owned_by?: unknown } | null;
+
+/** The names are the server's, unchecked. @throws an error for `reasonOf` */
+export async function listModels(target: ModelTarget, abort = new AbortController()): Promise<ModelList> {
+  const late = setTimeout(() => abort.abort(new ModelError(`it lists no models within ${LIST_MS / 1_000} s`)), LIST_MS);
+  try {
+    const entries = entriesOf(await readList(target, abort.signal));
+    return {
+      serverKind: KINDS.get(entries[0]?.owned_by) ?? 'openai-compatible',
+      models: entries.map((entry) => entry?.id).filter((id) => typeof id === 'string'),
+    };
+  } catch (error) {
+    throw abort.signal.aborted ? abort.signal.reason : error;
+  } finally {
+    clearTimeout(late);
+    abort.abort();
+  }
+}
+
+async function readList(target: ModelTarget, signal: AbortSignal): Promise<string> {
+  const response = await requestModel(target, { path: '/v1/models', body: null, isStream: false }, signal);
+  const { statusCode } = response;
+  if (statusCode === 401 || statusCode === 403) throw new ModelError(`it wants a valid API key (HTTP ${statusCode})`);
+  if (statusCode !== 200) throw new ModelError(`it answers /v1/models with HTTP ${statusCode}`);
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > MAX_LIST_BYTES) throw new ModelError(`its list of models has more than ${MAX_LIST_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+function entriesOf(text: string): readonly Entry[] {
+  try {
+    const { data } = JSON.parse(text) as { readonly data?: unknown };
+    // Ollama without a model.
+    if (data === null) return [];
+    if (Array.isArray(data)) return data;
+  } catch {
+    // The error would quote the text.
+  }
+  throw new ModelError('its answer to /v1/models is no list of models');
+}

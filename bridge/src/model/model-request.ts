@@ -1,0 +1,68 @@
+/**
+ * One HTTP request to the model server, on a connection of its own: closing that is how a server learns of a cancel. No
+ * proxy is used and no redirect followed.
+ */
+import { lookup } from 'node:dns';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { ConfigError } from '../config-error.js';
+import { loopbackOnly, type ModelTarget } from './model-target.js';
+
+const CONNECT_MS = 5_000;
+
+/** Its message is our own text, so it may be logged and sent. */
+export class ModelError extends Error {}
+
+export type ModelRequest = { readonly path: string; readonly body: string | null; readonly isStream: boolean };
+
+/** Resolves when the headers of a usable response have come. @throws an error for {@link reasonOf} */
+export function requestModel(
+  target: ModelTarget,
+  { path, body, isStream }: ModelRequest,
+  signal: AbortSignal,
+): Promise<http.IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const key = target.apiKey();
+    const client = target.base.startsWith('https:') ? https : http;
+    const request = client.request(target.base + path, {
+      method: body === null ? 'GET' : 'POST',
+      headers: {
+        accept: isStream ? 'text/event-stream' : 'application/json',
+        'accept-encoding': 'identity',
+        ...(body !== null && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
+        ...(key !== null && { authorization: `Bearer ${key}` }),
+      },
+      // Node's global agent may take a proxy from the environment.
+      agent: new client.Agent(),
+      lookup: target.allowsRemote ? lookup : loopbackOnly(lookup),
+      signal,
+    });
+    const late = setTimeout(() => request.destroy(new ModelError('it accepts no connection')), CONNECT_MS);
+    request.once('socket', (socket) => socket.once('connect', () => clearTimeout(late)));
+    request.on('error', reject);
+    request.once('close', () => {
+      clearTimeout(late);
+      reject(new ModelError('it closed the connection'));
+    });
+    request.once('response', (response) => {
+      const fault = faultOf(response);
+      if (fault === null) return resolve(response);
+      reject(new ModelError(fault));
+      request.destroy();
+    });
+    request.end(body ?? undefined);
+  });
+}
+
+function faultOf({ statusCode = 0, headers }: http.IncomingMessage): string | null {
+  if (statusCode >= 300 && statusCode < 400) return `it redirects (HTTP ${statusCode}), which is not followed`;
+  if (statusCode < 200 || statusCode > 599) return `it answers with the invalid status ${statusCode}`;
+  return (headers['content-encoding'] ?? 'identity') === 'identity' ? null : 'it sends a compressed response';
+}
+
+/** Why a request failed. Of a foreign error only the code is used: its message may quote the response. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof ModelError || error instanceof ConfigError) return error.message;
+  const { code = 'error' } = error as NodeJS.ErrnoException;
+  return code === 'ECONNREFUSED' ? 'nothing listens at its address' : `the connection to it failed (${code})`;
+}

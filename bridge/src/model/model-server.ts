@@ -1,0 +1,79 @@
+/** Carries out orders at the owner's model server. It moves text, decides nothing and logs nothing. */
+import type { IncomingMessage } from 'node:http';
+import { StringDecoder } from 'node:string_decoder';
+import type { ModelEvent, ModelOrder } from '../core/model-server.js';
+import { listModels } from './model-list.js';
+import { type ModelRequest, reasonOf, requestModel } from './model-request.js';
+import type { ModelTarget } from './model-target.js';
+
+type Call = { readonly abort: AbortController; response: IncomingMessage | null };
+
+export class ModelServer {
+  readonly #calls = new Map<number, Call>();
+  #listing: AbortController | null = null;
+
+  constructor(
+    private readonly target: ModelTarget,
+    private readonly emit: (event: ModelEvent) => void,
+  ) {}
+
+  perform(order: ModelOrder): void {
+    switch (order.kind) {
+      case 'listModels':
+        return this.#list();
+      case 'callModel':
+        return this.#call(order.call, order);
+      case 'pauseCall':
+        return void this.#calls.get(order.call)?.response?.pause();
+      case 'resumeCall':
+        return void this.#calls.get(order.call)?.response?.resume();
+      case 'abortCall':
+        return this.#abort(order.call);
+    }
+  }
+
+  stop(): void {
+    this.#listing?.abort();
+    for (const call of this.#calls.keys()) this.#abort(call);
+  }
+
+  #list(): void {
+    this.#listing = new AbortController();
+    listModels(this.target, this.#listing).then(
+      (list) => this.emit({ kind: 'modelsListed', ...list }),
+      (error: unknown) => this.emit({ kind: 'listingFailed', reason: reasonOf(error) }),
+    );
+  }
+
+  #call(call: number, request: ModelRequest): void {
+    const own: Call = { abort: new AbortController(), response: null };
+    this.#calls.set(call, own);
+    const finish = (event: ModelEvent): void => {
+      if (this.#calls.delete(call)) this.emit(event);
+    };
+    const fail = (error: unknown): void => finish({ kind: 'callFailed', call, reason: reasonOf(error) });
+    requestModel(this.target, request, own.abort.signal).then((response) => {
+      own.response = response;
+      const decoder = new StringDecoder('utf8');
+      const pass = (text: string): void => {
+        if (text !== '' && this.#calls.has(call)) this.emit({ kind: 'callContinued', call, text });
+      };
+      response.on('data', (chunk: Buffer) => pass(decoder.write(chunk)));
+      response.on('error', fail);
+      response.on('end', () => {
+        pass(decoder.end());
+        finish({ kind: 'callEnded', call });
+      });
+      const { statusCode: status = 0, headers } = response;
+      const { 'content-type': contentType = null, 'content-length': length } = headers;
+      const bytes = length === undefined ? null : Number(length);
+      if (this.#calls.has(call)) this.emit({ kind: 'callAnswered', call, status, contentType, bytes });
+    }, fail);
+  }
+
+  #abort(call: number): void {
+    const own = this.#calls.get(call);
+    this.#calls.delete(call);
+    own?.abort.abort();
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Which models `hello` names. The server is asked in the background, so it never delays a connection: until it answers,
+ * the relay is offered without names. A changed list needs a new connection; a server that is down changes nothing.
+ */
+import { printable } from '@reelhost/reelbolt-protocol';
+import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
+import type { ModelList } from '../../../../core/model-server.js';
+import { log, type TurnOf } from '../../../../core/turn.js';
+import type { Relay } from './relay-state.js';
+
+const LIST_EVERY_MS = 30_000;
+/** While the server is down or has no model. */
+const RETRY_MS = 3_000;
+
+export function listWhenDue({ now, orders }: TurnOf<unknown>, relay: Relay): void {
+  if (now < relay.listAt) return;
+  relay.listAt = Number.POSITIVE_INFINITY;
+  orders.push({ kind: 'listModels' });
+}
+
+/** A request has failed, so the server may be down. */
+export function listSoon({ now }: TurnOf<unknown>, relay: Relay): void {
+  if (Number.isFinite(relay.listAt) && relay.problem === null) relay.listAt = now;
+}
+
+export function listed(turn: TurnOf<unknown>, relay: Relay, { serverKind, models }: ModelList): void {
+  // Sorted, because some servers list the last used model first.
+  const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
+  const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
+  if (isNew || relay.problem !== null) log(turn, 'info', 'model.listed', { serverKind, models: list.models.length });
+  relay.problem = null;
+  relay.listAt = turn.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
+  if (!isNew) return;
+  relay.list = list;
+  relay.listedAt = turn.now;
+}
+
+/** A cut or cleaned name would name no model, so such a name is left out. */
+function isOfferable(name: string): boolean {
+  const { modelNameBytes } = LLM_LIMITS;
+  return name.trim() !== '' && utf8Bytes(name, modelNameBytes) <= modelNameBytes && printable(name) === name;
+}
+
+export function listingFailed(turn: TurnOf<unknown>, relay: Relay, reason: string): void {
+  if (relay.problem !== reason) log(turn, 'warn', 'model.unreachable', { reason: `the model server: ${reason}` });
+  relay.problem = reason;
+  relay.listAt = turn.now + RETRY_MS;
+}
+
+/** `hello.capabilities.localLlm`. */
+export function declareModels(relay: Relay) {
+  relay.declared = relay.list;
+  return { enabled: true, models: [], ...relay.list, maxConcurrent: relay.settings.concurrency };
+}
+
+/** Since when the last `hello` has been outdated. Infinity if it is not. */
+export function modelsChangedAt({ list, declared, listedAt }: Relay): number {
+  return list === declared ? Number.POSITIVE_INFINITY : listedAt;
+}

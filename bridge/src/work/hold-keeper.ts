@@ -1,0 +1,28 @@
+/** The bridge's one hold at the broker. Its id is new in each process, and the same on each connection. */
+import { randomUUID } from 'node:crypto';
+import type { BrokerClient } from '@reelhost/sdk';
+import type { HoldRequest, HoldState, WorkEvent } from '../core/work.js';
+import { codeOf } from './broker-replies.js';
+
+export class HoldKeeper {
+  readonly #id = randomUUID();
+
+  constructor(private readonly emit: (event: WorkEvent) => void) {}
+
+  async take(client: BrokerClient | null, ticket: number, request: HoldRequest): Promise<void> {
+    let answer: { state: HoldState; message: string } = { state: 'unknown', message: 'the broker is not available' };
+    try {
+      if (client !== null) answer = await client.hold({ id: this.#id, ...request });
+    } catch (error) {
+      if (['unknown_message', 'not_supported'].includes(codeOf(error))) {
+        answer = { state: 'unsupported', message: 'the broker is too old to hold resources for it' };
+      }
+    }
+    this.emit({ kind: 'holdAnswered', ticket, ...answer });
+  }
+
+  /** If this is lost, the upstream repeats it on the next connection. */
+  release(client: BrokerClient | null): void {
+    client?.release(this.#id).catch(() => undefined);
+  }
+}
