@@ -3,7 +3,7 @@
  * every 5 s. If the process lives and the file is old, the bridge is stuck. If the process is gone, no bridge runs.
  */
 
-import { type BridgeJob, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
+import { type BridgeJob, type BridgeStatusFile, type ModelRelayView, readHostFile } from '@reelhost/daemon/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/internal';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { isFields, listOf, numberOf, textOf } from './json-fields.js';
@@ -46,6 +46,8 @@ export interface BridgeStatus {
   readonly notOffered: BridgeStatusFile['notOffered'];
   readonly jobs: readonly BridgeJob[];
   readonly lastError: string | null;
+  /** Only if it relays requests to a model server. */
+  readonly model?: ModelRelayView;
 }
 
 /** A file of this kind before its values have been checked. */
@@ -100,6 +102,7 @@ export async function readBridgeStatus(
       .map(({ task, reason }) => ({ task: textOf(task) ?? '', reason: textOf(reason) ?? '' })),
     jobs: listOf(file.jobs).filter(isFields).map(readJob),
     lastError: isFields(file.lastError) ? textOf(file.lastError['message']) : textOf(file.lastError),
+    ...(isFields(file.model) && { model: readModel(file.model) }),
   };
 }
 
@@ -124,6 +127,20 @@ function readJob(job: Unread<BridgeJob>): BridgeJob {
     op: textOf(job.op),
     ending: job.ending === true,
     ...(isFields(job.display) && { display: readDisplay(job.display) }),
+  };
+}
+
+function readModel(model: Unread<ModelRelayView>): ModelRelayView {
+  return {
+    url: textOf(model.url) ?? '',
+    serverKind: textOf(model.serverKind),
+    models: listOf(model.models).filter((name) => typeof name === 'string'),
+    problem: textOf(model.problem),
+    concurrency: numberOf(model.concurrency) ?? 0,
+    active: numberOf(model.active) ?? 0,
+    served: numberOf(model.served) ?? 0,
+    failed: numberOf(model.failed) ?? 0,
+    refused: numberOf(model.refused) ?? 0,
   };
 }
 

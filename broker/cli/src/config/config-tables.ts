@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { BencherTable } from './bencher-table.js';
+import { checkModel, ModelTable } from './model-table.js';
 import { checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
 
 const LogLevel = z.enum(['trace', 'debug', 'info', 'warn', 'error']);
@@ -89,6 +90,7 @@ export const Config = z
     broker: Broker.prefault({}),
     bridge: Bridge.optional(),
     bencher: BencherTable.optional(),
+    model: ModelTable.optional(),
     executor: z.array(Executor).default([]),
     resources: Resources.default({}),
     task: z.array(Task).default([]),
@@ -97,11 +99,13 @@ export const Config = z
     guest: Guest.prefault({}),
     cache: Cache.optional(),
   })
+  .superRefine(checkModel, { when: ({ issues }) => issues.length === 0 })
   .superRefine(checkReferences, { when: ({ issues }) => issues.length === 0 });
 
 const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
   bridge: Bridge,
   bencher: BencherTable,
+  model: ModelTable,
   executor: Executor,
   task: Task,
   watch: Watch,

@@ -77,7 +77,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     const lines = parsed.error.issues.map((issue) => `  ${describe(issue)}`);
     throw new CommandError(ExitCode.badConfig, `${file} is not right:\n${lines.join('\n')}`);
   }
-  const { state_dir, socket, bridge, bencher, executor, task, watch, ...rest } = parsed.data;
+  const { state_dir, socket, bridge, bencher, model, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
   const placed = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
@@ -93,6 +93,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       ...(bridge.ca_file !== undefined && { ca_file: absolute(bridge.ca_file) }),
     },
     bencher: bencher && withAbsolutePaths(bencher, absolute),
+    model: model && { ...model, api_key_file: model.api_key_file && absolute(model.api_key_file) },
     watch: watch.map((one) => ({
       ...one,
       folder: absolute(one.folder),

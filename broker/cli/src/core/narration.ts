@@ -103,6 +103,8 @@ const DETAILS: Readonly<Record<string, string>> = {
   'drain.announced': 'tells the gateway that it takes no work now ({reason})',
   'drain.began': 'takes no new job, and finishes those it has within {limitMs}',
   'drain.hurried': 'ends its jobs without waiting',
+  'model.listed': 'models that the model server offers: {models}',
+  'model.answered': 'the model server answered {path} with HTTP {status}, {bytes} bytes in {ms}',
   'clock.napped': 'this computer slept for {ms}',
   'space.low': 'takes no new job: only {freeBytes} bytes are free',
   'space.enough': 'has room for new jobs again',

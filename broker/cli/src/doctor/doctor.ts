@@ -19,6 +19,7 @@ import { type PartPlan, planParts } from '../up/plan.js';
 import { version } from '../version.js';
 import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
+import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
 import { checkTimeZones } from './zone-checks.js';
@@ -46,6 +47,7 @@ export async function doctor(
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
+    ...(await checkModel(config)),
     ...bencher,
     checkService(places.mode),
     ...checkHost(host),

@@ -103,5 +103,5 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
 
 async function hasWork({ socket, stateDir }: UpConfig): Promise<boolean> {
   const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
-  return (stats?.in_flight ?? 0) > 0 || bridges.some(({ jobs }) => jobs.length > 0);
+  return (stats?.in_flight ?? 0) > 0 || bridges.some(({ jobs, model }) => jobs.length + (model?.active ?? 0) > 0);
 }

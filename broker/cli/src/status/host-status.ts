@@ -15,6 +15,7 @@ import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
+import { modelWarnings } from './model-relay.js';
 import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus } from './source-cache.js';
 
@@ -73,6 +74,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...journalWarnings(broker),
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),
+    ...modelWarnings(bridge),
   ];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake, awakeRefusal: rules.awakeRefusal ?? null };

@@ -61,7 +61,7 @@ export function sharingLines({ resources, wholeHost, schedules }: Sharing, color
 
 function demandLines({ holders, waiters, waiting }: DemandView): string[] {
   const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
-    `${job_id.slice(0, 8)}  ${task}${count > 1 ? ` ×${count}` : ''}`;
+    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${task}${count > 1 ? ` ×${count}` : ''}`;
   const shown = waiters.slice(0, SHOWN);
   return [
     ...holders.map((holder) => {

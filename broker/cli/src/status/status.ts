@@ -13,6 +13,7 @@ import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
+import { modelLines } from './model-relay.js';
 import { sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
 
@@ -86,6 +87,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
   lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found[name], colors)));
   lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
+  lines.push(...modelLines(found.bridge, colors));
   if (broker.stats !== null) {
     const { uptime_ms, sessions_open, in_flight } = broker.stats;
     const facts = [

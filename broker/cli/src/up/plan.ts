@@ -8,6 +8,7 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { COMMAND_FILE } from '../command-file.js';
 import { bencherBridgeFlags } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
+import { modelFlags } from '../config/model-table.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
 import type { WatchConfig } from '../config/work-tables.js';
@@ -66,7 +67,9 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
     stopWithinMs: drainLimitSec * 1_000 + DRAIN_MARGIN_MS,
   });
   const { bridge, bencher } = config;
-  if (bridge?.enabled === true) parts.push(bridgePart('bridge', bridgeFlags(bridge), bridge.drain_limit_sec));
+  if (bridge?.enabled === true) {
+    parts.push(bridgePart('bridge', [...modelFlags(config.model), ...bridgeFlags(bridge)], bridge.drain_limit_sec));
+  }
   if (bencher?.enabled === true) {
     parts.push({ ...bridgePart('bencher', bencherBridgeFlags(bencher), bencher.drain_limit_sec), env: everything });
   }

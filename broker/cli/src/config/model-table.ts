@@ -1,0 +1,71 @@
+/** The `[model]` table, and the flags that it gives to the bridge. The bridge judges the address. */
+import { usesFault } from '@reelhost/protocol';
+import { unitsFault } from '@reelhost/protocol/internal';
+import { z } from 'zod';
+import { flag } from './part.js';
+import { Executor } from './work-tables.js';
+
+const Url = z
+  .url({ protocol: /^https?$/, error: 'must be an address such as http://127.0.0.1:11434', abort: true })
+  // The URL goes into the arguments of the bridge.
+  .refine((text) => !/[?#]/.test(text) && !new URL(text).username && !new URL(text).password, {
+    error: 'must not hold a user name, a password or a query; put a key in a file and name that in api_key_file',
+  });
+
+export const ModelTable = z.strictObject({
+  enabled: z.boolean().default(true),
+  url: Url,
+  allow_remote: z.boolean().default(false),
+  api_key_file: z.string().min(1).optional(),
+  concurrency: z.int().min(1).max(64).optional(),
+  uses: Executor.shape.uses,
+  /** Of a resource with named units: those that the server runs on. */
+  units: z.record(z.string(), z.array(z.string(), 'must be a list of units, such as ["0"]')).default({}),
+});
+
+export type ModelConfig = z.infer<typeof ModelTable>;
+
+interface Tables {
+  readonly model?: ModelConfig | undefined;
+  readonly bridge?: { readonly enabled: boolean; readonly pool_credential_file?: string | undefined } | undefined;
+  readonly resources: Readonly<Record<string, number | readonly string[]>>;
+}
+
+/** Checks `[model]` against the other tables. Without `[bridge]` it is valid and unused, as after `reelhost leave`. */
+export function checkModel({ model, bridge, resources }: Tables, context: z.RefinementCtx): void {
+  if (model?.enabled !== true) return;
+  const refuse = (path: string[], message: string): void =>
+    context.addIssue({ code: 'custom', path: ['model', ...path], message });
+  if (bridge?.enabled === true && bridge.pool_credential_file !== undefined) {
+    refuse([], 'only a paired device can share a model, not a pool worker');
+  }
+  const capacity = Object.fromEntries(
+    Object.entries(resources).map(([name, each]) => [name, typeof each === 'number' ? each : each.length]),
+  );
+  const fault = usesFault(model.uses, capacity);
+  if (fault !== undefined) refuse(['uses'], fault);
+  for (const [name, units] of Object.entries(model.units)) {
+    const problem = Object.hasOwn(model.uses, name) ? unitsProblem(units, resources[name]) : 'is not in uses';
+    if (problem !== undefined) refuse(['units', name], problem);
+  }
+}
+
+function unitsProblem(units: readonly string[], listed: Tables['resources'][string] | undefined): string | undefined {
+  if (typeof listed !== 'object') return 'needs a list of units in [resources], such as ["0", "1"]';
+  const unknown = units.find((unit) => !listed.includes(unit));
+  return unknown === undefined ? unitsFault(units) : `has no unit "${unknown}" in [resources]`;
+}
+
+export function modelFlags(model: ModelConfig | undefined): string[] {
+  if (model?.enabled !== true) return [];
+  return [
+    ...flag('--model-url', model.url),
+    ...(model.allow_remote ? ['--model-allow-remote'] : []),
+    ...flag('--model-key-file', model.api_key_file),
+    ...flag('--model-concurrency', model.concurrency),
+    ...Object.entries(model.uses).flatMap(([name, count]) => flag('--model-uses', `${name}=${count}`)),
+    ...Object.entries(model.units).flatMap(([name, units]) =>
+      units.flatMap((unit) => flag('--model-unit', `${name}=${unit}`)),
+    ),
+  ];
+}
