@@ -106,7 +106,8 @@ class Writing(unittest.TestCase):
         wire = executor()
         wire.core.opened(0.0)
         hello = wire.sent()[0]
-        self.check("v1/hello.worker", {k: v for k, v in hello.items() if k not in ("extensions", "prefetch", "resume")})
+        extended = ("extensions", "prefetch", "after_results", "resume")
+        self.check("v1/hello.worker", {k: v for k, v in hello.items() if k not in extended})
 
         wire = executor()
         wire.receive("ping", ping_id="ping-1")
