@@ -16,6 +16,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -324,6 +325,13 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 	job.isAfterUnknown = order.After == nil && terms.Extension && order.SessionID == ""
 	if r.hostLog != nil {
 		job.Log = r.hostLog.With("jobId", order.JobID)
+	}
+	job.Stdout, job.Stderr = io.Discard, io.Discard
+	// The broker keeps no output of a session.
+	if terms.MaxOutputBytes > 0 && order.SessionID == "" {
+		stderr := outputWriter{r, order.ExecutionID, "stderr"}
+		job.Stdout, job.Stderr = outputWriter{r, order.ExecutionID, "stdout"}, stderr
+		job.Log = withOutput(job.Log, stderr)
 	}
 	if terms.SessionsDir != "" && order.SessionID != "" {
 		job.directory = filepath.Join(terms.SessionsDir, order.SessionID)

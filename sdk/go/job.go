@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"math"
 	"os"
@@ -27,8 +28,10 @@ type Job struct {
 	Units map[string][]string
 	// Spec is what the job type says about the session, for ops alone.
 	Spec json.RawMessage
-	// Log has the job's id in every line.
+	// Log has the job's id in every line. `reelhost follow` shows the lines.
 	Log *slog.Logger
+	// Stdout and Stderr are the job's output, for `reelhost follow`. Give them to a Command to see its output there.
+	Stdout, Stderr io.Writer
 
 	directory string // of the session
 	report    func(progress json.RawMessage)

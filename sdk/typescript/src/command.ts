@@ -12,6 +12,7 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { TaskError } from './errors.js';
 import { nextProgramMarker } from './own-process.js';
+import type { OutputSink } from './printed-output.js';
 import { guardGroup, releaseGroup } from './program-guard.js';
 import { sweepProgram } from './program-sweep.js';
 
@@ -63,6 +64,7 @@ export async function runCommand(
   options: CommandOptions,
   signal: AbortSignal,
   isStopping: () => boolean,
+  jobOutput?: OutputSink,
 ): Promise<CommandResult> {
   signal.throwIfAborted();
   const [program = '', ...args] = argv;
@@ -85,6 +87,7 @@ export async function runCommand(
   };
   signal.addEventListener('abort', abort, { once: true });
   const output = collect(child, maxOutputBytes, () => signalGroup(group, 'SIGKILL'));
+  child.stderr?.on('data', (chunk: Buffer) => jobOutput?.('stderr', chunk));
   // A program may end without reading its input.
   child.stdin?.on('error', () => undefined).end(input);
   try {

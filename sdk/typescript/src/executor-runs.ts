@@ -23,6 +23,8 @@ import {
 import type { OutcomeFetcher } from './dependency.js';
 import { BrokerError } from './errors.js';
 import type { EventListener, StuckPolicy } from './executor.js';
+import { ExecutorOutput } from './executor-output.js';
+import { type OutputSink, printingTo } from './printed-output.js';
 import { NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
 import type { TaskDefinition } from './task-definition.js';
 
@@ -60,6 +62,7 @@ export class ExecutorRuns {
   limits: ReportLimits = NO_LIMITS_YET;
   /** Handlers that did not end after their abort signal. */
   abandoned = 0;
+  keepsOutput = true;
   /** Executions whose handler ignores its abort signal and still has its slot. */
   readonly stuck = new Set<string>();
   /** Called after every change of the table. */
@@ -76,12 +79,14 @@ export class ExecutorRuns {
   readonly #unreadable = new Map<string, number>();
   readonly #abort: AbortRules;
   readonly #outlet: RunsOutlet;
+  readonly #output: ExecutorOutput;
   readonly #event: EventListener;
 
   constructor(capacity: number, abort: AbortRules, outlet: RunsOutlet, event: EventListener) {
     this.table = new ExecutionTable(capacity);
     this.#abort = abort;
     this.#outlet = outlet;
+    this.#output = new ExecutorOutput({ ...outlet, isOpen: () => outlet.mayReport() && !!this.limits.maxOutputBytes });
     this.#event = event;
   }
 
@@ -118,6 +123,7 @@ export class ExecutorRuns {
    * succeed.
    */
   answered(requestId: string, refusal: string | undefined): boolean {
+    this.#output.answered(requestId);
     const executionId = this.#reports.get(requestId);
     if (executionId === undefined) return false;
     this.#reports.delete(requestId);
@@ -132,6 +138,7 @@ export class ExecutorRuns {
    * The connection ended, so no more replies come. A report that the broker cannot read must not be resent for ever.
    */
   disconnected(reason: unknown): void {
+    this.#output.disconnected();
     const [oldest] = this.#reports.values();
     this.#reports.clear();
     if (oldest === undefined || !(reason instanceof BrokerError) || !isOurFault(reason.code)) return;
@@ -153,6 +160,7 @@ export class ExecutorRuns {
           // The task was removed while the job waited for a slot. The job is refused, so that another executor gets it.
           if (!this.#runs.has(effect.execution.executionId) && !this.tasks.has(effect.execution.task)) break;
           this.#outlet.send(encode('started', this.#outlet.requestId(), ids(effect.execution)));
+          this.#output.flush(effect.execution.executionId);
           break;
         case 'sendReport':
           this.#sendReport(effect.execution, effect.report);
@@ -164,6 +172,7 @@ export class ExecutorRuns {
           this.#runs.delete(effect.executionId);
           this.#orders.delete(effect.executionId);
           this.#unreadable.delete(effect.executionId);
+          this.#output.forget(effect.executionId);
           break;
       }
     }
@@ -189,12 +198,21 @@ export class ExecutorRuns {
         this.#event('job.finished', { ...fields, outcome: report.type });
         this.perform(this.table.finished(executionId, report));
       },
-      log: (level, msg) => this.#event('job.log', { ...fields, level, msg }),
+      log: (level, msg) => printingTo(undefined, () => this.#event('job.log', { ...fields, level, msg })),
+      output: this.#sinkOf(order),
       stuck: (cause, graceMs) => this.#stuck(order, cause, graceMs),
     });
     this.#runs.set(executionId, run);
     this.#event('job.started', { ...fields, attempt: order.attempt ?? 1 });
     void run.start(definition);
+  }
+
+  /** The broker keeps no output of a session. */
+  #sinkOf(order: Execute): OutputSink | undefined {
+    if (!this.keepsOutput || !this.limits.maxOutputBytes || order.session_id !== undefined) return undefined;
+    return (stream, bytes) => {
+      if (this.#runs.has(order.execution_id)) this.#output.write(order, stream, bytes);
+    };
   }
 
   /** A report frees the job's resources at the broker, so it waits for the handler if there are any. */
@@ -216,6 +234,7 @@ export class ExecutorRuns {
 
   #sendReport(execution: ExecutionOrder, report: Report): void {
     if (!this.#outlet.mayReport()) return;
+    this.#output.flush(execution.executionId);
     if (report.type === 'interrupted' && !this.limits.extension) {
       // Plain Tay v1 has no such message; disconnecting has the same effect. The table must finish its current step
       // first.

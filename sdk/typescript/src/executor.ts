@@ -46,6 +46,8 @@ export interface ExecutorOptions {
   readonly maxSilenceMs?: number | undefined;
   /** Default: lines on standard error about the connection and about problems that need a person. */
   readonly onEvent?: EventListener | undefined;
+  /** Whether the host keeps what handlers log and print, for `reelhost follow`; default true. */
+  readonly keepOutput?: boolean | undefined;
   /** By task key. */
   readonly tasks?: Readonly<Record<string, TaskHandler | TaskDefinition>> | undefined;
   /** Ops that this executor adds to the media sessions of a gateway, by job type. */

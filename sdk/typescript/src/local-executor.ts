@@ -99,6 +99,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       outlet,
       this.#event,
     );
+    this.#runs.keepsOutput = options.keepOutput !== false;
     for (const [key, task] of Object.entries(options.tasks ?? {})) this.#runs.tasks.set(key, taskDefinition(task));
     for (const [jobType, ops] of Object.entries(options.ops ?? {})) {
       const key = sessionTaskKey(jobType);

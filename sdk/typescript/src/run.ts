@@ -16,6 +16,7 @@ import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
+import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
 import type { TaskDefinition } from './task-definition.js';
 
@@ -33,6 +34,8 @@ export interface RunHooks {
   readonly fetchOutcome: OutcomeFetcher;
   ended(report: Report): void;
   log(level: keyof JobLog, message: string): void;
+  /** Undefined if the job's output is not kept. */
+  readonly output?: OutputSink | undefined;
   /** The handler ignores its abort signal. `abandon` ends the run without it. */
   stuck(cause: AbortCause, graceMs: number): 'abandon' | 'wait';
 }
@@ -48,6 +51,7 @@ const PROGRESS_INTERVAL_MS = 100;
 /** The longest delay of `setTimeout`: 24.8 days. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 const MAX_LOG_CHARACTERS = 8_000;
+const LOG_PREFIXES = { info: '', warn: 'warning: ', error: 'error: ' };
 
 const REASONS: Readonly<Record<AbortCause, readonly [string, string]>> = {
   cancel: ['cancelled', 'the job was cancelled'],
@@ -89,7 +93,7 @@ export class Run {
       if (typeof args !== 'object' || args === null || Array.isArray(args)) {
         throw new TaskError('invalid_args', 'args is not an object');
       }
-      report = this.#success(await definition.handler(args, this.#context()));
+      report = this.#success(await printingTo(this.#hooks.output, () => definition.handler(args, this.#context())));
     } catch (error) {
       report = this.#failure(error);
     }
@@ -132,7 +136,7 @@ export class Run {
       if (this.#hooks.stuck(cause, graceMs) === 'wait') return;
       this.#end(abortReport(cause, `${message}, and did not end within ${graceMs} ms`));
     }, graceMs);
-    this.#abortController().abort(new TaskError(code, message));
+    printingTo(this.#hooks.output, () => this.#abortController().abort(new TaskError(code, message)));
   }
 
   #abortController(): AbortController {
@@ -148,8 +152,14 @@ export class Run {
       signal: () => this.#abortController().signal,
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),
-      log: (level, message) => this.#hooks.log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
+      log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
+      output: this.#hooks.output,
     });
+  }
+
+  #log(level: keyof JobLog, message: string): void {
+    this.#hooks.log(level, message);
+    this.#hooks.output?.('stderr', Buffer.from(`${LOG_PREFIXES[level]}${message}\n`));
   }
 
   #success(value: unknown): Report {

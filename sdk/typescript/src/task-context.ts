@@ -5,9 +5,10 @@ import type { AbortReason } from './core/execution-table.js';
 import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
 import { TaskError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
+import type { OutputSink } from './printed-output.js';
 import { Workspace } from './workspace.js';
 
-/** Writes lines that carry the job's id. `reelhost jobs ID --log` shows them. */
+/** Writes lines that carry the job's id. `reelhost follow ID` and `reelhost jobs ID --log` show them. */
 export interface JobLog {
   info(message: string): void;
   warn(message: string): void;
@@ -45,7 +46,8 @@ export interface TaskContext {
   /** Reports progress to watchers. At most ten reports a second are sent, always the latest. */
   progress(report: ProgressReport): void;
   /**
-   * Runs a program, without a shell. It ends with the job, and so does everything that it has started.
+   * Runs a program, without a shell. It ends with the job, and so does everything that it has started. Its standard
+   * error also goes to the job's output.
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
   run(argv: readonly string[], options?: CommandOptions): Promise<CommandResult>;
@@ -59,13 +61,15 @@ export interface ContextSource {
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
   log(level: keyof JobLog, message: string): void;
+  readonly output?: OutputSink | undefined;
   reason(): AbortReason | undefined;
   progress(report: ProgressReport): void;
   readonly fetchOutcome: OutcomeFetcher;
 }
 
 /** Makes the context of a run. Handlers may take its members apart, except `reason`, which changes. */
-export function taskContext({ order, terms, signal, reason, progress, log, fetchOutcome }: ContextSource): TaskContext {
+export function taskContext(source: ContextSource): TaskContext {
+  const { order, terms, signal, reason, progress, log, output, fetchOutcome } = source;
   const { session_id: sessionId } = order;
   const { sessionsDir } = terms;
   const sessionDir = sessionId === undefined || sessionsDir === undefined ? undefined : `${sessionsDir}/${sessionId}`;
@@ -107,7 +111,7 @@ export function taskContext({ order, terms, signal, reason, progress, log, fetch
     },
     progress,
     run: (argv, { cwd = sessionDir, ...options } = {}) =>
-      runCommand(argv, { ...options, cwd }, signal(), () => reason() === 'stopping'),
+      runCommand(argv, { ...options, cwd }, signal(), () => reason() === 'stopping', output),
     rawArgs: order.args.text,
   };
 }

@@ -32,6 +32,7 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     maxConcurrency: 1,
     abortGraceMs: ENDLESS_MS,
     software: `reelhost-executor-benchmark/${ownVersion(import.meta.url)}`,
+    keepOutput: false,
     onEvent: (event, fields) => log.debug({ event, ...fields }),
   });
   let running: AbortController | undefined;

@@ -60,6 +60,8 @@ export class TaskProcess {
       stopGraceMs: /^\d{1,9}$/.test(grace) ? Number(grace) : undefined,
       maxConcurrency: options.concurrency,
       software: this.#software,
+      // capture.ts writes the files itself.
+      keepOutput: false,
       onEvent: eventsTo(log),
       tasks: { [name]: commandTask(task, host) },
     });

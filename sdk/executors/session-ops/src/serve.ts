@@ -175,6 +175,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       runtimeId: options['runtime-id'],
       maxConcurrency: options.concurrency,
       software: `reelhost-executor-${definition.name}/${ownVersion(import.meta.url)}`,
+      keepOutput: false,
       onEvent: (event, fields) => log.debug({ event, ...fields }),
       tasks: defineAll(attributes),
     });

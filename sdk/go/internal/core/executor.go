@@ -140,6 +140,7 @@ type execution struct {
 	unreadable int    // connections that ended while this report was the oldest without a reply
 	progress   json.RawMessage
 	progressed time.Time
+	output     outputQueue
 }
 
 // Executor keeps the executions of one process. It never runs an execution id twice. It keeps every report until the
@@ -155,6 +156,7 @@ type Executor struct {
 	busy       int                      // those that run
 	stuck      int                      // those of them that ignore their cancel
 	reports    map[string]*execution    // without a reply, by request id
+	outputs    map[string]*execution    // by the request id that ends a batch of output
 	alarms     map[*execution]time.Time // when to send the progress or the report that waits
 	preparing  map[string]bool          // registrations without a reply
 
@@ -170,6 +172,7 @@ func NewExecutor(config Config, tasks map[string]json.RawMessage) *Executor {
 		tasks:      tasks,
 		executions: map[string]*execution{},
 		reports:    map[string]*execution{},
+		outputs:    map[string]*execution{},
 		alarms:     map[*execution]time.Time{},
 		preparing:  map[string]bool{},
 	}
@@ -393,6 +396,7 @@ func (e *Executor) sendReport(run *execution) {
 	if !e.open() {
 		return
 	}
+	e.sendOutput(run)
 	fields := ids(run)
 	switch run.report.Kind {
 	case "succeeded":

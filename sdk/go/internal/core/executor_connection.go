@@ -62,8 +62,11 @@ func (e *Executor) greeted(reply *Message) {
 			e.drop(run)
 		case run.state == finished:
 			e.sendReport(run)
-		case run.progress != nil:
-			e.sendProgress(run)
+		case run.state == running:
+			e.sendOutput(run)
+			if run.progress != nil {
+				e.sendProgress(run)
+			}
 		case run.state == queued:
 			run.resumed = true
 		}
@@ -108,6 +111,7 @@ func (e *Executor) disconnected(reason error) {
 		}
 	}
 	clear(e.reports)
+	e.rewindOutput()
 	clear(e.preparing)
 	if !e.terms.Extension {
 		// A plain Tay v1 broker runs interrupted jobs again, so their work must end here.
@@ -136,6 +140,8 @@ func (e *Executor) received(message *Message) {
 		if run := e.reports[message.RequestID]; run != nil {
 			delete(e.reports, message.RequestID)
 			e.replied(run, message)
+		} else if run := e.outputs[message.RequestID]; run != nil {
+			e.outputAnswered(run)
 		} else if e.preparing[message.RequestID] {
 			delete(e.preparing, message.RequestID)
 			if message.Type == "error" {

@@ -17,6 +17,8 @@ type Limits struct {
 	MaxErrorBytes          int `json:"max_error_bytes"`
 	MaxOutstandingRequests int `json:"max_outstanding_requests"`
 	MaxTasksPerMessage     int `json:"max_tasks_per_message"`
+	// MaxOutputBytes is 0 if the broker keeps no output.
+	MaxOutputBytes int64 `json:"max_output_bytes"`
 }
 
 // tayLimits hold on a connection without the extension, and before `hello_ok`.
@@ -43,6 +45,7 @@ func readTerms(reply *Message) Terms {
 		return terms
 	}
 	terms.SessionsDir = reply.SessionsDir
+	terms.MaxOutputBytes = reply.Limits.MaxOutputBytes
 	for _, limit := range []struct{ ours, theirs *int }{
 		{&terms.MaxFrameBytes, &reply.Limits.MaxFrameBytes},
 		{&terms.MaxResultBytes, &reply.Limits.MaxResultBytes},

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import IO, ClassVar, Protocol
 
 from .errors import TaskError
+from .job_output import Sink
 from .own_process import instance_id
 
 KILL_AFTER = 5.0
@@ -143,6 +144,7 @@ def run(
     env: Mapping[str, str] | None,
     check: bool,
     max_output: int,
+    output: Sink | None = None,
 ) -> Completed:
     """See `Job.run`."""
     job.check()
@@ -169,6 +171,8 @@ def run(
     def read(pipe: IO[bytes], into: bytearray, most: int, keep_end: bool) -> None:
         while block := os.read(pipe.fileno(), 65_536):
             into += block
+            if output is not None and into is stderr:
+                output("stderr", block)
             if len(into) > most:
                 if not keep_end:
                     too_much.set()

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypeVar
 
-from . import host_settings, job_log, own_process
+from . import host_settings, job_log, job_output, own_process
 from .arguments import reader_of
 from .connection import LOG, Connection, chance, check_names
 from .dependency import read_dependency
@@ -27,6 +27,7 @@ from .job import Job
 from .protocol import Abandoned, Cancel, ExecutorCore, Log, Order, Report, Run, failure, json_text, success
 from .protocol.executor import MAX_GRACE, Stuck, StuckPolicy
 from .protocol.limits import MAX_CONCURRENCY, MAX_KEY_BYTES
+from .protocol.output import Stream
 from .protocol.wire import is_name
 from .socket_place import socket_path
 from .workers import Loop, Threads, spawn
@@ -55,6 +56,8 @@ class Executor:
     `on_stuck` applies to a handler that still runs 10 s after its cancel. With `wait` the job keeps its slot and
     resources. `restart` finishes the other jobs and exits with code 75. `abandon` runs the next job beside the handler,
     unless its job holds resources.
+
+    `keep_output`: the host keeps what handlers log and print, for `reelhost follow`.
     """
 
     def __init__(
@@ -66,6 +69,7 @@ class Executor:
         software: str | None = None,
         max_silence: float | None = None,
         on_stuck: StuckPolicy = "wait",
+        keep_output: bool = True,
     ) -> None:
         socket_path(socket)
         if not 1 <= max_concurrency <= MAX_CONCURRENCY:
@@ -77,6 +81,8 @@ class Executor:
         check_names(name, software)
         self._max_silence = max_silence
         self._on_stuck = on_stuck
+        self._keep_output = keep_output
+        self._pid = 0
         self._socket = socket
         self._max_concurrency = max_concurrency
         self._name = name
@@ -168,6 +174,9 @@ class Executor:
         if self._connection is None:
             if not self._tasks:
                 raise ValueError("the executor has no tasks: add some with @executor.task")
+            if self._keep_output:
+                job_output.install()
+            self._pid = os.getpid()
             number = next(_numbers)
             name = host_settings.executor_name() + (f"-{number}" if number > 1 else "")
             core = ExecutorCore(
@@ -246,7 +255,8 @@ class Executor:
 
     def _job(self, order: Order) -> Job:
         assert self._connection is not None
-        core, connection = self._connection.link, self._connection
+        core = self._connection.link
+        keeps_output = self._keep_output and core.terms.max_output_bytes and not order.session_id
         folder = (
             f"{core.terms.sessions_dir}/{order.session_id}" if order.session_id and core.terms.sessions_dir else None
         )
@@ -268,15 +278,27 @@ class Executor:
             folder=folder,
             spec=spec if isinstance(spec, dict) else None,
             raw_args=lambda: order.message.raw("args"),
-            report=lambda progress: connection.call(lambda core, now: core.progress(order.execution_id, progress, now)),
+            report=lambda progress: self._tell(lambda core, now: core.progress(order.execution_id, progress, now)),
+            output=partial(self._print, order) if keeps_output else None,
         )
+
+    def _print(self, order: Order, stream: Stream, data: bytes) -> None:
+        # A forked child shares the socket, and its messages would be mixed into ours.
+        if os.getpid() == self._pid:
+            self._tell(lambda core, _: core.output(order.execution_id, stream, data))
+
+    def _tell(self, action: Callable[[ExecutorCore, float], None]) -> None:
+        """A finalizer may print while this thread holds the connection's lock. Copying that would deadlock."""
+        assert self._connection is not None
+        job_output.printing_to(None, self._connection.call, action)
 
     def _work(self, order: Order, job: Job, task: _Task | None) -> None:
         job._thread = threading.get_ident()
-        self._end(order, job, lambda: self._handler(order, job, task)())
+        self._end(order, job, lambda: job_output.printing_to(job._output, self._handler(order, job, task)))
 
     async def _work_async(self, order: Order, job: Job, task: _Task) -> None:
         async def work() -> Any:
+            job_output.current.set(job._output)
             return await self._handler(order, job, task)()
 
         running = asyncio.ensure_future(work())

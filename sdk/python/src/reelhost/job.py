@@ -14,6 +14,7 @@ from typing import Any
 from . import command
 from .dependency import Dependency
 from .errors import JobCancelled, TaskError
+from .job_output import JobLog, Sink
 from .protocol import Reason
 from .protocol.limits import MAX_PROGRESS_BYTES
 from .protocol.redaction import well_formed
@@ -36,6 +37,7 @@ class Job:
         spec: Mapping[str, Any] | None = None,
         raw_args: Callable[[], str] = lambda: "{}",
         report: Callable[[Mapping[str, Any]], None] = lambda progress: None,
+        output: Sink | None = None,
         units: Mapping[str, Sequence[str]] | None = None,
         after: Sequence[Dependency] | None = (),
     ) -> None:
@@ -60,6 +62,7 @@ class Job:
         self._folder = folder
         self._raw_args = raw_args
         self._report = report
+        self._output = output
         self._hooks: list[Callable[[], object]] = []
         self._lock = threading.Lock()
 
@@ -75,8 +78,8 @@ class Job:
 
     @functools.cached_property
     def log(self) -> logging.LoggerAdapter[logging.Logger]:
-        """A log whose records have `job_id` and `task` as plain strings."""
-        return logging.LoggerAdapter(logging.getLogger("reelhost.job"), {"job_id": self.id, "task": self.task})
+        """A log whose records have `job_id` and `task` as plain strings. `reelhost follow` shows them."""
+        return JobLog(self.id, self.task, self._output)
 
     @property
     def raw_args(self) -> str:
@@ -131,10 +134,12 @@ class Job:
         It works in the directory of the session, if the job has one, and there is no other `cwd`.
         A bad exit code raises `TaskError` with the type `command_failed` and the last line of standard error, unless
         `check` is false. So does more output than `max_output` bytes. In an `async def` handler, call it with
-        `asyncio.to_thread`.
+        `asyncio.to_thread`. Its standard error also goes to the job's output.
         """
         cwd = cwd or self._folder
-        return command.run(self, argv, input=input, cwd=cwd, env=env, check=check, max_output=max_output)
+        return command.run(
+            self, argv, input=input, cwd=cwd, env=env, check=check, max_output=max_output, output=self._output
+        )
 
     @contextlib.contextmanager
     def on_cancel(self, hook: Callable[[], object]) -> Iterator[None]:

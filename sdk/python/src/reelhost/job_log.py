@@ -7,9 +7,8 @@ import logging
 
 from . import host_settings
 from .connection import LOG
+from .job_output import MAX_LOG_CHARACTERS
 from .protocol.redaction import redact, well_formed
-
-_MAX_CHARACTERS = 8_000
 
 
 class _TextFormat(logging.Formatter):
@@ -26,7 +25,7 @@ class _HostFormat(logging.Formatter):
             "event": "job.log",
             "jobId": getattr(record, "job_id", None),
             "task": getattr(record, "task", None),
-            "msg": redact(well_formed(super().format(record)[:_MAX_CHARACTERS])),
+            "msg": redact(well_formed(super().format(record)[:MAX_LOG_CHARACTERS])),
         }
         return json.dumps(line, ensure_ascii=False)
 

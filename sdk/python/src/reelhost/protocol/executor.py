@@ -7,6 +7,7 @@ tasks → up. An execution id never runs twice.
 
 from __future__ import annotations
 
+import base64
 import logging
 import math
 from collections import deque
@@ -17,6 +18,7 @@ from typing import Any, Final, Literal
 from ..errors import BrokerError
 from . import limits
 from .link import Link, Log
+from .output import OutputQueue, Stream
 from .values import Report
 from .wire import Message, RawJson, write_json
 
@@ -113,6 +115,7 @@ class _Execution:
     progress_at: float = 0.0
     unreadable: int = 0
     is_stuck: bool = False
+    output: OutputQueue | None = None
 
 
 class ExecutorCore(Link):
@@ -158,6 +161,8 @@ class ExecutorCore(Link):
         """No alarm of an execution is earlier."""
         self._reports: dict[str, str] = {}
         """Reports without a reply: execution id by request id."""
+        self._outputs: dict[str, _Execution] = {}
+        """By the request id that ends a batch of output."""
         self._registrations: set[str] = set()
         self._cancel_at: float | None = None
         self._leave_at: float | None = None
@@ -208,6 +213,15 @@ class ExecutorCore(Link):
             else:
                 self._look(execution)
 
+    def output(self, execution_id: str, stream: Stream, data: bytes) -> None:
+        """A handler has printed something."""
+        execution = self._executions.get(execution_id)
+        if execution is not None and execution.state == "running" and not execution.unwanted:
+            queue = execution.output = execution.output or OutputQueue()
+            queue.add(stream, data)
+            if not queue.awaited:
+                self._send_output(execution)
+
     def stop(self, now: float, grace: float = STOP_GRACE) -> None:
         """Takes no more jobs, cancels the running ones after `grace`, and ends when all reports are accepted."""
         if self._leave_at is None and self._greeted_now:
@@ -248,6 +262,7 @@ class ExecutorCore(Link):
                 self._send_report(execution)
             elif execution.state == "running":
                 self._send("started", _ids(execution.order))
+                self._send_output(execution)
             else:
                 # The broker now believes that it runs.
                 execution.alarm = None
@@ -261,6 +276,9 @@ class ExecutorCore(Link):
         self._log_once(logging.INFO, f"connected to the broker, tasks: {', '.join(sorted(self._tasks)) or 'none'}", now)
 
     def _disconnected(self, reason: Exception, now: float) -> None:
+        while self._outputs:
+            if (queue := self._outputs.popitem()[1].output) is not None:
+                queue.rewind()
         if not self.terms.extension:
             # Tay v1 runs the jobs of an ended connection again.
             for execution in list(self._executions.values()):
@@ -283,6 +301,9 @@ class ExecutorCore(Link):
                 self._fill(now)
         elif message.request_id in self._reports:
             self._answered(self._executions.get(self._reports.pop(message.request_id)), error, now)
+        elif (printer := self._outputs.pop(message.request_id, None)) is not None and printer.output is not None:
+            printer.output.answered()
+            self._send_output(printer)
         elif message.request_id in self._registrations:
             self._registrations.discard(message.request_id)
             if error is not None:
@@ -426,6 +447,7 @@ class ExecutorCore(Link):
         report = execution.report
         if report is None or not self._greeted_now:
             return
+        self._send_output(execution)
         if report.type == "interrupted" and not self.terms.extension:
             # Tay v1 has no such message. The end of the connection has the same effect.
             del self._executions[execution.order.execution_id]
@@ -464,6 +486,17 @@ class ExecutorCore(Link):
             self._send("progress", {**_ids(execution.order), "progress": execution.progress})
         execution.progress = None
         execution.progress_at = now + PROGRESS_EVERY
+
+    def _send_output(self, execution: _Execution) -> None:
+        queue = execution.output
+        if queue is None or not self._greeted_now or not self.terms.max_output_bytes:
+            return
+        self._outputs.pop(queue.awaited, None)
+        for stream, offset, data in queue.take():
+            chunk = {"stream": stream, "offset": offset, "data": base64.b64encode(data).decode()}
+            queue.awaited = self._send("output", {**_ids(execution.order), **chunk})
+        if queue.awaited:
+            self._outputs[queue.awaited] = execution
 
     def _send_tasks(self, type: Literal["register_tasks", "unregister_tasks"]) -> set[str]:
         """Sends all task keys, in as many messages as necessary. Returns the request ids."""

@@ -38,6 +38,8 @@ class Terms:
     max_error_bytes: int = limits.MAX_ERROR_BYTES
     max_outstanding_requests: int = limits.MAX_OUTSTANDING_REQUESTS
     max_tasks_per_message: int = limits.MAX_TASKS_PER_MESSAGE
+    max_output_bytes: int = 0
+    """0: the broker keeps no output."""
     sessions_dir: str | None = None
     wanted: frozenset[str] = frozenset()
     """The executions whose reports the broker still wants."""

@@ -1,0 +1,12 @@
+import { expect, test } from 'vitest';
+import { MAX_UNSENT_BYTES, OutputQueue } from './output-queue.js';
+
+test('while the broker is away, the first and the last output stay, each at its offset', () => {
+  const queue = new OutputQueue();
+  const mib = 2 ** 20;
+  for (let count = 0; count < 100; count++) queue.add('stdout', Buffer.alloc(mib, count));
+  const chunks = queue.take();
+  expect(chunks.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(MAX_UNSENT_BYTES);
+  expect([chunks[0].offset, chunks.at(-1).offset + chunks.at(-1).length]).toEqual([0, 100 * mib]);
+  expect(chunks.map(({ buffer }) => buffer[0])).toEqual(chunks.map(({ offset }) => Math.floor(offset / mib)));
+});

@@ -1,0 +1,77 @@
+/**
+ * The output of one execution on its way to the broker. One batch is in flight at a time, and what is printed meanwhile
+ * forms the next. Chunks stay until the broker has accepted them, so a reconnect loses nothing. A handler never waits:
+ * over the limit the middle is dropped, and the offsets show the broker the gap.
+ */
+
+export type OutputStream = 'stdout' | 'stderr';
+
+export interface OutputChunk {
+  readonly stream: OutputStream;
+  readonly offset: number;
+  /** Only the first `length` bytes count. */
+  buffer: Buffer;
+  length: number;
+}
+
+export const MAX_UNSENT_BYTES = 32 * 1024 ** 2;
+/** In base64 it fits into the smallest frame that a broker may have. */
+const CHUNK_BYTES = 32_768;
+/** What a chunk costs beside its bytes. */
+const OVERHEAD_BYTES = 256;
+
+export class OutputQueue {
+  /** The request id of the last message in flight. */
+  awaited: string | undefined;
+  #sent: OutputChunk[] = [];
+  #unsent: OutputChunk[] = [];
+  #unsentBytes = 0;
+  #offset = 0;
+
+  add(stream: OutputStream, bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; ) {
+      let chunk = this.#unsent.at(-1);
+      if (chunk?.stream !== stream || chunk.length === CHUNK_BYTES) {
+        chunk = { stream, offset: this.#offset, buffer: Buffer.alloc(0), length: 0 };
+        this.#unsent.push(chunk);
+        this.#unsentBytes += OVERHEAD_BYTES;
+      }
+      const part = bytes.subarray(at, at + CHUNK_BYTES - chunk.length);
+      const length = chunk.length + part.length;
+      if (length > chunk.buffer.length) chunk.buffer = Buffer.concat([chunk.buffer], Math.min(2 * length, CHUNK_BYTES));
+      chunk.buffer.set(part, chunk.length);
+      chunk.length = length;
+      at += part.length;
+      this.#offset += part.length;
+      this.#unsentBytes += part.length;
+      while (this.#unsentBytes > MAX_UNSENT_BYTES) {
+        const quarter = this.#unsent.length >> 2;
+        this.#unsentBytes -= weightOf(this.#unsent.splice(quarter, quarter));
+      }
+    }
+  }
+
+  /** The chunks to send now. */
+  take(): OutputChunk[] {
+    const chunks = this.#unsent;
+    this.#sent = this.#sent.concat(chunks);
+    [this.#unsent, this.#unsentBytes] = [[], 0];
+    return chunks;
+  }
+
+  /** The broker has answered all that was sent. */
+  answered(): void {
+    [this.#sent, this.awaited] = [[], undefined];
+  }
+
+  /** The connection ended: what was in flight must be sent again. */
+  rewind(): void {
+    this.#unsent = this.#sent.concat(this.#unsent);
+    this.#unsentBytes = weightOf(this.#unsent);
+    this.answered();
+  }
+}
+
+function weightOf(chunks: readonly OutputChunk[]): number {
+  return chunks.reduce((sum, { length }) => sum + length + OVERHEAD_BYTES, 0);
+}
