@@ -40,19 +40,19 @@ const MAX_AWAITED_TASKS = 100;
 const FAILED = 'failed';
 
 /** Describes an invalid filter or cursor. An empty page, or the first page again, would look like a valid reply. */
-function wrongPage({ what, state, cursor, id }: Inspect): string | undefined {
+function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | undefined {
   if (what !== 'jobs' && what !== 'sessions') return undefined;
   const states: readonly string[] = what === 'jobs' ? [...JOB_STATES, FAILED] : SESSION_STATES;
   if (state !== undefined && !states.includes(state)) return `state must be one of ${states.join(', ')}`;
   if (what === 'jobs' && cursor !== undefined && !/^\d{1,15}$/.test(cursor))
     return 'cursor must be next_cursor of the page before';
-  if (what === 'jobs' && state === undefined && id !== undefined && id.length < SHORTEST_ID)
+  if (what === 'jobs' && state === undefined && id !== undefined && id.length < SHORTEST_ID && !findSession(core, id))
     return `id must have at least ${SHORTEST_ID} characters`;
   return undefined;
 }
 
 export function inspect(core: Core, peer: Peer, request: Inspect): void {
-  const wrong = wrongPage(request);
+  const wrong = wrongPage(core, request);
   if (wrong !== undefined) return refuse(core, peer, request, 'invalid_inspect', wrong);
   switch (request.what) {
     case 'stats':

@@ -26,6 +26,16 @@ const MAX_TMPDIR_BYTES = 70;
 /** The highest limits: how long jobs are kept is decided by the broker of the host. */
 const FORGETS_NOTHING = ['--retain-hours', '87600', '--retain-jobs', '100000000', '--retain-mib', '1048576'];
 
+/** The flag behind each field that the broker names at the start of a refusal. */
+const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
+  ...['priority', 'retries', 'queue', 'after', 'uses', 'cron', 'timezone'].map((name) => [name, `--${name}`] as const),
+  ['timeout_ms', '--timeout, in milliseconds,'],
+  ['declaration_id', '--name'],
+  ['task', "the task's name"],
+  ['cwd', 'the current folder'],
+  ['args', "the job's arguments"],
+]);
+
 /** The host that is asked. */
 export interface AskedHost extends RunningHost {
   /** False: its broker was started for this command only. */
@@ -54,7 +64,12 @@ export async function withBroker<T>(
 export function asCommandError(error: unknown): unknown {
   if (!(error instanceof BrokerError)) return error;
   const isMistake = /^invalid_|^unknown_(?!outcome)|not_found$|_too_large$|_conflict$/.test(error.code);
-  if (isMistake) return new CommandError(ExitCode.usage, error.message, { cause: error });
+  if (isMistake || error.details.reason === 'args_bytes') {
+    const message = error.message.replace(/^\w+(?= )/, (field) => FLAGS_OF_FIELDS.get(field) ?? field);
+    return new CommandError(ExitCode.usage, message.replace(' without NUL', ''), { cause: error });
+  }
+  if (error.code === 'capacity')
+    return new CommandError(ExitCode.tryAgain, `the host is full: ${error.message}`, { cause: error });
   const message =
     error.message === 'the broker is stopping'
       ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'

@@ -9,7 +9,7 @@
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobView, StatsView } from '@reelhost/protocol/internal';
-import { jobTypeOfTask } from '@reelhost/sdk';
+import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { textOf, timeOf } from './json-fields.js';
 import type { Waiting } from './waiting.js';
@@ -49,6 +49,7 @@ export interface JobEntry {
   readonly from: 'gateway' | 'bencher' | 'local';
   /** The job type, the task, or the command of `reelhost run`. */
   readonly what: string;
+  readonly task: string;
   readonly state: JobState;
   readonly createdAt: string;
   readonly startedAt: string | null;
@@ -68,6 +69,7 @@ export interface HistoryQuery {
   /** Unix milliseconds; nothing that was made then or later. */
   readonly until?: number | undefined;
   readonly failed?: boolean | undefined;
+  readonly tasks?: readonly string[] | undefined;
 }
 
 /** What a host is doing. */
@@ -85,13 +87,15 @@ const MOST_COUNTED = 100;
 const PAGE = 500;
 /** The first page has one job for each missing entry, the next one four, and so on. Most jobs have one op. */
 const PAGE_GROWTH = 4;
-/** Questions at once. */
-const AT_ONCE = 32;
+/** Requests at once: enough to keep the broker busy while its disk flushes. */
+const AT_ONCE = 256;
+/** Sessions that are shown for an ambiguous id. */
+const MOST_SESSIONS = 32;
 
 /** The newest entries. `isCut`: there are more. */
 export async function readHistory(
   client: Broker,
-  { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false }: HistoryQuery,
+  { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false, tasks }: HistoryQuery,
 ): Promise<{ readonly jobs: readonly JobEntry[]; readonly isCut: boolean }> {
   const groups = new Map<string, JobView[]>();
   let readBackTo = 0;
@@ -99,17 +103,20 @@ export async function readHistory(
   const wantsMore = (job: JobView): boolean => {
     // Failed jobs are sorted by their end, all others by their beginning.
     const at = (failed ? job.completed_at : job.created_at) ?? 0;
-    if (at >= until || (at >= since && (wholeOf(job) !== undefined || (failed && foundNothing(job))))) return true;
+    const isLeftOut =
+      wholeOf(job) !== undefined || tasks?.includes(job.task) === false || (failed && foundNothing(job));
+    if (at >= until || (at >= since && isLeftOut)) return true;
     if (at >= since) {
       const known = groups.get(keyOf(job));
       if (known === undefined) groups.set(keyOf(job), [job]);
       else known.push(job);
       if (missing() > 0) return true;
     }
-    readBackTo = at;
-    return false;
+    readBackTo = Math.max(readBackTo, at);
+    // A retried job keeps its old time, but is listed among the new ones.
+    return at < since && (job.completed_at ?? job.scheduled_at ?? job.started_at ?? 0) >= since;
   };
-  for await (const page of newestJobs(client, missing, failed ? 'failed' : undefined)) {
+  for await (const page of newestJobs(client, missing, { state: failed ? 'failed' : undefined, tasks })) {
     if (!page.every(wantsMore)) break;
   }
   const entries: JobEntry[] = [];
@@ -119,8 +126,8 @@ export async function readHistory(
     if (openedAt === null || (!failed && openedAt > readBackTo)) entries.push(entryOf(jobs));
     else cut.push(key);
   }
-  entries.push(...(await inBatches(cut, async (key) => entryOf(await jobsOf(client, key)))));
-  entries.sort((a, b) => Date.parse(b.createdAt) - Date.parse(a.createdAt));
+  for (const entry of await inBatches(cut, (key) => readSession(client, key))) entries.push(entry);
+  entries.sort(newestFirst);
   return { jobs: entries.slice(0, limit), isCut: entries.length > limit };
 }
 
@@ -128,7 +135,7 @@ export async function readHistory(
 export async function readActivity(client: Broker, since: number, stats: StatsView): Promise<Activity> {
   const running = new Map<string, JobView[]>();
   const withParts = new Set<string>();
-  for await (const page of newestJobs(client, () => PAGE, 'executing')) {
+  for await (const page of newestJobs(client, () => PAGE, { state: 'executing' })) {
     for (const job of page) {
       const whole = wholeOf(job);
       if (whole === undefined) running.set(keyOf(job), [...(running.get(keyOf(job)) ?? []), job]);
@@ -136,7 +143,7 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
     }
   }
   const failed = new Set<string>();
-  for await (const page of newestJobs(client, () => MOST_COUNTED, 'failed')) {
+  for await (const page of newestJobs(client, () => MOST_COUNTED, { state: 'failed' })) {
     const today = page.filter((job) => (job.completed_at ?? 0) >= since);
     for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
@@ -167,13 +174,28 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   if (ops.length > 0) return ops.map((op) => entryOf([{ ...op, session_id: undefined, session: undefined }]));
   if (found.length > 0) return [entryOf(found)];
   // Only its session knows the gateway's id of a job.
-  const sessions = await inspect(client, 'sessions', { id, limit: AT_ONCE });
+  const sessions = await inspect(client, 'sessions', { id, limit: MOST_SESSIONS });
   const each = await inBatches(sessions.data, (session) => jobsOf(client, session.session_id));
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
 }
 
+/** The entry of a session, with all its ops. */
+export async function readSession(client: Broker, sessionId: string): Promise<JobEntry> {
+  // The id of another job may begin with it.
+  return entryOf((await jobsOf(client, sessionId)).filter((job) => job.session_id === sessionId));
+}
+
+export function hasFailedWithDependency({ ops }: JobEntry): boolean {
+  return ops[0]?.errorType === 'dependency_failed';
+}
+
+/** Times in UTC sort as text. */
+export function newestFirst({ createdAt: a }: JobEntry, { createdAt: b }: JobEntry): number {
+  return Number(a < b) - Number(a > b);
+}
+
 /** The job that this one is a part of, such as the video of a chunk. */
-function wholeOf(job: JobView): string | undefined {
+export function wholeOf(job: JobView): string | undefined {
   return wholeOfQueue(job.queue);
 }
 
@@ -182,10 +204,15 @@ function keyOf(job: JobView): string {
   return job.session_id || job.id;
 }
 
-async function* newestJobs(client: Broker, missing: () => number, state?: string): AsyncGenerator<readonly JobView[]> {
+/** All pages of a list. `missing`: how many entries the caller still wants. */
+export async function* newestJobs(
+  client: Broker,
+  missing: () => number,
+  query: InspectQuery,
+): AsyncGenerator<readonly JobView[]> {
   let each = 1;
   for (let cursor: string | null | undefined; cursor !== null; each *= PAGE_GROWTH) {
-    const page = await inspect(client, 'jobs', { limit: Math.min(PAGE, missing() * each), cursor, state });
+    const page = await inspect(client, 'jobs', { ...query, limit: Math.min(PAGE, missing() * each), cursor });
     yield page.data;
     cursor = page.nextCursor;
   }
@@ -193,11 +220,13 @@ async function* newestJobs(client: Broker, missing: () => number, state?: string
 
 /** The jobs of a session, or those whose id begins with `id`; newest first. */
 async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
-  return (await inspect(client, 'jobs', { id, limit: PAGE })).data;
+  const jobs: JobView[] = [];
+  for await (const page of newestJobs(client, () => PAGE, { id })) jobs.push(...page);
+  return jobs;
 }
 
 /** @param jobs those of one session, or a single one; newest first */
-function entryOf(jobs: readonly JobView[]): JobEntry {
+export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
   const { id = '', task = '', title, queue, session_id, session } = jobs[0] ?? {};
   const jobId = textOf(session?.labels['jobId']);
@@ -214,6 +243,7 @@ function entryOf(jobs: readonly JobView[]): JobEntry {
     id: jobId ?? (session_id || id),
     from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
     what: (session_id !== undefined && jobType) || ((task === LOCAL_RUN_TASK || isBencher) && title) || task,
+    task,
     state,
     createdAt: ops[0]?.createdAt ?? '',
     startedAt: ops[0]?.startedAt ?? null,

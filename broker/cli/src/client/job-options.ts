@@ -1,9 +1,9 @@
 /** Turns the flags that commands share into the options of a job. */
+import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { formatDuration } from '../terminal/amounts.js';
 import { findJobs, singleJobIds } from './job-ids.js';
-
-/** The longest that the broker allows. Its own default of 30 s would end most real work. */
-const TIMEOUT_MS = 86_400_000;
 
 /** Durations are milliseconds. */
 export interface JobFlags {
@@ -12,8 +12,10 @@ export interface JobFlags {
   readonly after?: readonly string[];
   readonly uses?: Readonly<Record<string, number>>;
   readonly exclusive?: boolean;
+  /** `Infinity` for no limit. */
   readonly timeout?: number;
-  readonly delay?: number;
+  readonly delay?: number | Date;
+  readonly at?: Date;
   readonly retries?: number;
   readonly queue?: string;
 }
@@ -22,13 +24,30 @@ export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
 
 /** What a task's program inherits from this command. Brokers before 0.3.0 refuse the option `umask`. */
 export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask'> {
-  const takesUmask = !/^0\.[0-2]\./.test(client.terms.brokerVersion ?? '0.0.0');
-  return { cwd: process.cwd(), umask: takesUmask ? process.umask() : undefined };
+  return { cwd: process.cwd(), umask: isEarlierRelease(client) ? undefined : process.umask() };
 }
 
-/** @throws CommandError usage for an id of `--after` that names no job, or several */
+function isEarlierRelease({ terms }: BrokerClient): boolean {
+  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
+}
+
+/** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
-  const { priority, uses, exclusive, retries, queue, timeout = TIMEOUT_MS, delay } = flags;
+  const { priority, uses, exclusive, retries, queue, delay } = flags;
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
-  return { priority, after, uses, exclusive, retries, queue, timeoutMs: timeout, delayMs: delay };
+  const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
+  return { priority, after, uses, exclusive, retries, queue, timeoutMs: timeoutOf(client, flags.timeout), ...start };
+}
+
+/** By default the longest that the broker allows. Its own default of 30 s would end most real work. */
+function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
+  const most = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
+  if (timeout === undefined) return most;
+  const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
+  // An earlier broker does not tell its limit, which its owner may have raised.
+  if (wanted <= most || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
+  const cause = isEarlierRelease(client)
+    ? 'it runs an earlier release; stop it and start it again'
+    : 'see max_timeout_ms in [broker] args';
+  throw new CommandError(ExitCode.usage, `--timeout: this host allows at most ${formatDuration(most)}; ${cause}`);
 }

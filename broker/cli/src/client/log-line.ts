@@ -30,12 +30,14 @@ function readEvent(line: string): LoggedEvent | null {
   }
 }
 
-/** A line for a person; null when it says too little. An event without a sentence is shown from the level `shownFrom`. */
-export function lineText(event: LoggedEvent, shownFrom: number, colors: Colors): string | null {
+/** The lines of an event, with all but the first indented; none when it says too little. An event without a sentence is shown from the level `shownFrom`. */
+export function eventLines(event: LoggedEvent, shownFrom: number, colors: Colors): string[] {
   const sentence = sentenceOf(event, shownFrom);
-  if (sentence === null) return null;
+  if (sentence === null) return [];
   const paint = event.level >= LEVELS.error ? colors.red : event.level >= LEVELS.warn ? colors.yellow : String;
   const time = new Date(String(event['time']));
   const day = formatDay(time) === formatDay(new Date()) ? '' : `${formatDay(time)} `;
-  return `${colors.dim(`${day}${time.toTimeString().slice(0, 8)}`)}  ${paint(sentence)}`;
+  const stamp = `${day}${time.toTimeString().slice(0, 8)}`;
+  const lines = sentence.trimEnd().split(/\r?\n/);
+  return lines.map((line, at) => `${at === 0 ? colors.dim(stamp) : ' '.repeat(stamp.length)}  ${paint(line)}`);
 }

@@ -1,6 +1,6 @@
 /** The flags that all commands which make jobs share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseChunkSec, parseDurationMs } from '../terminal/flag-values.js';
+import { parseChunkSec, parseTimeout } from '../terminal/flag-values.js';
 
 /** Adds priority, resources and timeout. */
 export function withJobFlags(command: Command): Command {
@@ -8,7 +8,7 @@ export function withJobFlags(command: Command): Command {
     .option('--priority <number>', 'higher starts first; may be negative (0)', parseInteger)
     .option('--uses <resource>', 'hold one of [resources] while it runs: gpu, or cpu=4; may be repeated', addResources)
     .option('--exclusive', 'take the whole host: no other job runs meanwhile')
-    .option('--timeout <duration>', 'how long one attempt may run (default and maximum: 24h)', parseDurationMs);
+    .option('--timeout <duration>', 'how long one attempt may run, such as 48h (none)', parseTimeout);
 }
 
 /** `--after`, which collects its values. */

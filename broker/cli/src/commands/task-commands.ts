@@ -1,11 +1,13 @@
-/** The commands for jobs of any task: submit, wait, retry and schedules. */
+/** The commands for jobs of any task: submit, wait, retry, priority and schedules. */
 import { type Command, Option } from 'commander';
+import type { PriorityOptions } from '../jobs/priority.js';
 import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
 import type { WaitOptions } from '../tasks/wait.js';
-import { parseDurationMs, parsePast } from '../terminal/flag-values.js';
+import { parseDelay, parseDurationMs, parseFuture } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
+import { withFilterFlags } from './filter-flags.js';
 import { afterFlag, parseInteger, withJobFlags } from './job-flags.js';
 
 /** Declares them. */
@@ -19,35 +21,49 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
     .addOption(afterFlag())
-    .option('--delay <duration>', 'start no earlier than this from now', parseDurationMs)
+    .option('--delay <duration>', 'start no earlier than this from now', parseDelay)
+    .addOption(
+      new Option('--at <time>', "start no earlier than this: 22:00, 'tomorrow 8:00', 2027-01-31")
+        .argParser((text) => parseFuture(text))
+        .conflicts('delay'),
+    )
     .option('--json', 'one JSON line per job');
   withTask(submit).action(async (task: string, json: string | undefined, options: SubmitOptions) => {
     maker.end(await (await import('../tasks/submit.js')).submitTask(task, json, options));
   });
 
-  maker
+  const wait = maker
     .hostCommand('wait', 'Wait for jobs and print their results; exit 1 if one fails.', '  $ reelhost wait c4915e20')
-    .argument('<id...>', 'the jobs; the first characters suffice')
+    .argument('[id...]', 'the jobs; the first characters suffice');
+  withFilterFlags(wait, 'every unfinished local job', ['waiting', 'running'])
     .option('--timeout <duration>', 'exit 6 after this time; the jobs go on', parseDurationMs)
     .option('--json', 'one JSON line per job')
     .action(async (ids: string[], options: WaitOptions) => {
       maker.end(await (await import('../tasks/wait.js')).waitForJobs(ids, options));
     });
 
-  maker
+  const retry = maker
     .hostCommand(
       'retry',
       'Run failed or cancelled jobs again, with their dependents.',
       '  $ reelhost retry c4915e20 --wait\n  $ reelhost retry --failed --since today',
     )
-    .argument('[id...]', 'the jobs; the first characters suffice')
-    .option('--failed', 'all failed local jobs')
-    .option('--since <when>', 'with --failed: only failures after this: 2h, today, 08:30', parsePast)
-    .option('--task <name>', 'with --failed: only jobs of this task')
+    .argument('[id...]', 'the jobs; the first characters suffice');
+  withFilterFlags(retry, 'every failed or cancelled local job', ['failed', 'cancelled'])
     .option('--wait', 'then wait for them, as "reelhost wait" does')
     .option('--json', 'one JSON line per job')
     .action(async (ids: string[], options: RetryOptions) => {
       maker.end(await (await import('../tasks/retry.js')).retry(ids, options));
+    });
+
+  const priority = maker
+    .hostCommand('priority', 'Change the priority of waiting jobs.', '  $ reelhost priority 10 c4915e20')
+    .argument('<number>', 'higher starts first; may be negative')
+    .argument('[id...]', 'the jobs; the first characters suffice');
+  withFilterFlags(priority, 'every waiting local job', ['waiting'])
+    .option('--json', 'one JSON line per job')
+    .action(async (first: string, rest: string[], options: PriorityOptions) => {
+      maker.end(await (await import('../jobs/priority.js')).changePriority([first, ...rest], options));
     });
 
   declareSchedules(maker);

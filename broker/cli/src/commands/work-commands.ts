@@ -1,9 +1,11 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
+import type { CancelOptions } from '../jobs/cancel.js';
 import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { WatchOptions } from '../watch/setup.js';
 import type { CommandMaker, Places } from './command-maker.js';
+import { withFilterFlags } from './filter-flags.js';
 import { afterFlag, withDistributionFlags, withJobFlags } from './job-flags.js';
 import { declareJobs } from './query-commands.js';
 import { declareTaskCommands } from './task-commands.js';
@@ -83,11 +85,12 @@ export function declareWorkCommands(maker: CommandMaker): void {
       maker.end(await (await import('../report/report.js')).report(options));
     });
 
-  maker
+  const cancel = maker
     .hostCommand('cancel', 'End jobs that run or wait.', '  $ reelhost cancel c4915e20 7feeec21')
-    .argument('<id...>', 'the jobs; the first characters suffice')
+    .argument('[id...]', 'the jobs; the first characters suffice');
+  withFilterFlags(cancel, 'every unfinished local job', ['waiting', 'running'])
     .option('--json', 'one JSON document per job')
-    .action(async (ids: string[], options: Places & { json?: boolean }) => {
+    .action(async (ids: string[], options: CancelOptions) => {
       maker.end(await (await import('../jobs/cancel.js')).cancel(ids, options));
     });
 }

@@ -2,13 +2,21 @@
 
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
-import { MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, readUses, usesFault } from '@reelhost/protocol';
+import {
+  MAX_JOB_TIMEOUT_MS_EXTENSION,
+  MAX_RESOURCE_COUNT,
+  RESOURCE_NAME,
+  type ResourceCounts,
+  readUses,
+  usesFault,
+} from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { PRESETS } from './presets.js';
 
 const DAY_SEC = 86_400;
+const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
 
 const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
 const Env = z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable'), Argument);
@@ -74,7 +82,7 @@ export const Task = z
     /** Values of the placeholders that a job omits. */
     defaults: z.record(z.string(), z.unknown()).optional(),
     concurrency: z.int().min(1).max(64).default(1),
-    timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
+    timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
@@ -109,7 +117,7 @@ export const Watch = z
     priority: z.int().min(-1_000_000).max(1_000_000).optional(),
     uses: Uses.default({}),
     exclusive: z.boolean().default(false),
-    timeout_sec: z.int().min(1).max(DAY_SEC).optional(),
+    timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
   })
   .superRefine(({ preset, command, task, args, out, allow_damaged, ...rest }, context) => {
     if ([preset, command, task].filter((kind) => kind !== undefined).length !== 1) {

@@ -3,18 +3,34 @@
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
-import { sweepWorkFolders } from '@reelhost/daemon/local-run';
+import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { inspect } from '../client/connection.js';
-import type { JobEntry } from '../client/history.js';
+import {
+  hasFailedWithDependency,
+  inBatches,
+  type JobEntry,
+  type JobState,
+  newestFirst,
+  readHistory,
+} from '../client/history.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  type JobFilter,
+  remarkOnForeign,
+  selectJobs,
+  UNFINISHED,
+} from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, printJson } from '../terminal/terminal.js';
+import { count } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 
 /** A bridge lists a session in its status file some time after it has opened it. */
 const STATUS_LAG_MS = 500;
@@ -23,24 +39,29 @@ type Cancellation =
   | { readonly id: string; readonly text: string; readonly stopped: boolean }
   | { readonly refusal: string };
 
-/** Ends what runs of each job, and what waits. An unknown id cancels nothing. */
-export async function cancel(
-  ids: readonly string[],
-  options: PathOptions & { readonly json?: boolean },
-): Promise<number> {
+/** The options of `cancel`. */
+export interface CancelOptions extends PathOptions, FilterFlags {
+  readonly json?: boolean;
+}
+
+/** Ends what runs of each job, and what waits. An unknown id or task cancels nothing. */
+export async function cancel(ids: readonly string[], options: CancelOptions): Promise<number> {
+  const filter = actionFilter(ids, options, UNFINISHED);
+  return filter === undefined ? cancelNamed(ids, options) : cancelMatches(filter, options);
+}
+
+async function cancelNamed(ids: readonly string[], options: CancelOptions): Promise<number> {
+  const startedAt = Date.now();
   let jobs: JobEntry[] | undefined;
-  const ends = await withBroker(options, async (client, { stateDir }) => {
+  const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
     // Kept if the broker changes: a job that is cancelled by then has not "ended already".
     jobs ??= await findJobs(client, ids);
     // Waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
-    const order = jobs.toSorted((a, b) => rank(a) - rank(b) || Date.parse(b.createdAt) - Date.parse(a.createdAt));
+    const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
     const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
-    const ended = await Promise.all(jobs.flatMap((job) => begun.get(job) ?? []));
-    // A killed executor may have left the unfinished output of a local run.
-    const { sessionsDir } = client.terms;
-    if (sessionsDir !== undefined) await sweepWorkFolders(dirname(sessionsDir));
-    return ended;
+    const ends = await Promise.all(jobs.flatMap((job) => begun.get(job) ?? []));
+    return { ends, dependents: await finish(client, startedAt) };
   });
   const refusals: string[] = [];
   for (const end of ends) {
@@ -48,12 +69,69 @@ export async function cancel(
     else if (options.json !== true) print(end.text);
     else printJson({ schema: 'reelhost.cancel/1', id: end.id, stopped: end.stopped }, ends.length > 1);
   }
+  remarkOnDependents(dependents);
   if (refusals.length > 0) throw new CommandError(ExitCode.usage, refusals.join('\n'));
   return ExitCode.done;
 }
 
+/** No slot is freed before every waiting job is cancelled. Jobs that are submitted meanwhile are left alone. */
+async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
+  const startedAt = Date.now();
+  const { states = UNFINISHED } = filter;
+  const ends = new Map<string, { readonly state: JobState; readonly stopped: boolean }>();
+  const { foreign, dependents } = await withBroker(options, async (client, { stateDir, runs }) => {
+    const cancelState = async (state: JobState): Promise<number> => {
+      const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, runs);
+      const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= startedAt);
+      await inBatches(earlier, async (job) => {
+        const end = await cancelJob(client, job, stateDir, job.state === 'waiting');
+        if ('id' in end) ends.set(job.id, { state, stopped: end.stopped });
+      });
+      return foreign;
+    };
+    for (;;) {
+      const before = ends.size;
+      let foreign = 0;
+      for (const state of states) foreign += await cancelState(state);
+      // A job may have gone from running to waiting between the two lists.
+      if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
+    }
+  });
+  if (options.json === true)
+    for (const [id, { stopped }] of ends) printJson({ schema: 'reelhost.cancel/1', id, stopped }, true);
+  const all = [...ends.values()];
+  const parts = [
+    ...states.map((state) => `${all.filter((end) => end.state === state).length} ${state}`),
+    ...(all.some(({ stopped }) => !stopped) ? ['some programs still stop'] : []),
+  ];
+  if (ends.size === 0) remark(`no ${states.join(' or ')} job to cancel`);
+  else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
+  remarkOnForeign(foreign);
+  remarkOnDependents(dependents);
+  return ExitCode.done;
+}
+
+/** Cleans up. @returns how many jobs have failed with a dependency since the command began */
+async function finish(client: BrokerClient, since: number): Promise<number> {
+  // A killed executor may have left the unfinished output of a local run.
+  const { sessionsDir } = client.terms;
+  if (sessionsDir !== undefined) await sweepWorkFolders(dirname(sessionsDir));
+  const { jobs } = await readHistory(client, { limit: Number.POSITIVE_INFINITY, since, failed: true });
+  return jobs.filter(hasFailedWithDependency).length;
+}
+
+function remarkOnDependents(dependents: number): void {
+  if (dependents > 0)
+    remark(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
+}
+
 /** Also closes an idle session that no bridge holds. */
-async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string): Promise<Cancellation> {
+async function cancelJob(
+  client: BrokerClient,
+  job: JobEntry,
+  stateDir: string,
+  ifWaiting = false,
+): Promise<Cancellation> {
   const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
   if (job.endedAt !== null && job.from === 'local' && (await removeChunks(stateDir, job.id))) {
     await clearFleetOf(client, stateDir, job.id);
@@ -67,10 +145,11 @@ async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string):
     return { id: job.id, stopped, text: `the session of ${shortId(job)} is closed, and its files are removed` };
   }
   try {
-    const replies = await Promise.all(live.map((op) => client.cancel(op.id, { waitMs: CANCEL_WITHIN_MS })));
+    const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
+    const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
     const stopped = replies.every((reply) => reply.stopped !== false);
-    if (stopped && job.from === 'local') await removeChunks(stateDir, job.id);
-    if (job.from === 'local') await clearFleetOf(client, stateDir, job.id);
+    if (stopped && job.task === LOCAL_RUN_TASK) await removeChunks(stateDir, job.id);
+    if (job.task === LOCAL_RUN_TASK) await clearFleetOf(client, stateDir, job.id);
     const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
     return {
       id: job.id,
@@ -78,7 +157,8 @@ async function cancelJob(client: BrokerClient, job: JobEntry, stateDir: string):
       text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program still stops'}${rest}`,
     };
   } catch (error) {
-    if (error instanceof BrokerError && error.code === 'cancel_rejected') return refused('it has just ended');
+    if (error instanceof BrokerError && ['cancel_rejected', 'not_found'].includes(error.code))
+      return refused('it has just ended');
     throw error;
   }
 }

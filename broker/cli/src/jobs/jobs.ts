@@ -1,7 +1,8 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
 
 import { withBroker } from '../client/broker-access.js';
-import { type JobEntry, type JobState, readHistory } from '../client/history.js';
+import type { JobEntry, JobState } from '../client/history.js';
+import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -13,12 +14,11 @@ import { NO_HOST, stateText, tookText, withoutHost, withResult } from './job-tex
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
 const SHOWN_SINCE = 500;
+const LINES_PER_WRITE = 1_000;
 
 /** The options of `jobs`. */
-export interface JobsOptions extends PathOptions {
-  readonly since?: Date;
+export interface JobsOptions extends PathOptions, FilterFlags {
   readonly limit?: number;
-  readonly failed?: boolean;
   readonly log?: boolean;
   readonly json?: boolean;
   readonly color?: ColorFlag;
@@ -27,11 +27,13 @@ export interface JobsOptions extends PathOptions {
 /** Lists the newest jobs, or shows one. */
 export async function jobs(id: string | undefined, options: JobsOptions): Promise<number> {
   if (id !== undefined) return (await import('./show-job.js')).showJob(id, options);
-  const { since, failed, json } = options;
+  const { since, all, json } = options;
   if (options.log === true) throw new CommandError(ExitCode.usage, 'name the job: reelhost jobs ID --log');
-  const limit = options.limit ?? (since === undefined ? SHOWN : SHOWN_SINCE);
+  const filter = filterOf(options);
+  const usual = since === undefined ? SHOWN : SHOWN_SINCE;
+  const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
   const { found, isCut, hostRuns } = await withBroker(options, async (client, { runs }) => {
-    const { jobs, isCut } = await readHistory(client, { limit, since: since?.getTime(), failed });
+    const { jobs, isCut } = await listJobs(client, filter, runs, limit);
     return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs };
   });
   if (json === true) {
@@ -41,7 +43,9 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const [first] = found;
   if (first === undefined) {
     const when = since === undefined ? 'yet' : `since ${formatMoment(since)}`;
-    print(failed === true ? `no job has failed ${when}` : `no job has run ${when}`);
+    const states = filter.states?.join();
+    const hasOthers = filter.tasks !== undefined || (states !== undefined && states !== 'failed');
+    print(hasOthers ? 'no job matches' : `no job has ${states ?? 'run'} ${when}`);
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
@@ -50,10 +54,8 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
     const job = found[at - 1];
     return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job), colors);
   });
-  print(...lines);
-  const next = isCut
-    ? `Older ones: reelhost jobs --limit ${limit * 5}`
-    : `More on one: reelhost jobs ${shortId(first)}`;
+  for (let at = 0; at < lines.length; at += LINES_PER_WRITE) print(...lines.slice(at, at + LINES_PER_WRITE));
+  const next = isCut ? `Older ones: add --limit ${limit * 5} or --all` : `More on one: reelhost jobs ${shortId(first)}`;
   print('', `${summary(found)}.  ${colors.dim(next)}`);
   if (found.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { readHostLog } from '../client/host-log.js';
-import { lineText, readLine } from '../client/log-line.js';
+import { eventLines, readLine } from '../client/log-line.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -34,7 +34,7 @@ export async function logs(options: LogsOptions): Promise<number> {
   const colors = colorsFor(process.stdout, options.color);
   const show = (event: LoggedEvent): void => {
     if (options.json === true) printJson(event, true);
-    else print(lineText(event, 0, colors) ?? '');
+    else print(...eventLines(event, 0, colors));
   };
   const isAll = options.since !== undefined || options.job !== undefined;
   const most = options.lines ?? (isAll ? Number.POSITIVE_INFINITY : SHOWN);

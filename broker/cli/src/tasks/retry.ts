@@ -2,8 +2,9 @@
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
-import { inBatches, type JobEntry, readHistory } from '../client/history.js';
-import { findJobs, isSingleJob, shortId } from '../client/job-ids.js';
+import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
+import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
+import { findJobs, shortId } from '../client/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { kindOf, tell } from '../run/outcome.js';
@@ -13,24 +14,29 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { follow, interruptSignal } from './follow.js';
 import { withTaskHost } from './task-host.js';
 
+const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
+/** Refusals that are shown for a filter. */
+const REFUSALS_SHOWN = 10;
+
 /** The options of `retry`. */
-export interface RetryOptions extends PathOptions {
-  readonly failed?: boolean;
-  readonly since?: Date;
-  readonly task?: string;
+export interface RetryOptions extends PathOptions, FilterFlags {
   readonly wait?: boolean;
   readonly json?: boolean;
 }
 
 /** @returns 0, or with `--wait` what `wait` returns @throws CommandError usage if a named job cannot be retried */
 export async function retry(ids: readonly string[], options: RetryOptions): Promise<number> {
-  const { failed = false, wait = false, json = false } = options;
-  if (failed === ids.length > 0) throw new CommandError(ExitCode.usage, 'give either ids of jobs or --failed');
-  if (!failed && (options.since ?? options.task) !== undefined)
-    throw new CommandError(ExitCode.usage, '--since and --task need --failed');
-  const jobs = await withBroker(options, (client) => (failed ? failedJobs(client, options) : findJobs(client, ids)));
+  const { wait = false, json = false } = options;
+  const filter = actionFilter(ids, options, RETRIABLE);
+  const states = filter?.states ?? RETRIABLE;
+  const { jobs, foreign } = await withBroker(options, async (client, { runs }) => {
+    if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
+    const found = await selectJobs(client, { ...filter, states }, runs);
+    return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
+  });
+  remarkOnForeign(foreign);
   if (jobs.length === 0) {
-    remark('no failed job to retry');
+    remark(`no ${states.join(' or ')} job to retry`);
     return ExitCode.done;
   }
   return withTaskHost(options, async (client) => {
@@ -40,12 +46,17 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
       if (json && !wait) printJson({ schema: 'reelhost.retry/1', id, revived }, true);
       else (wait ? remark : print)(`${shortId({ id })} is queued again${more}`);
     }
-    const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`).join('\n');
-    if (refused !== '' && !failed) throw new CommandError(ExitCode.usage, refused);
-    if (refused !== '') remark(refused);
+    const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`);
+    if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
+    const queued = jobs.filter(({ id }) => !refusals.has(id));
+    if (filter !== undefined) {
+      const total = new Set([...queued.map(({ id }) => id), ...[...retried.values()].flat()]).size;
+      const rest = refused.length === 0 ? '' : `; ${refused.length} cannot be retried`;
+      remark([...refused.slice(0, REFUSALS_SHOWN), `queued ${count(total, 'job')} again${rest}`].join('\n'));
+    }
     if (!wait) return ExitCode.done;
-    const followed = jobs.filter(({ id }) => !refusals.has(id)).map(({ id }) => ({ handle: client.attach(id) }));
-    const asRecords = json || failed || jobs.length > 1;
+    const followed = queued.map(({ id }) => ({ handle: client.attach(id) }));
+    const asRecords = json || filter !== undefined || jobs.length > 1;
     const order = asRecords ? null : readLocalOrder(stateDirOf(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
       asRecords,
@@ -54,22 +65,8 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
         : undefined,
       interrupt: interruptSignal(),
     });
-    return code || (refused === '' ? ExitCode.done : ExitCode.unexpected);
+    return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
   });
-}
-
-/** Oldest first. */
-async function failedJobs(client: BrokerClient, { since, task }: RetryOptions): Promise<JobEntry[]> {
-  const { jobs } = await readHistory(client, {
-    limit: Number.POSITIVE_INFINITY,
-    since: since?.getTime(),
-    failed: true,
-  });
-  return jobs.filter((job) => isLocal(job) && (task === undefined || job.what === task)).reverse();
-}
-
-function isLocal(job: JobEntry): boolean {
-  return job.from === 'local' && isSingleJob(job);
 }
 
 /** @returns the dependents that came back with each retried job, and why others were refused */
@@ -80,28 +77,44 @@ async function retryAll(
   const retried = new Map<string, readonly string[]>();
   const refusals = new Map<string, string>();
   const revived = new Set<string>();
-  // A dependency is older than its dependents, and the broker takes requests in order.
-  const oldestFirst = jobs.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt));
-  await inBatches(oldestFirst, async (job) => {
+  let blocked: JobEntry[] = [];
+  const retryOne = async (job: JobEntry): Promise<void> => {
+    refusals.delete(job.id);
     if (revived.has(job.id)) return;
     try {
-      const why = isLocal(job) ? await renewOrder(client, job) : 'only the server or program that sent it can do that';
+      const why = isLocal(job) ? renewOrder(client, job) : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
       const reply = await client.retry(job.id);
       retried.set(job.id, reply.revived);
       for (const id of reply.revived) revived.add(id);
     } catch (error) {
       if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
+      // It came back with its dependency. A broker of 0.2.0 lists only 1,024 of those.
+      if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
+      if (error.details.reason === 'dependency_failed') blocked.push(job);
       refusals.set(job.id, error.message);
     }
-  });
+  };
+  // A dependency is older than its dependents, and the broker takes requests in order.
+  const oldestFirst = jobs.toSorted((a, b) => newestFirst(b, a));
+  await inBatches(
+    oldestFirst.filter((job) => !hasFailedWithDependency(job)),
+    retryOne,
+  );
+  await inBatches(oldestFirst.filter(hasFailedWithDependency), retryOne);
+  // Jobs of the same millisecond may have been in the wrong order.
+  for (let before = 0; retried.size > before; ) {
+    const again = blocked;
+    [before, blocked] = [retried.size, []];
+    await inBatches(again, retryOne);
+  }
   for (const id of revived) refusals.delete(id);
   return { retried, refusals };
 }
 
 /** A job of `run` needs its order, which expires by age. @returns why the job cannot run again */
-async function renewOrder(client: BrokerClient, { id }: JobEntry): Promise<string | undefined> {
-  if ((await client.status(id)).task !== LOCAL_RUN_TASK) return undefined;
+function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
+  if (task !== LOCAL_RUN_TASK) return undefined;
   const order = readLocalOrder(stateDirOf(client), id);
   if (order === null) return 'its ffmpeg command is no longer kept; run it again';
   if (order.pipes !== undefined) return 'it used standard input or output; run the command again';

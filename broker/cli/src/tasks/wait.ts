@@ -1,39 +1,110 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
+import type { BrokerClient } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { codeOf, connect } from '../client/connection.js';
+import { inBatches, type JobEntry, newestFirst } from '../client/history.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  type JobFilter,
+  remarkOnForeign,
+  selectJobs,
+  UNFINISHED,
+} from '../client/job-filter.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
+import { INTERRUPTED } from '../client/job-progress.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { follow, interruptSignal } from './follow.js';
-import { endOf, printEnd } from './job-end.js';
+import { count } from '../terminal/amounts.js';
+import { remark } from '../terminal/terminal.js';
+import { type FollowOptions, follow, interruptSignal } from './follow.js';
+import { endOf, type JobEnd, printEnd } from './job-end.js';
 
 /** How long a host that is just starting may take. */
 const HOST_WITHIN_MS = 10_000;
+/** A failure so shortly before the wait probably belongs to the same batch. */
+const JUST_FAILED_MS = 60_000;
 
 /** The options of `wait`. */
-export interface WaitOptions extends PathOptions {
+export interface WaitOptions extends PathOptions, FilterFlags {
   /** Milliseconds. */
   readonly timeout?: number;
   readonly json?: boolean;
 }
 
+/** Jobs to wait for. `ends` is set if all have ended, and then no host is needed. */
+interface Awaited {
+  readonly ids: readonly string[];
+  readonly ends?: readonly JobEnd[];
+}
+
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
 export async function waitForJobs(words: readonly string[], options: WaitOptions): Promise<number> {
-  const { ids, ends } = await withBroker(options, async (client) => {
-    const jobs = await findJobs(client, words);
-    const ids = singleJobIds(jobs);
-    if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
-    return { ids, ends: await Promise.all(ids.map(async (id) => endOf(id, await client.attach(id).outcome))) };
-  });
-  const asRecords = options.json === true || ids.length > 1;
+  const filter = actionFilter(words, options);
+  if (filter !== undefined) return waitForMatches(filter, options);
+  const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));
+  const asRecords = options.json === true || awaited.ids.length > 1;
+  return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal(), timeoutMs: options.timeout });
+}
+
+/** Without a state it goes on until no match is unfinished, so jobs that are submitted meanwhile count too. */
+async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<number> {
+  const startedAt = Date.now();
+  const isOpen = filter.states === undefined;
+  const skipsEnded = isOpen && filter.since === undefined;
+  const seen = new Set<string>();
+  const look = (wanted: JobFilter): Promise<Awaited & { readonly foreign: number }> =>
+    withBroker(options, async (client, { runs }) => {
+      const { jobs, foreign } = await selectJobs(client, wanted, runs);
+      const oldestFirst = jobs
+        .filter(({ id }) => !seen.has(id))
+        .sort(newestFirst)
+        .reverse();
+      return { ...(await awaitedOf(client, oldestFirst)), foreign };
+    });
+  let awaited = await look(skipsEnded ? { ...filter, states: UNFINISHED } : filter);
+  remarkOnForeign(awaited.foreign);
+  if (awaited.ids.length === 0) remark('no job to wait for');
+  if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
+  const interrupt = interruptSignal();
+  let [code, timeoutMs]: [number, number | undefined] = [ExitCode.done, options.timeout];
+  const deadline = Date.now() + (timeoutMs ?? 0);
+  while (awaited.ids.length > 0) {
+    code = (await untilEnded(awaited, options, { asRecords: true, interrupt, timeoutMs })) || code;
+    if (interrupt.aborted) return INTERRUPTED;
+    if (!isOpen || awaited.ends !== undefined) break;
+    for (const id of awaited.ids) seen.add(id);
+    awaited = await look({ ...filter, since: startedAt });
+    timeoutMs &&= Math.max(1, deadline - Date.now());
+  }
+  return code;
+}
+
+/** A job that fails at once is no longer unfinished when the next line of a script waits for it. */
+async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], options: WaitOptions): Promise<void> {
+  const failed = await withBroker(options, (client, { runs }) =>
+    selectJobs(client, { ...filter, states: ['failed'] }, runs),
+  );
+  const counted = new Set(awaited);
+  const missed = failed.jobs.filter(({ id }) => !counted.has(id)).length;
+  if (missed > 0) remark(`warning: ${count(missed, 'job')} failed just before this wait; --since 1m would count that`);
+}
+
+async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
+  const ids = singleJobIds(jobs);
+  if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
+  return { ids, ends: await inBatches(ids, async (id) => endOf(id, await client.attach(id).outcome)) };
+}
+
+async function untilEnded({ ids, ends }: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
   if (ends !== undefined) {
-    for (const end of ends) printEnd(end, asRecords);
+    for (const end of ends) printEnd(end, manner.asRecords);
     return ends.every(({ state }) => state === 'done') ? ExitCode.done : ExitCode.unexpected;
   }
   const client = await connect(runningHost(options).socket, 'wait', { connectTimeoutMs: HOST_WITHIN_MS }).catch(refuse);
   try {
     const jobs = ids.map((id) => ({ handle: client.attach(id) }));
-    return await follow(client, jobs, { asRecords, interrupt: interruptSignal(), timeoutMs: options.timeout });
+    return await follow(client, jobs, manner);
   } catch (error) {
     throw asCommandError(error);
   } finally {

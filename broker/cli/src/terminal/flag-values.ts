@@ -3,14 +3,50 @@ import { InvalidArgumentError } from 'commander';
 import { formatDay } from './amounts.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const MAX_DURATION_MS = 36_500 * 86_400_000;
 
 /** "90s", "5m", "1h", "2d", "250ms" in milliseconds. @throws InvalidArgumentError saying which forms are understood */
 export function parseDurationMs(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
   const unit = UNIT_MS[match?.[2] ?? ''];
   const value = Number(match?.[1]) * (unit ?? Number.NaN);
-  if (!Number.isFinite(value) || value <= 0) throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
+  if (value > MAX_DURATION_MS) throw new InvalidArgumentError('It may be at most 100 years.');
+  if (!Number.isFinite(value) || Math.round(value) <= 0)
+    throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
   return Math.round(value);
+}
+
+/** A duration, or `Infinity` for no limit. @throws InvalidArgumentError */
+export function parseTimeout(text: string): number {
+  if (/^(?:none|off|never|unlimited|0)$/i.test(text.trim())) return Number.POSITIVE_INFINITY;
+  if (!/\d[a-z]/.test(text)) throw new InvalidArgumentError('Write it like 90s, 5m, 48h or 30d, or none.');
+  return parseDurationMs(text);
+}
+
+/** A duration, or a moment as for {@link parseFuture}. @throws InvalidArgumentError */
+export function parseDelay(text: string): number | Date {
+  return /\d[:-]\d|tomorrow/.test(text) ? parseFuture(text) : parseDurationMs(text);
+}
+
+/**
+ * A moment to come: the next "22:00", "tomorrow 8:00", "2027-01-31" or "2027-01-31 08:30". It is in local time unless it
+ * ends with Z or an offset. @throws InvalidArgumentError saying which forms are understood
+ */
+export function parseFuture(text: string, now: Date = new Date()): Date {
+  const pattern = /^(today|tomorrow|\d{4}-\d\d-\d\d)?[ T]?(?:(\d\d?:\d\d)(:\d\d)?(Z|[+-]\d\d:\d\d)?)?$/;
+  const [whole, day, clock = '00:00', seconds = '', zone = ''] = pattern.exec(text.trim()) ?? [];
+  const inDays = (days: number): string => formatDay(new Date(now.getFullYear(), now.getMonth(), now.getDate() + days));
+  const named = day === 'today' ? inDays(0) : day === 'tomorrow' ? inDays(1) : day;
+  const moments = (named === undefined ? [-1, 0, 1, 2].map(inDays) : [named])
+    // Date takes 30 February for a day in March.
+    .filter((date) => formatDay(new Date(`${date}T12:00`)) === date)
+    .map((date) => new Date(`${date}T${clock.padStart(5, '0')}${seconds}${zone}`));
+  if (!whole || Number.isNaN(Number(moments[0]))) {
+    throw new InvalidArgumentError("Write it like 22:00, 'tomorrow 8:00' or '2027-01-31 08:30'.");
+  }
+  const next = moments.find((moment) => moment > now);
+  if (next === undefined) throw new InvalidArgumentError('That time has passed.');
+  return next;
 }
 
 /** The value of `--chunk`. @throws InvalidArgumentError */

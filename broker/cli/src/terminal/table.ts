@@ -5,7 +5,12 @@ const MOST_WIDE = 30;
 /** Columns of equal width, two blanks after each; the first line has the heads. */
 export function table(heads: readonly string[], rows: readonly (readonly string[])[], mostWide = MOST_WIDE): string[] {
   const lines = [heads, ...rows];
-  const widths = heads.map((_, at) => Math.min(mostWide, Math.max(...lines.map((line) => line[at]?.length ?? 0))));
+  const widths = heads.map((_, at) =>
+    Math.min(
+      mostWide,
+      lines.reduce((most, line) => Math.max(most, line[at]?.length ?? 0), 0),
+    ),
+  );
   return lines.map((line) =>
     line.map((cell, at) => `${cut(cell, widths[at] ?? 0).padEnd(widths[at] ?? 0)}  `).join(''),
   );

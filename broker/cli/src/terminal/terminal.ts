@@ -46,7 +46,10 @@ export function printable(line: string, columns = Number.POSITIVE_INFINITY): str
   let left = columns;
   const parts = line.split(STYLE).map((part, at) => {
     const codeLength = at === 0 ? 0 : part.indexOf('m') + 1;
-    const shown = part.slice(codeLength).replaceAll('\t', ' ').replace(OBEYED, '');
+    const shown = part
+      .slice(codeLength)
+      .replace(/\r?\n|[\t\r]/g, ' ')
+      .replace(OBEYED, '');
     const cut = shown.length <= left ? shown : [...shown].slice(0, left).join('');
     left -= cut.length;
     return part.slice(0, codeLength) + cut;

@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream';
 import { createLog, stderrOutput } from '@reelhost/daemon';
 import { HostLog, type UpLog } from '../client/host-log.js';
 import { textOf } from '../client/json-fields.js';
-import { LEVELS, lineText, readLine } from '../client/log-line.js';
+import { eventLines, LEVELS, readLine } from '../client/log-line.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { colorsFor, fitted } from '../terminal/terminal.js';
 
@@ -60,8 +60,8 @@ function showOn(stream: NodeJS.WriteStream | null, logLevel: string): Show {
   if (stream.isTTY !== true) return (event, line) => output.write(`${line}\n`, event.level >= LEVELS.warn);
   const colors = colorsFor(stream, undefined);
   return (event) => {
-    const text = lineText(event, DETAILED[logLevel] ?? LEVELS.warn, colors);
-    if (text !== null) output.write(`${fitted(text, stream)}\n`, true);
+    for (const text of eventLines(event, DETAILED[logLevel] ?? LEVELS.warn, colors))
+      output.write(`${fitted(text, stream)}\n`, true);
   };
 }
 

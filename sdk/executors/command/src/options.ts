@@ -20,10 +20,13 @@ import type { CommandTask } from './command-task.js';
 /** Fits into a result even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
 
+/** The longest timeout of a job: 100 years. */
+const MAX_TIMEOUT_SEC = 3_153_600_000;
+
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', read: anyText },
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
-  'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1, 86_400) },
+  'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1, MAX_TIMEOUT_SEC) },
   'working-dir': { value: 'DIR', help: "where the program runs (default: the submitter's directory)", read: anyText },
   'max-stdout-bytes': {
     value: 'N',

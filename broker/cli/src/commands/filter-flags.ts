@@ -1,0 +1,41 @@
+/** The flags that select jobs. client/job-filter.ts says what they mean. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { JobState } from '../client/history.js';
+import { parsePast } from '../terminal/flag-values.js';
+
+const STATES: readonly JobState[] = ['waiting', 'running', 'done', 'failed', 'cancelled'];
+const SYNONYMS: ReadonlyMap<string, JobState> = new Map([
+  ['queued', 'waiting'],
+  ['pending', 'waiting'],
+  ['completed', 'done'],
+  ['succeeded', 'done'],
+  ['canceled', 'cancelled'],
+]);
+const MAX_TASK_BYTES = 255;
+
+/** `all` is the help of `--all`. The help shows the short forms of `states` only. */
+export function withFilterFlags(command: Command, all: string, states = STATES): Command {
+  command
+    .option('--all', all)
+    .option('--task <name>', 'only jobs of this task; may be repeated', addTask)
+    .option('--state <list>', `only these states: ${states.join(',')}`, addStates);
+  for (const state of STATES)
+    command.addOption(new Option(`--${state}`, `--state ${state}`).hideHelp(!states.includes(state)));
+  return command.option('--since <when>', 'only jobs after this: 2h, today, 08:30, 2026-12-16', parsePast);
+}
+
+function addTask(name: string, before: readonly string[] = []): string[] {
+  if (name === '' || Buffer.byteLength(name) > MAX_TASK_BYTES)
+    throw new InvalidArgumentError('Give the name of a task.');
+  return [...before, name];
+}
+
+function addStates(list: string, before: readonly JobState[] = []): JobState[] {
+  const states = list.split(',').map((typed) => {
+    const word = typed.trim().toLowerCase();
+    const state = STATES.find((each) => each === word) ?? SYNONYMS.get(word);
+    if (state === undefined) throw new InvalidArgumentError(`The states are ${STATES.join(', ')}.`);
+    return state;
+  });
+  return [...before, ...states];
+}

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { parseDelay, parseFuture, parseTimeout } from './flag-values.js';
+
+const NOW = new Date(2026, 11, 31, 21, 30);
+
+it.each([
+  ['22:00', new Date(2026, 11, 31, 22, 0)],
+  ['21:30', new Date(2027, 0, 1, 21, 30)],
+  ['8:05:30', new Date(2027, 0, 1, 8, 5, 30)],
+  ['tomorrow 23:00', new Date(2027, 0, 1, 23, 0)],
+  ['2027-02-28', new Date(2027, 1, 28)],
+  ['2027-03-01T08:30:00+02:00', new Date(Date.UTC(2027, 2, 1, 6, 30))],
+])('reads the start time %s', (text, moment) => {
+  expect(parseFuture(text, NOW)).toEqual(moment);
+});
+
+it.each([
+  ...['', '25:00', '22:60', '22', '2027-02-30', '2027-13-01', 'soon'].map((text) => [text, 'Write it like']),
+  ...['today 21:00', '2026-12-31'].map((text) => [text, 'has passed']),
+])('refuses the start time "%s"', (text, advice) => {
+  expect(() => parseFuture(text, NOW)).toThrow(advice);
+});
+
+it('reads a delay in either form, and a timeout that may be absent', () => {
+  expect([parseDelay('2h'), parseDelay('22:00')]).toEqual([7_200_000, expect.any(Date)]);
+  expect(['48h', 'none', '0'].map(parseTimeout)).toEqual([
+    172_800_000,
+    Number.POSITIVE_INFINITY,
+    Number.POSITIVE_INFINITY,
+  ]);
+  expect(() => parseTimeout('48')).toThrow('or none');
+});
