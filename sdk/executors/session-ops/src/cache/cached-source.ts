@@ -2,12 +2,15 @@
 import { constants, lstatSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { crc32 } from 'node:zlib';
 import type { IncomingFile, OutgoingFile, TargetFile } from '../session/session-files.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';
-import { createContentHash } from '../transfer/content-hash.js';
 import { readTrailer, type SourceFacts, TRAILER_BYTES } from './entry-trailer.js';
 
-export class DamagedEntry extends Error {
+/** The op flushes the copy in the end. Flushing on the way lets the disk work during the copy, not after it. */
+const BLOCKS_PER_FLUSH = 16;
+
+class DamagedEntry extends Error {
   readonly code = 'damaged';
 }
 
@@ -41,15 +44,15 @@ export class CachedSource {
   }
 
   /**
-   * Reads, hashes and writes in one pass. The target gets its name only if the digest is right.
+   * Reads, checks and writes in one pass. The target gets its name only if the checksum is right.
    * `onBytes` may throw to end the copy. @throws DamagedEntry, or the error of either file
    */
   async copyTo(target: Pick<TargetFile, 'create' | 'clone'>, onBytes: (bytes: number) => Promise<void>): Promise<void> {
     const clone = this.#isInPlace() ? await target.clone?.(this.path, this.facts.bytes) : undefined;
     const copy = clone ?? (await target.create());
     try {
-      const sha256 = await this.#pass(clone ?? this.file, clone ? undefined : copy, onBytes);
-      if (sha256 !== this.facts.sha256) throw new DamagedEntry();
+      const checksum = await this.#pass(clone ?? this.file, clone ? undefined : copy, onBytes);
+      if (checksum !== this.facts.crc32) throw new DamagedEntry();
       await copy.finish();
     } finally {
       await copy.close();
@@ -77,31 +80,32 @@ export class CachedSource {
     from: Pick<OutgoingFile, 'read'>,
     to: IncomingFile | undefined,
     onBytes: (bytes: number) => Promise<void>,
-  ): Promise<string> {
+  ): Promise<number> {
     const { bytes } = this.facts;
-    const hash = createContentHash(bytes);
     const blocks = takeBlocks();
+    let checksum = 0;
     let written: Promise<unknown> = Promise.resolve();
+    let flushed: Promise<unknown> = Promise.resolve();
     try {
-      for (let at = 0, turn = 0; at < bytes; turn += 1) {
+      for (let at = 0, turn = 1; at < bytes; turn += 1) {
         const block = blocks[turn % blocks.length] as Block;
         await block.free;
         const { bytesRead } = await from.read(block.memory, 0, Math.min(BLOCK_BYTES, bytes - at), at);
         if (bytesRead === 0) throw new DamagedEntry();
         const [piece, position] = [block.memory.subarray(0, bytesRead), at];
         written = written.then(() => to && writeAll(to, piece, position));
-        block.free = Promise.all([written, hash.update([piece])]);
-        block.free.catch(() => undefined);
+        block.free = written;
+        if (turn % BLOCKS_PER_FLUSH === 0) flushed = Promise.all([flushed, written]).then(() => to?.flush?.());
+        for (const pending of [written, flushed]) pending.catch(() => undefined);
+        checksum = crc32(piece, checksum);
         await onBytes(at);
         at += bytesRead;
       }
-      await Promise.all(blocks.map(({ free }) => free));
-      giveBackBlocks(blocks);
-      return await hash.digest();
-    } catch (error) {
-      hash.abandon();
-      await written.catch(() => undefined);
-      throw error;
+      await Promise.all([written, flushed]);
+      return checksum;
+    } finally {
+      await Promise.allSettled([written, flushed]);
+      giveBackBlocks(blocks.map(({ memory }) => ({ memory, free: Promise.resolve() })));
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * An entry is the object's bytes followed by a trailer. So one rename publishes both, and a reflink can share the
- * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and each use hashes the bytes.
+ * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and each use checks the bytes.
  */
 import { createHash } from 'node:crypto';
 
@@ -11,11 +11,13 @@ export interface SourceFacts {
   readonly etag: string;
   readonly bytes: number;
   readonly sha256: string;
+  /** What each use checks. It only has to find damage, and SHA-256 would take longer than the copy. */
+  readonly crc32: number;
 }
 
-export function writeTrailer(name: string, { etag, bytes, sha256 }: SourceFacts): Buffer {
+export function writeTrailer(name: string, facts: SourceFacts): Buffer {
   const text = Buffer.alloc(TRAILER_BYTES - CHECKSUM_BYTES, ' ');
-  text.write(JSON.stringify({ etag, bytes, sha256 }));
+  text.write(JSON.stringify(facts));
   return Buffer.concat([text, checksum(name, text)]);
 }
 

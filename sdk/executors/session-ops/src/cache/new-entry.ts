@@ -6,6 +6,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { fstatSync, renameSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { markUsed } from './cached-source.js';
 import { TRAILER_BYTES, writeTrailer } from './entry-trailer.js';
 
@@ -28,6 +29,7 @@ export class NewEntry {
   #file: FileHandle | undefined;
   #bytes = 0;
   #admittedBytes = 0;
+  #crc32 = 0;
   #md5: Hash | undefined;
 
   private constructor(
@@ -53,6 +55,7 @@ export class NewEntry {
       if (position < this.#bytes) return;
       for (const piece of pieces) {
         this.#md5?.update(piece);
+        this.#crc32 = crc32(piece, this.#crc32);
         this.#bytes += piece.length;
       }
       if (this.#bytes > this.#admittedBytes + STEP_BYTES && !(await this.#grow(file, this.#bytes))) return;
@@ -67,7 +70,7 @@ export class NewEntry {
       const { path, unfinishedPath, etag } = this.plan;
       if (this.#md5 !== undefined && etag.toLowerCase() !== `"${this.#md5.digest('hex')}"`) return;
       if (this.#bytes > this.#admittedBytes && !(await this.#grow(file, this.#bytes))) return;
-      const trailer = writeTrailer(basename(path), { etag, bytes: this.#bytes, sha256 });
+      const trailer = writeTrailer(basename(path), { etag, bytes: this.#bytes, sha256, crc32: this.#crc32 });
       await file.write(trailer, 0, TRAILER_BYTES, this.#bytes);
       await markUsed(file);
       if (!isLinked(file)) return;

@@ -141,6 +141,7 @@ function incoming(file: FileHandle, partial: string, path: string): IncomingFile
   let isFinished = false;
   return {
     writev: (pieces, position) => file.writev(pieces, position),
+    flush: () => file.datasync(),
     async finish() {
       await rename(partial, path);
       isFinished = true;

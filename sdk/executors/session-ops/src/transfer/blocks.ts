@@ -1,4 +1,4 @@
-/** Memory for files that are read, passed on and hashed in one pass. */
+/** Memory for files that are read, passed on and checked in one pass. */
 
 /** 4 MiB take a seventh less processor time than 1 MiB; 8 MiB save nothing more. */
 export const BLOCK_BYTES = 4 << 20;
