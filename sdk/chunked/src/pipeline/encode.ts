@@ -35,7 +35,7 @@ export interface EncodeOrder extends Pick<PipelineOrder, 'cwd' | 'signal' | 'onP
 /** Where an encode runs: on this host or on a fleet. The encode ends in either `joined` or `unchunked`. */
 export interface EncodeRunner<Result> extends Programs {
   /** Prepares the folder from which the encode resumes. Called only if chunks are tried. */
-  open(): Promise<Pick<PipelineOrder, 'workDir' | 'output' | 'alsoReads'>>;
+  open(): Promise<Pick<PipelineOrder, 'workDir' | 'output' | 'alsoReads' | 'reclaimableBytes'>>;
   /** @throws NotChunkable */
   chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner;
   /** Takes over the verified output. */

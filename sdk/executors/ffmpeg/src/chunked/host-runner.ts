@@ -88,7 +88,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     const workDir = this.#place.folder;
     this.coordinator.job.context.progress({ stage: 'planning chunks' });
     const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
-    return { workDir, output: join(workDir, `joined${extname(this.#output)}`), alsoReads };
+    const reclaimableBytes = (folder: string): number => this.command.run.cache?.folder.bytesOnDiskOf(folder) ?? 0;
+    return { workDir, output: join(workDir, `joined${extname(this.#output)}`), alsoReads, reclaimableBytes };
   }
 
   async ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd> {

@@ -146,7 +146,7 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
   try {
     // An interrupted run of this job may have left it, and its note may be gone.
     await removeTree(folder).catch(() => undefined);
-    const shown = prepareFolder(folder, verdict, names, services.sandbox);
+    const shown = prepareFolder(folder, verdict, names, services.sandbox, stateDir);
     // Whoever may write in a watched folder could otherwise put a link to a private film there, or above it.
     const checkInput = (): void => {
       if (found !== undefined && (judged === undefined || standingOf(found) !== judged)) {
@@ -265,6 +265,7 @@ function runIn(folder: string, { stateDir, context, services }: LocalJob): OpRun
     sessionDir: folder,
     maxOutputBytes: Number.POSITIVE_INFINITY,
     hostReserveBytes,
+    cache: services.sourceCache?.(context.terms),
     signal: context.signal,
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,

@@ -25,6 +25,7 @@ export function prepareFolder(
   verdict: ArgvAllowance,
   names: LocalNames,
   sandbox: Sandbox,
+  stateDir?: string,
 ): ShownFile[] {
   try {
     mkdirSync(folder, { mode: 0o700 });
@@ -41,7 +42,7 @@ export function prepareFolder(
   }
   // Pass 3 rewrites the logs that it reads.
   for (const name of passLogs('3', verdict, names)) copyFileSync(realPath(names, name), join(folder, name));
-  const read = new Set([...inputsOf(verdict, names), ...passLogs('2', verdict, names)]);
+  const read = new Set([...inputsOf(verdict, names, stateDir), ...passLogs('2', verdict, names)]);
   if (read.size > MAX_SHOWN_FILES) {
     const message = `the sandbox can expose ${MAX_SHOWN_FILES} separate files; put them in a subfolder, without links`;
     throw new TaskError('argv_not_allowed', message, { details: { rule: 'demand.inputs' } });
@@ -54,8 +55,8 @@ export function prepareFolder(
   return shown;
 }
 
-/** The files that the command reads, or their folder if they are many. */
-function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames): string[] {
+/** The files that the command reads, or their folder if they are many and it does not hold the host's state. */
+function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDir: string | undefined): string[] {
   const counts = new Map<string, number>();
   for (const name of inputs) counts.set(parentOf(name), (counts.get(parentOf(name)) ?? 0) + 1);
   // A link or a renamed file would not be found in its folder.
@@ -65,6 +66,7 @@ function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames): string
   const whole = [...counts]
     .filter(([folder, count]) => count >= MANY_FILES && !apart.some((name) => name.startsWith(`${folder}/`)))
     .map(([folder]) => folder)
+    .filter((folder) => !`${stateDir ?? ''}/`.startsWith(join(realpathSync(realPath(names, folder)), '/')))
     .sort();
   return inputs.map((name) => whole.find((folder) => name.startsWith(`${folder}/`)) ?? name);
 }
