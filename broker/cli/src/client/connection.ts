@@ -13,7 +13,7 @@ export function codeOf(error: unknown): string | undefined {
 }
 
 /** What answers `inspect`. */
-export type Broker = Pick<BrokerClient, 'inspect'>;
+export type Broker = Pick<BrokerClient, 'inspect'> & Partial<Pick<BrokerClient, 'terms'>>;
 
 /** A page of the broker's state, with the promised types whatever it has sent. @throws BrokerError */
 export async function inspect<What extends keyof InspectReplies>(

@@ -6,12 +6,14 @@
  * entry needs, so a page of them answers for many entries.
  */
 
+import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobView, StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { textOf, timeOf } from './json-fields.js';
+import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
 /** How a job, or one op of it, stands. */
@@ -47,7 +49,7 @@ export interface JobEntry {
   /** The gateway's id of the job, else the broker's. */
   readonly id: string;
   readonly from: 'gateway' | 'bencher' | 'local';
-  /** The job type, the task, or the command of `reelhost run`. */
+  /** The job type, the task, or the command of `run` or `submit`. */
   readonly what: string;
   readonly task: string;
   readonly state: JobState;
@@ -213,7 +215,7 @@ export async function* newestJobs(
   let each = 1;
   for (let cursor: string | null | undefined; cursor !== null; each *= PAGE_GROWTH) {
     const page = await inspect(client, 'jobs', { ...query, limit: Math.min(PAGE, missing() * each), cursor });
-    yield page.data;
+    yield withCommandTitles(client, page.data);
     cursor = page.nextCursor;
   }
 }
@@ -242,7 +244,10 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   return {
     id: jobId ?? (session_id || id),
     from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
-    what: (session_id !== undefined && jobType) || ((task === LOCAL_RUN_TASK || isBencher) && title) || task,
+    what:
+      (session_id !== undefined && jobType) ||
+      ((task === LOCAL_RUN_TASK || isCommandTask(task) || isBencher) && title) ||
+      task,
     task,
     state,
     createdAt: ops[0]?.createdAt ?? '',

@@ -28,6 +28,8 @@ const REPLY_WITHIN_MS = 60_000;
 
 export type UpRequest =
   | { readonly type: 'reload' }
+  /** Plans again with the configuration in force: the first queued command needs parts. */
+  | { readonly type: 'replan' }
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
   | { readonly type: 'drain' };
 

@@ -7,7 +7,7 @@ import { isEarlierBoot } from '@reelhost/daemon/internal';
 import { processMark } from '@reelhost/daemon/processes';
 import type { BencherConfig } from '../config/bencher-table.js';
 import type { ConfigSource } from '../config/config-source.js';
-import type { PartView } from '../config/part.js';
+import type { PartVariable, PartView } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** One part in the file. Times are unix milliseconds. */
@@ -15,6 +15,7 @@ export interface UpPartStatus {
   readonly name: string;
   /** The name by which the broker knows it, if it is an executor. */
   readonly executor?: string | undefined;
+  readonly variables?: readonly PartVariable[] | undefined;
   /** It is about to stop or restart, after these jobs. */
   readonly leavesAfter?: readonly string[] | null;
   readonly phase: PartView['state']['phase'];
@@ -103,11 +104,12 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 }
 
 /** What the supervisor knows of a part. */
-export function describePart({ name, executor, state }: PartView): Omit<UpPartStatus, 'lastError'> {
+export function describePart({ name, executor, variables, state }: PartView): Omit<UpPartStatus, 'lastError'> {
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
     executor,
+    variables,
     phase: state.phase,
     since: state.since,
     pid,

@@ -15,11 +15,15 @@ export function declareTaskCommands(maker: CommandMaker): void {
   const submit = maker
     .hostCommand(
       'submit',
-      'Submit a job of any task and print its id.',
-      `  $ reelhost submit transcribe '{"file":"a.wav"}' --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
+      'Queue a command, or a job of any task, and print its id.',
+      `  $ reelhost submit -- make -j8\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
     )
+    .usage('[options] -- <command...>\n       reelhost submit [options] <task> [arguments...]')
+    .showHelpAfterError('(a command goes after "--"; see: reelhost submit --help)')
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
+    .option('--env <name[=value]>', 'set a variable, or pass yours on; may be repeated', collect)
+    .option('--stdin <file>', "copy this as the job's standard input; - is yours")
     .addOption(afterFlag())
     .option('--delay <duration>', 'start no earlier than this from now', parseDelay)
     .addOption(
@@ -28,8 +32,10 @@ export function declareTaskCommands(maker: CommandMaker): void {
         .conflicts('delay'),
     )
     .option('--json', 'one JSON line per job');
-  withTask(submit).action(async (task: string, json: string | undefined, options: SubmitOptions) => {
-    maker.end(await (await import('../tasks/submit.js')).submitTask(task, json, options));
+  withTask(submit).action(async (task: string, operands: string[], options: SubmitOptions) => {
+    const words = [task, ...operands];
+    const isAfterSeparator = (maker.program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
+    maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator, options));
   });
 
   const wait = maker
@@ -99,9 +105,9 @@ function declareSchedules(maker: CommandMaker): void {
       new Option('--overlap <rule>', 'if the last job is unfinished (skip)').choices(['skip', 'queue', 'allow']),
     )
     .addOption(new Option('--catch-up <rule>', 'which missed times to run (latest)').choices(['latest', 'all']));
-  withTask(add).action(async (task: string, json: string | undefined) => {
+  withTask(add).action(async (task: string, operands: string[]) => {
     const options = add.optsWithGlobals<ScheduleOptions>();
-    maker.end(await (await import('../tasks/schedules.js')).addSchedule(task, json, options));
+    maker.end(await (await import('../tasks/schedules.js')).addSchedule(task, operands, options));
   });
   schedules
     .command('remove')
@@ -113,10 +119,14 @@ function declareSchedules(maker: CommandMaker): void {
     });
 }
 
+function collect(value: string, before: string[] = []): string[] {
+  return [...before, value];
+}
+
 function withTask(command: Command): Command {
   return withJobFlags(command)
     .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
-    .argument('[json]', 'its arguments, a JSON object; - is standard input ({})')
+    .argument('[arguments...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
     .option('--retries <number>', 'further attempts after a failure (0)', parseInteger)
     .option('--queue <name>', "the broker's queue (default)");
 }

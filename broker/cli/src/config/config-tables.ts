@@ -5,7 +5,7 @@ import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { BencherTable } from './bencher-table.js';
 import { checkModel, ModelTable } from './model-table.js';
-import { checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
+import { Commands, checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
 
 const LogLevel = z.enum(['trace', 'debug', 'info', 'warn', 'error']);
 
@@ -94,6 +94,7 @@ export const Config = z
     executor: z.array(Executor).default([]),
     resources: Resources.default({}),
     task: z.array(Task).default([]),
+    commands: Commands.prefault({}),
     watch: z.array(Watch).default([]),
     restart: Restart.prefault({}),
     guest: Guest.prefault({}),
@@ -108,6 +109,7 @@ const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
   model: ModelTable,
   executor: Executor,
   task: Task,
+  commands: Commands,
   watch: Watch,
   restart: Restart,
   guest: Guest,

@@ -27,7 +27,19 @@ export interface PartPlan {
   readonly executor?: string;
   /** What the broker enforces for it. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
+  /** Those of `pass_env` and `allow_env`. */
+  readonly variables?: readonly PartVariable[];
 }
+
+/** `name` is last: in a status file, the redaction of secrets would remove whatever follows `"API_KEY",`. */
+export interface PartVariable {
+  /** The part gets it from the environment of `up`. */
+  readonly isPassed: boolean;
+  readonly name: string;
+}
+
+/** The parts that run the jobs of `submit -- COMMAND`. */
+export const COMMAND_PARTS = { plain: 'commands', withUses: 'commands with resources' } as const;
 
 /** A part as others see it. */
 export interface PartView extends PartPlan {

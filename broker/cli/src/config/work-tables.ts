@@ -19,7 +19,8 @@ const DAY_SEC = 86_400;
 const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
 
 const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
-const Env = z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable'), Argument);
+const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable');
+const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
 const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
 
@@ -85,6 +86,8 @@ export const Task = z
     timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
+    /** The variables that `submit --env` may set, beside those of `pass_env`. */
+    allow_env: z.array(Variable).default([]),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
     ...Process.shape,
   })
@@ -92,6 +95,14 @@ export const Task = z
     const problem = commandTaskProblem(name, command, outputs);
     if (problem !== undefined) refuse(context, [problem.key], problem.message);
   });
+
+/** The jobs of `submit -- COMMAND`. */
+export const Commands = z.strictObject({
+  enabled: z.boolean().default(true),
+  /** Of those without `--uses`. */
+  concurrency: z.int().min(1).max(64).default(1),
+  cpu_priority: Process.shape.cpu_priority,
+});
 
 export const Watch = z
   .strictObject({

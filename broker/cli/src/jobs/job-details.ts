@@ -6,6 +6,8 @@ import { type Fields, fieldsOf, textOf } from '../client/json-fields.js';
 export interface JobDetails {
   readonly task: string;
   readonly args: unknown;
+  /** The command line of `submit -- COMMAND`. Only its owner gets it. */
+  readonly command?: string;
   readonly queue: string;
   readonly attempt: number;
   readonly maxAttempts: number;

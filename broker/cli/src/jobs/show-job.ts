@@ -5,6 +5,7 @@ import { inBatches, type JobEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
+import { commandLine, queuedCommand } from '../client/queued-command.js';
 import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
@@ -98,8 +99,11 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   return ExitCode.done;
 }
 
-/** The arguments of a job of `run` are in a file of its user, not in the journal. */
+/** The arguments of `run` and of a queued command are in a file of its user, not in the journal. */
 function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
+  const queued = queuedCommand(stateDir, details.task, id);
+  if (queued !== null)
+    return { ...details, args: { argv: queued.argv }, command: commandLine(queued.argv), cwd: queued.cwd };
   const order = details.task === LOCAL_RUN_TASK ? readLocalOrder(stateDir, id) : null;
   if (order === null) return details;
   const { argv, preset, cwd } = order;
@@ -125,7 +129,8 @@ function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] 
   const brief = (value: unknown): string =>
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
   const facts = {
-    arguments: JSON.stringify(job.args),
+    command: job.command,
+    arguments: job.command === undefined && JSON.stringify(job.args),
     folder: job.cwd,
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),

@@ -168,13 +168,16 @@ function missingInput(argv: readonly string[]): string | undefined {
 }
 
 /** The words after `ffmpeg`, which may be left out. @throws CommandError for another program */
-export function withoutProgram(words: readonly string[], instead = 'reelhost submit NAME'): string[] {
+export function withoutProgram(words: readonly string[], instead?: string): string[] {
   const program = /^(?:.*\/)?(ffmpeg|ffprobe)$/.exec(words[0] ?? '')?.[1];
   if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg runs as a job; run ffprobe directly');
   const [first = '-'] = words;
   // ffmpeg would take it for an output.
   if (program === undefined && isProgram(first)) {
-    const advice = `declare ${first} as a [[task]] in the configuration, then: ${instead}`;
+    const advice =
+      instead === undefined
+        ? `queue any other with: reelhost submit -- ${first} …`
+        : `declare ${first} as a [[task]] in the configuration, then: ${instead}`;
     throw new CommandError(ExitCode.usage, `this command runs only ffmpeg; ${advice}`);
   }
   return words.slice(program === undefined ? 0 : 1);

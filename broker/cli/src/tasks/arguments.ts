@@ -61,15 +61,30 @@ function syntaxError(text: string, atByte: number, reason: string, firstLine: nu
   ].join('\n');
 }
 
+/** The lines that are not blank. Unlike parsing, this takes no memory. */
+export function countJobs(text: string): number {
+  let jobs = 0;
+  for (const line = /\S[^\r\n]*/g; line.test(text); ) jobs += 1;
+  return jobs;
+}
+
+/** Without an array of all lines, of which millions may be blank. */
+function* filledLines(text: string): Generator<readonly [line: number, text: string]> {
+  let line = 1;
+  for (const [piece] of text.matchAll(/\r\n|[\r\n]|[^\r\n]+/g)) {
+    if (piece[0] === '\n' || piece[0] === '\r') line += 1;
+    else if (piece.trim() !== '') yield [line, piece];
+  }
+}
+
 /** JSON Lines; blank lines are skipped. @throws CommandError usage, which names the first bad lines */
 export function parseArgumentLines(text: string): ArgumentLine[] {
   const batch: ArgumentLine[] = [];
   const errors: string[] = [];
-  for (const [at, line] of text.split(LINE_END).entries()) {
-    if (line.trim() === '') continue;
+  for (const [line, json] of filledLines(text)) {
     try {
       // Concatenated files have a byte order mark in the middle.
-      batch.push({ line: at + 1, args: parseArguments(line.replace(/^\ufeff/, '').trimEnd(), at + 1) });
+      batch.push({ line, args: parseArguments(json.replace(/^\ufeff/, '').trimEnd(), line) });
     } catch (error) {
       if (errors.push((error as Error).message) === MAX_ERRORS_SHOWN) break;
     }
@@ -94,10 +109,14 @@ export async function readInput(file: string): Promise<string> {
     }
     return decode(Buffer.concat(chunks));
   } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    const why = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message;
-    throw new CommandError(ExitCode.usage, `cannot read ${file === '-' ? 'standard input' : file}: ${why}`, { cause });
+    throw unreadable(file, cause);
   }
+}
+
+export function unreadable(file: string, cause: unknown): CommandError {
+  const { code, message } = cause as NodeJS.ErrnoException;
+  const why = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message;
+  return new CommandError(ExitCode.usage, `cannot read ${file === '-' ? 'standard input' : file}: ${why}`, { cause });
 }
 
 function decode(bytes: Buffer): string {

@@ -12,6 +12,7 @@ import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { follow, interruptSignal } from './follow.js';
+import { renewValues, retryAsOwner } from './retry-orders.js';
 import { withTaskHost } from './task-host.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
@@ -40,6 +41,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     return ExitCode.done;
   }
   return withTaskHost(options, async (client) => {
+    await renewValues(client, jobs);
     const { retried, refusals } = await retryAll(client, jobs);
     for (const [id, revived] of retried) {
       const more = revived.length === 0 ? '' : `, with ${count(revived.length, 'job')} after it`;
@@ -84,7 +86,7 @@ async function retryAll(
     try {
       const why = isLocal(job) ? renewOrder(client, job) : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
-      const reply = await client.retry(job.id);
+      const reply = await retryAsOwner(client, job.id);
       retried.set(job.id, reply.revived);
       for (const id of reply.revived) revived.add(id);
     } catch (error) {

@@ -12,8 +12,9 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { readArguments } from './arguments.js';
 import { numericCron } from './cron-text.js';
+import { warnOfScheduledValues } from './job-variables.js';
+import { readOperands } from './operands.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
 
 const ARGS_SHOWN = 60;
@@ -59,14 +60,14 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
 /** Only `--name` replaces a schedule. */
 export async function addSchedule(
   task: string,
-  operand: string | undefined,
+  operands: readonly string[],
   options: ScheduleOptions,
 ): Promise<number> {
   const { every: everyMs, name = task, overlap, catchUp } = options;
   const cron = options.cron && numericCron(options.cron);
   if (cron === undefined && everyMs === undefined)
     throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
-  const args = await readArguments(operand);
+  const argsFor = await readOperands(task, operands);
   const timezone = cron && (options.timezone ?? requireHostZone());
   return withTaskHost(options, async (client) => {
     const find = async (): Promise<ScheduleEntry | undefined> =>
@@ -76,11 +77,14 @@ export async function addSchedule(
       const advice = `--name ${name} replaces it, another --name adds a second one`;
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
-    const { warning, required } = await lookUpTask(client, task);
+    const facts = await lookUpTask(client, task);
+    const { warning, required } = facts;
+    const args = argsFor(facts);
     requireArguments(task, required, args);
     const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
     await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
     if (warning !== undefined) remark(`warning: ${warning}`);
+    warnOfScheduledValues(facts);
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });

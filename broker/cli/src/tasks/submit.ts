@@ -1,45 +1,51 @@
-/** `reelhost submit`: jobs of any task. All input is validated before the first job is submitted. */
-import type { BrokerClient, EnqueueRequest, RawJson } from '@reelhost/sdk';
+/** `reelhost submit`: jobs of any task, or a command. All input is validated before the first job is submitted. */
+import type { JobHandle, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
+import { jobOptions, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import type { PathOptions } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
-import { hasUndecodedArgument } from '../run/environment.js';
+import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { parseArgumentLines, readArguments, readInput } from './arguments.js';
 import { type FollowedJob, follow, interruptSignal } from './follow.js';
-import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
+import { withOrder } from './order-writer.js';
+import { type Input, readSubmission, type SubmissionFlags } from './submission.js';
+import { withTaskHostOnDemand } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */
 const AT_ONCE = 64;
 
 /** The options of `submit`. */
-export interface SubmitOptions extends PathOptions, JobFlags {
+export interface SubmitOptions extends PathOptions, SubmissionFlags {
   readonly wait?: boolean;
-  readonly jsonl?: string;
   readonly json?: boolean;
 }
 
-interface Input {
-  readonly args: RawJson;
-  readonly line?: number;
-}
-
-/** @returns 0; with `--wait` 1 if a job did not succeed; 130 after Ctrl-C */
-export async function submitTask(task: string, operand: string | undefined, options: SubmitOptions): Promise<number> {
+/**
+ * @param isAfterSeparator all `words` came after `--`
+ * @returns 0; with `--wait` 1 if a job did not succeed; 130 after Ctrl-C
+ */
+export function submitTask(
+  words: readonly string[],
+  isAfterSeparator: boolean,
+  options: SubmitOptions,
+): Promise<number> {
   const { jsonl, json = false, wait = false } = options;
-  const inputs = await readInputs(task, operand, jsonl);
-  if (inputs.length === 0) {
-    remark('the input has no lines; no job was submitted');
-    return ExitCode.done;
-  }
-  return withTaskHost(options, async (client) => {
-    const request = { ...(await jobOptions(client, options)), ...submitter(client), task };
-    const { warning, required } = await lookUpTask(client, task);
-    for (const { args, line } of inputs) requireArguments(task, required, args, line ? `line ${line}: ` : '');
-    const interrupt = interruptSignal();
-    const { jobs, failure } = await enqueueAll(client, request, inputs, interrupt);
+  return withTaskHostOnDemand(options, async (openHost) => {
+    const submission = await readSubmission(words, isAfterSeparator, options, openHost);
+    if (submission === undefined) {
+      remark('the input has no lines; no job was submitted');
+      return ExitCode.done;
+    }
+    const { task, inputs, order, warning } = submission;
+    const client = await openHost();
+    // The folder and umask of a command are in its order.
+    const request = { ...(await jobOptions(client, options)), ...(!order?.command && submitter(client)), task };
+    const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
+      const interrupt = interruptSignal();
+      const enqueue = (args: RawJson): Promise<JobHandle> =>
+        submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }));
+      return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
+    });
     if (jobs.length === 0) throw failure;
     if (warning !== undefined) remark(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
     if (jobs.length < inputs.length) remark(describeRest(inputs, jobs));
@@ -55,28 +61,16 @@ export async function submitTask(task: string, operand: string | undefined, opti
   });
 }
 
-async function readInputs(task: string, operand?: string, jsonl?: string): Promise<readonly Input[]> {
-  if (/^\{|^$/.test(task)) throw new CommandError(ExitCode.usage, 'name the task first: reelhost submit TASK [JSON]');
-  if (hasUndecodedArgument()) throw new CommandError(ExitCode.usage, 'an argument is not UTF-8, which JSON must be');
-  if (jsonl === undefined) return [{ args: await readArguments(operand) }];
-  if (operand !== undefined)
-    throw new CommandError(ExitCode.usage, 'give the arguments as JSON or with --jsonl, not both');
-  return parseArgumentLines(await readInput(jsonl));
-}
-
 /** Stops at the first refusal, or at an interrupt. */
 async function enqueueAll(
-  client: BrokerClient,
-  request: Omit<EnqueueRequest, 'args'>,
+  enqueue: (args: RawJson) => Promise<JobHandle>,
   inputs: readonly Input[],
   interrupt: AbortSignal,
 ): Promise<{ readonly jobs: FollowedJob[]; readonly failure: unknown }> {
   const jobs: FollowedJob[] = [];
   let failure: unknown;
   for (let at = 0; at < inputs.length && failure === undefined && !interrupt.aborted; at += AT_ONCE) {
-    const sent = inputs
-      .slice(at, at + AT_ONCE)
-      .map(async ({ args, line }) => ({ handle: await client.enqueue({ ...request, args }), line }));
+    const sent = inputs.slice(at, at + AT_ONCE).map(async ({ args, line }) => ({ handle: await enqueue(args), line }));
     for (const reply of await Promise.allSettled(sent)) {
       if (reply.status === 'fulfilled') jobs.push(reply.value);
       else failure ??= asCommandError(reply.reason);

@@ -7,7 +7,8 @@ import { asCommandError } from '../client/broker-access.js';
 import { inspect } from '../client/connection.js';
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
-import { isUpAlive, readUpStatus, type UpPartStatus } from '../client/status-file.js';
+import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
+import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -20,6 +21,9 @@ const LOOK_EVERY_MS = 100;
 const MAX_NAMES_SHOWN = 10;
 /** Tasks that only `run` and the bridges can use. */
 const INTERNAL = /^(?:reelhost|reelbolt|bencher)\./;
+/** The parts that serve only those. */
+const BUILT_IN = /^(?:executor (?:ffmpeg|remotion|benchmark)|commands)(?: |$)/;
+const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
 
 /** What the host knows of a task. */
 export interface TaskFacts {
@@ -29,6 +33,16 @@ export interface TaskFacts {
   readonly isUnknown: boolean;
   /** The placeholders of a command task that have no default. */
   readonly required: readonly string[];
+  /** Undefined unless it is a command task that is served now. */
+  readonly placeholders?: readonly string[];
+  /** It is served, or declared in the configuration in force. */
+  readonly isNamed: boolean;
+  /** Its jobs can bring variables and standard input. */
+  readonly takesOrders: boolean;
+  /** Null if this user cannot read the host's state. */
+  readonly up: UpStatus | null;
+  /** Those that serve it, or may do so once they have connected. */
+  readonly parts: readonly UpPartStatus[];
 }
 
 /** Connects to the host that runs, or starts one. @throws CommandError */
@@ -51,14 +65,25 @@ function warnOfOtherConfig(stateDir: string, wanted: string): void {
 }
 
 /** The same for the time of `use`. */
-export async function withTaskHost<T>(options: HostChoice, use: (client: BrokerClient) => Promise<T>): Promise<T> {
-  const client = await openTaskHost(options);
+export function withTaskHost<T>(options: HostChoice, use: (client: BrokerClient) => Promise<T>): Promise<T> {
+  return withTaskHostOnDemand(options, async (open) => use(await open()));
+}
+
+/** Connects at the first call of `open`, so that a mistake found before starts no host. */
+export async function withTaskHostOnDemand<T>(
+  options: HostChoice,
+  use: (open: () => Promise<BrokerClient>) => Promise<T>,
+): Promise<T> {
+  let client: BrokerClient | undefined;
   try {
-    return await use(client);
+    return await use(async () => {
+      client ??= await openTaskHost(options);
+      return client;
+    });
   } catch (error) {
     throw asCommandError(error);
   } finally {
-    await client.close();
+    await client?.close();
   }
 }
 
@@ -66,26 +91,58 @@ export async function withTaskHost<T>(options: HostChoice, use: (client: BrokerC
 export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
   for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
     const { data: runtimes } = await inspect(client, 'runtimes');
-    const served = new Map(runtimes.flatMap(({ tasks }) => Object.entries(tasks)));
-    if (served.has(task)) {
-      const { required, placeholders } = served.get(task)?.attributes ?? {};
-      return { isUnknown: false, required: placeholders === undefined ? [] : listOf(required).map(String) };
+    const up = readUpStatus(stateDirOf(client));
+    const all = up?.parts ?? [];
+    const own = all.filter(({ name }) => name === `task ${task}`);
+    const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
+    if (servers.length > 0) {
+      const { required, placeholders } = servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const facts = {
+        ...{ up, isUnknown: false, isNamed: true },
+        parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
+        takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
+      };
+      if (placeholders === undefined) return { ...facts, required: [] };
+      return { ...facts, required: listOf(required).map(String), placeholders: listOf(placeholders).map(String) };
     }
-    const parts = readUpStatus(stateDirOf(client))?.parts ?? [];
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
-    const absent = parts.filter(({ executor }) => executor && !ready.includes(executor));
+    const mayServe = ({ name }: UpPartStatus): boolean => INTERNAL.test(task) || !BUILT_IN.test(name);
+    const absent = all.filter((part) => part.executor && !ready.includes(part.executor) && mayServe(part));
     const isLoading = absent.length > 0;
     const isNew = ({ since, restarts }: UpPartStatus): boolean =>
       restarts === 0 && Date.now() < Math.min(since, askedAt) + REGISTER_WITHIN_MS;
     if (absent.some(isNew)) continue;
-    const declared = parts.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
-    const names = [...new Set([...served.keys(), ...declared])].filter((name) => !INTERNAL.test(name)).sort();
+    const declared = all.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
+    const served = runtimes.flatMap(({ tasks }) => Object.keys(tasks));
+    const names = [...new Set([...served, ...declared])].filter((name) => !INTERNAL.test(name)).sort();
+    const isNamed = own.length > 0;
     const late = `not connected: ${absent.map(({ name }) => name).join(', ')} (see: reelhost status)`;
-    const guess = isLoading && (declared.includes(task) || names.length === 0) ? [] : [adviceFor(task, names)];
-    const advice = [...(isLoading ? [late] : []), ...guess].join('; ');
-    const warning = `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`;
-    return { warning, isUnknown: !isLoading, required: [] };
+    const guess = isLoading && (isNamed || names.length === 0) ? [] : [adviceFor(task, names)];
+    const unloaded = isNamed ? undefined : await adviceToReload(task, up);
+    const advice = unloaded ?? [...(isLoading ? [late] : []), ...guess].join('; ');
+    return {
+      ...{ up, isNamed, isUnknown: !isLoading, required: [] },
+      warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
+      parts: isNamed ? own : absent.filter(({ name }) => name.startsWith('executor ')),
+      takesOrders: isNamed && !isOldBroker(client),
+    };
   }
+}
+
+/** Undefined unless the host's file has an edit that may bring the task. */
+async function adviceToReload(task: string, up: UpStatus | null): Promise<string | undefined> {
+  if (up?.source === undefined || !hasChanged(up.source)) return undefined;
+  const { file } = up.source;
+  const { readConfig } = await import('../config/config.js');
+  const config = await readConfig(hostPaths({ config: file })).catch(() => undefined);
+  if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not in force yet: reelhost reload`;
+  const mayBringIt = config === undefined || config.executor.some(({ command }) => command !== undefined);
+  return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
+}
+
+/** A release before 0.3.0 keeps no orders. */
+export function isOldBroker({ terms }: BrokerClient): boolean {
+  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
 }
 
 /** The nearest name, also for `stt` in place of `acme.stt.v1`; else what there is. */

@@ -4,17 +4,20 @@
  * that its block names.
  */
 import { dirname, join } from 'node:path';
+import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/internal';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { COMMAND_FILE } from '../command-file.js';
 import { bencherExecutor } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
-import { defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
-import { Executor, type ExecutorConfig, type ProcessConfig, type TaskConfig } from '../config/work-tables.js';
+import { COMMAND_PARTS, defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
+import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;
+/** The most that a task can run at once. Their resources are the real limit. */
+const MAX_COMMANDS_WITH_USES = 64;
 
 /** The variables that every executor gets. */
 const EXECUTOR_ENVIRONMENT = [
@@ -63,7 +66,20 @@ export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.Pr
   return [
     ...withOwnNames(processes).map(({ block, name }) => planExecutor(block, name, host)),
     ...config.task.map((block) => planTask(block, host)),
+    ...planCommands(host),
   ];
+}
+
+/** Two tasks without a command of their own. A host whose owner has never queued a command has neither. */
+function planCommands(host: Host): PartPlan[] {
+  const { commands, stateDir } = host.config;
+  if (!commands.enabled || !hasOrdersFolder(stateDir)) return [];
+  const defaults = Task.parse({ name: 'any', command: ['any'], cpu_priority: commands.cpu_priority });
+  return (['plain', 'withUses'] as const).map((kind) => {
+    const concurrency = kind === 'plain' ? commands.concurrency : MAX_COMMANDS_WITH_USES;
+    const block = { ...defaults, name: COMMAND_TASKS[kind], command: [], concurrency };
+    return { ...planTask(block, host), name: COMMAND_PARTS[kind], workingDir: '/' };
+  });
 }
 
 /** `[bencher]` brings its executor. A block of that name adds to it. */
@@ -137,13 +153,18 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
 }
 
 function planProcess(
-  block: ProcessConfig,
+  block: ProcessConfig & Partial<Pick<TaskConfig, 'allow_env'>>,
   executor: string,
   { config, env }: Host,
-): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'vital' | 'executor' | 'rules'> {
+): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'vital' | 'executor' | 'rules' | 'variables'> {
   const socket = socketOf(executor, config);
   const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
+  const variables = [...new Set([...block.pass_env, ...(block.allow_env ?? [])])].map((name) => ({
+    isPassed: block.pass_env.includes(name) && !Object.hasOwn(block.env, name),
+    name,
+  }));
   return {
+    ...(variables.length > 0 && { variables }),
     kind: 'executor',
     executor,
     rules: { socket },

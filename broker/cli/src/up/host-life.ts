@@ -30,8 +30,13 @@ import { Supervisor } from './supervisor.js';
 const TELL_EVERY_MS = 15_000;
 const ANSWER_WITHIN_MS = 200;
 
-/** Runs until stopped. @param replan reads the configuration again @returns the exit code */
-export async function runHost(first: HostPlan, output: UpOutput, replan?: () => Promise<HostPlan>): Promise<number> {
+/** Runs until stopped. @param reread reads the configuration again @returns the exit code */
+export async function runHost(
+  first: HostPlan,
+  output: UpOutput,
+  planOf: (config: UpConfig) => HostPlan,
+  reread?: () => Promise<UpConfig>,
+): Promise<number> {
   const { log } = output;
   const { file, stateDir, socket } = first.config;
   // Before the signals are caught, and before a part could begin to work.
@@ -101,15 +106,19 @@ export async function runHost(first: HostPlan, output: UpOutput, replan?: () => 
         }
         return { ...NO_CHANGES, restarted };
       }
+      case 'replan':
+        await host.change(planOf(host.plan.config));
+        publish();
+        return NO_CHANGES;
       case 'reload':
         return reload();
     }
   }
 
   async function reload(): Promise<UpChanges> {
-    if (replan === undefined || host.plan.config.source === undefined)
+    if (reread === undefined || host.plan.config.source === undefined)
       throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
-    const next = await replan();
+    const next = planOf(await reread());
     const changes = await checkReload(host.plan, next);
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     await host.change(next);

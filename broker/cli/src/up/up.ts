@@ -59,7 +59,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     // The broker makes only the folder of its default socket.
     makeFolder('socket', dirname(config.socket), makePrivateFolder);
     watchParentPipe();
-    return await runHost(plan, output, reread && (async () => planOf(await reread())));
+    return await runHost(plan, output, planOf, reread);
   } finally {
     lock.release();
   }

@@ -12,6 +12,7 @@ import { type DistributionFlags, distributionOf } from '../run/distribution.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
 import { parseArguments } from '../tasks/arguments.js';
+import { warnOfOtherValues } from '../tasks/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../tasks/task-host.js';
 import { remark } from '../terminal/terminal.js';
 import type { Film } from './folder.js';
@@ -104,10 +105,12 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const client = await openTaskHost(flags);
       if (!isFirst) return client;
       try {
-        const { warning, isUnknown, required } = await lookUpTask(client, task);
+        const facts = await lookUpTask(client, task);
+        const { warning, isUnknown, required } = facts;
         if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
         if (warning !== undefined) remark(`warning: ${warning}`);
         requireArguments(task, required, args, '--args: ');
+        warnOfOtherValues(facts);
         isFirst = false;
         return client;
       } catch (error) {

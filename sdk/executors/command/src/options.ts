@@ -2,7 +2,7 @@
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
-import { programProblem } from '@reelhost/daemon/internal';
+import { isCommandTask, programProblem } from '@reelhost/daemon/internal';
 import {
   anyText,
   describeOptions,
@@ -75,7 +75,9 @@ export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv):
   );
   if (typeof options === 'string') return 'help';
   const { task: name = '', defaults, 'timeout-sec': timeoutSec, 'working-dir': folder } = options;
-  const problem = commandTaskProblem(name, command, options.outputs);
+  // Each of its jobs brings a command.
+  const isOrdered = isCommandTask(name) && command.length === 0;
+  const problem = isOrdered ? undefined : commandTaskProblem(name, command, options.outputs);
   if (problem !== undefined) throw new UsageError(`the task's ${problem.key} ${problem.message}`);
   const stray = Object.keys(defaults).find((key) => !placeholdersOf(command).includes(key));
   if (stray !== undefined) throw new UsageError(`defaults has "${stray}", but the command has no {${stray}}`);
@@ -92,7 +94,7 @@ export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv):
     outputs: options.outputs,
   };
   if (!flags.includes('--check')) return { name, task, options };
-  const fault = programProblem(task.program, env['PATH'], workingDir);
+  const fault = isOrdered ? null : programProblem(task.program, env['PATH'], workingDir);
   if (fault !== null) throw new UsageError(fault);
   return 'check';
 }

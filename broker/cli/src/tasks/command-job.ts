@@ -1,0 +1,89 @@
+/** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
+import { existsSync } from 'node:fs';
+import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import type { JobFlags } from '../client/job-options.js';
+import { commandLine } from '../client/queued-command.js';
+import { askUp } from '../client/requests.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
+import { COMMAND_PARTS, defined } from '../config/part.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { stateDirOf } from '../run/submit.js';
+import { remark } from '../terminal/terminal.js';
+import { type EnvFlags, undecodedVariables } from './job-variables.js';
+import { type Order, openOrders } from './order-writer.js';
+import { isOldBroker, lookUpTask } from './task-host.js';
+
+/** Where a program is looked for without PATH. */
+const DEFAULT_PATH = '/usr/bin:/bin';
+/** They describe the job that submits, if a job does. */
+const OF_A_JOB = /^REELHOST_(?:CHILD$|JOB_ID$|USES_)/;
+
+/**
+ * Whether the words after `--` mean what they did before commands could be queued: `TASK [JSON]`. The host is asked only
+ * if they have that form.
+ */
+export async function meansTask(
+  words: readonly string[],
+  flags: EnvFlags & { readonly isBatch: boolean },
+  openHost: () => Promise<BrokerClient>,
+): Promise<boolean> {
+  const [name = '', json] = words;
+  if (words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
+  const isProgram = whyNoProgram(name, flags) === null;
+  const hasArguments = json === undefined ? flags.isBatch : json !== '-';
+  if (!isProgram && hasArguments && !name.includes('/')) return true;
+  const { isNamed } = await lookUpTask(await openHost(), name);
+  if (isNamed && isProgram) remark(`note: this submits the task ${name}; for the program, write: -- env ${name}`);
+  return isNamed;
+}
+
+/** @throws CommandError usage if the command could only fail */
+export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobFlags): Omit<Order, 'stdin'> {
+  const [program = ''] = argv;
+  const cwd = process.cwd();
+  if (/^\w+=/.test(program) && !existsSync(program))
+    throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
+  if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
+  const problem = whyNoProgram(program, env);
+  // A dependency may build it.
+  if (problem !== null && flags.after !== undefined) remark(`warning: for now, ${problem}`);
+  else if (problem !== null) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
+  for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
+  const inherited = Object.entries(defined(process.env)).filter(([name]) => !OF_A_JOB.test(name));
+  return {
+    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask() },
+    environment: { ...env, inherited: Object.fromEntries(inherited) },
+  };
+}
+
+/** A host serves commands from the first one on. @returns the job's task @throws CommandError */
+export async function serveCommands(client: BrokerClient, { uses = {} }: JobFlags): Promise<string> {
+  const stateDir = stateDirOf(client);
+  if (isOldBroker(client))
+    throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
+  openOrders(stateDir);
+  const isPlanned = (): boolean =>
+    readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;
+  const up = readUpStatus(stateDir);
+  if (up === null || !isUpAlive(up)) {
+    remark('warning: this broker runs without a host; the command waits for: reelhost up');
+  } else if (!isPlanned() && !isUpStopping(up)) {
+    await askUp(stateDir, up, { type: 'replan' });
+    if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
+  }
+  return Object.keys(uses).length > 0 ? COMMAND_TASKS.withUses : COMMAND_TASKS.plain;
+}
+
+function whyNoProgram(file: string, { named, templates }: EnvFlags): string | null {
+  const env = { PATH: DEFAULT_PATH, ...defined(process.env), ...named, ...templates };
+  return file === '' ? 'the name of the program is empty' : programProblem(file, env.PATH);
+}
+
+function adviceFor(program: string): string {
+  if (/[\s|&;<>$*]/.test(program) || /^(?:cd|export|source|\.|for|while|if)$/.test(program))
+    return `; there is no shell, so write: reelhost submit -- sh -c ${program.includes(' ') ? commandLine([program]) : "'…'"}`;
+  return program.includes('/')
+    ? '; if an earlier job makes it, add --after ID'
+    : `; for a task, leave out "--"${existsSync(program) ? `; for the file here, write ./${program}` : ''}`;
+}

@@ -1,0 +1,116 @@
+/** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
+import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
+import { inspect } from '../client/connection.js';
+import type { JobFlags } from '../client/job-options.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { hasUndecodedArgument } from '../run/environment.js';
+import { stateDirOf } from '../run/submit.js';
+import { countJobs, parseArgumentLines, readInput } from './arguments.js';
+import { commandOrder, meansTask, serveCommands } from './command-job.js';
+import { stdinFrom } from './job-stdin.js';
+import {
+  carriedValues,
+  type EnvFlags,
+  namesOf,
+  readEnvFlags,
+  requireAllowed,
+  warnOfOtherValues,
+} from './job-variables.js';
+import { readOperands } from './operands.js';
+import { type Order, openOrders, ownsHost } from './order-writer.js';
+import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
+
+export interface SubmissionFlags extends JobFlags {
+  readonly jsonl?: string;
+  readonly env?: readonly string[];
+  readonly stdin?: string;
+}
+
+/** One job. */
+export interface Input {
+  readonly args: RawJson;
+  readonly line?: number;
+}
+
+export interface Submission {
+  readonly task: string;
+  readonly inputs: readonly Input[];
+  /** What each job gets outside the journal. */
+  readonly order: Order | undefined;
+  /** Set if no executor serves the task now. */
+  readonly warning?: string | undefined;
+}
+
+type OpenHost = () => Promise<BrokerClient>;
+
+/** The default of the broker's `max_live_jobs`. Only for more lines is the host asked before they are parsed. */
+const USUAL_LIVE_JOBS = 200_000;
+
+/** Undefined for a batch without lines. @throws CommandError */
+export async function readSubmission(
+  words: readonly string[],
+  isAfterSeparator: boolean,
+  flags: SubmissionFlags,
+  openHost: OpenHost,
+): Promise<Submission | undefined> {
+  if (hasUndecodedArgument()) throw usage('an argument is not UTF-8, which all arguments of a job must be');
+  const env = readEnvFlags(flags.env);
+  const stdin = flags.stdin === undefined ? undefined : stdinFrom(flags.stdin);
+  const isBatch = flags.jsonl !== undefined;
+  if (isAfterSeparator && !(await meansTask(words, { ...env, isBatch }, openHost))) {
+    if (isBatch)
+      throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; submit it in a loop');
+    const order = { ...commandOrder(words, env, flags), stdin };
+    return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
+  }
+  const [task = '', ...operands] = words;
+  if (/^\{|^$/.test(task)) throw usage('name the task first: reelhost submit TASK [JSON]');
+  if (flags.stdin === '-' && (flags.jsonl ?? operands[0]) === '-')
+    throw usage('standard input can hold the arguments or --stdin, not both');
+  if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
+  const batch = flags.jsonl === undefined ? undefined : await readBatch(flags.jsonl, openHost);
+  if (batch?.length === 0) return undefined;
+  const argsFor = await readOperands(task, operands);
+  const client = await openHost();
+  const facts = await lookUpTask(client, task);
+  const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
+  for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
+  return { task, inputs, order: taskOrder(stateDirOf(client), task, facts, env, stdin), warning: facts.warning };
+}
+
+async function readBatch(file: string, openHost: OpenHost): Promise<readonly Input[]> {
+  const text = await readInput(file);
+  const jobs = countJobs(text);
+  if (jobs > USUAL_LIVE_JOBS) {
+    const limit = Number((await inspect(await openHost(), 'stats')).data.limits['max_live_jobs']);
+    if (jobs > limit)
+      throw usage(`the input has ${jobs} lines, but at most ${limit} jobs can wait; split it. No job was submitted.`);
+  }
+  return parseArgumentLines(text);
+}
+
+/** Undefined if the task's jobs bring nothing along. */
+function taskOrder(
+  stateDir: string,
+  task: string,
+  facts: TaskFacts,
+  env: EnvFlags,
+  stdin: Order['stdin'],
+): Order | undefined {
+  const given = namesOf(env);
+  if (given.length > 0 || stdin !== undefined) {
+    if (!facts.takesOrders)
+      throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is none`);
+    openOrders(stateDir);
+    requireAllowed(task, given, facts);
+  }
+  const passed = facts.takesOrders && ownsHost(stateDir) ? carriedValues(facts) : {};
+  const inherited = Object.fromEntries(Object.entries(passed).filter(([name]) => !given.includes(name)));
+  const brought = [...given, ...Object.keys(inherited)];
+  warnOfOtherValues(facts, brought);
+  return brought.length === 0 && stdin === undefined ? undefined : { environment: { ...env, inherited }, stdin };
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}
