@@ -10,6 +10,7 @@ import { afterFailure } from './after-failure.js';
 import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
 import { type Memo, WatchMemory } from './memory.js';
+import { OutNames, stemOf } from './out-names.js';
 import type { Setup } from './setup.js';
 
 export type Attempt = Omit<Memo, 'state'>;
@@ -25,6 +26,7 @@ export class Backlog {
   readonly #isRemote: boolean;
   readonly #stillness: Stillness;
   readonly #memory: WatchMemory;
+  readonly #outNames: OutNames | undefined;
   /** What stays the same when a release changes the arguments of a preset. */
   readonly #command: unknown;
   /** When a file may be tried again, by its identity. */
@@ -39,10 +41,10 @@ export class Backlog {
     this.#isRemote = isRemote(folder);
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
     this.#command = commandKey(folder, out, feed.key);
-    this.#memory = new WatchMemory(
-      join(runningHost(options).stateDir, 'watched', `${digest(this.#command)}.jsonl`),
-      options.retry === true,
-    );
+    const state = join(runningHost(options).stateDir, 'watched');
+    this.#memory = new WatchMemory(join(state, `${digest(this.#command)}.jsonl`), options.retry === true);
+    this.#outNames = feed.overwrites ? new OutNames(join(state, `${digest(out)}.names`)) : undefined;
+    this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
   }
 
   /** The files that can begin now, and how many are not complete yet. */
@@ -67,6 +69,11 @@ export class Backlog {
     const news = open.filter((film) => !isReady.has(film) && voice.isNews(film.name, 'growing'));
     if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
     return { ready, growing: open.length - ready.length };
+  }
+
+  /** What `{out}` is for a file, relative to the output folder. */
+  outNameOf({ path, name }: Film): string {
+    return this.#outNames?.claim(path, name) ?? stemOf(name);
   }
 
   attemptAt(film: Film): Attempt {

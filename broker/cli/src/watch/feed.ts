@@ -1,6 +1,6 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
 
-import { basename, dirname, extname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/internal';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
@@ -30,6 +30,8 @@ export interface Arrival {
   readonly film: Film;
   /** The folder of the results; empty for a task without `--out`. */
   readonly out: string;
+  /** `{out}`, relative to that folder. */
+  readonly outName: string;
   /** Marks of its older results. */
   readonly results: readonly string[];
 }
@@ -38,6 +40,8 @@ export interface Feed {
   readonly title: string;
   /** Part of the stored identity of the watch. */
   readonly key: string | readonly string[];
+  /** Its jobs would replace the result of another file with the same `{out}`. */
+  readonly overwrites: boolean;
   /** Connects to a host that can do the work. @throws CommandError */
   open(): Promise<BrokerClient>;
   submit(client: BrokerClient, arrival: Arrival): Promise<JobHandle>;
@@ -63,9 +67,10 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   return {
     title: flags.preset ?? 'with your command',
     key: flags.preset ?? template,
+    overwrites: false,
     open: () => openHost(flags, remark),
-    async submit(client, { id, film: { name, path, mark }, out, results }) {
-      const argv = fillIn(template, path, join(out, dirname(name), fitStem(basename(stemOf(name)), ending)));
+    async submit(client, { id, film: { path, mark }, out, outName, results }) {
+      const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
       return submit(client, command, id, await jobOptions(client, flags));
     },
@@ -101,6 +106,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     title: `task ${task}`,
     // Other spacing must not make every file new.
     key: ['--task', task, JSON.stringify(args.value())],
+    overwrites: hasOut,
     async open() {
       const client = await openTaskHost(flags);
       if (!isFirst) return client;
@@ -118,8 +124,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
         throw error;
       }
     },
-    async submit(client, { id, film, out }) {
-      const values = { in: film.path, name: film.name, out: join(out, stemOf(film.name)) };
+    async submit(client, { id, film, out, outName }) {
+      const values = { in: film.path, name: film.name, out: join(out, outName) };
       if (hasOut) makeOutFolder(dirname(values.out));
       // In valid JSON a placeholder can only stand inside a string.
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
@@ -137,10 +143,6 @@ function makeOutFolder(path: string): void {
   } catch (cause) {
     throw new CommandError(ExitCode.unhealthy, (cause as Error).message, { cause });
   }
-}
-
-function stemOf(name: string): string {
-  return name.slice(0, name.length - extname(name).length);
 }
 
 function usage(message: string): CommandError {

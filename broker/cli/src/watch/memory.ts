@@ -45,7 +45,10 @@ export class WatchMemory {
         const cause = `${file} has version ${memo?.version}, and this reelhost reads up to ${VERSION}`;
         throw new CommandError(ExitCode.unhealthy, `${cause}; upgrade reelhost`);
       }
-      if (memo?.name !== undefined) this.#memos.set(memo.name, memo);
+      if (memo?.name === undefined) continue;
+      // Keeps them in the order of their last outcomes.
+      this.#memos.delete(memo.name);
+      this.#memos.set(memo.name, memo);
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
     if (!lines.includes(HEADER)) appendDurably(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`);
@@ -59,6 +62,15 @@ export class WatchMemory {
   /** The last outcome of a film of this name. */
   of(name: string): Memo | undefined {
     return this.#memos.get(name);
+  }
+
+  /** All names: first the files that are done, and the latest first. */
+  names(): string[] {
+    const rank = ({ state }: Memo): number => Number(state !== 'done');
+    return [...this.#memos.values()]
+      .reverse()
+      .sort((a, b) => rank(a) - rank(b))
+      .map(({ name }) => name);
   }
 
   /** Whether the last outcome is a failure from before this watch began. */

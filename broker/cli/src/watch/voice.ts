@@ -11,7 +11,13 @@ export type WatchEvent =
   | { readonly event: 'arrived'; readonly file: string; readonly more: number }
   | { readonly event: 'link' | 'unnamed'; readonly file: string }
   | { readonly event: 'skipped'; readonly file: string; readonly reason: string }
-  | { readonly event: 'begins'; readonly file: string; readonly job: string; readonly waiting: number }
+  | {
+      readonly event: 'begins';
+      readonly file: string;
+      readonly job: string;
+      readonly waiting: number;
+      readonly outName?: string;
+    }
   | {
       readonly event: 'done';
       readonly file: string;
@@ -79,8 +85,10 @@ function sentence(event: WatchEvent): string {
       return `${event.file} is left alone, because its name is not UTF-8; rename it`;
     case 'skipped':
       return `${event.file} is skipped: ${event.reason}`;
-    case 'begins':
-      return `${event.file} begins${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}`;
+    case 'begins': {
+      const renamed = event.outName === undefined ? '' : ` as ${event.outName}, because another file has its name`;
+      return `${event.file} begins${renamed}${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}`;
+    }
     case 'done': {
       if ('result' in event) return `${event.file} is done (its result: reelhost jobs ${event.job.slice(0, 8)})`;
       const [first] = event.outputs;

@@ -22,6 +22,7 @@ import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
 import type { Film } from './folder.js';
 import { digest } from './identity.js';
+import { stemOf } from './out-names.js';
 import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
 
@@ -122,14 +123,23 @@ class Watcher {
     const id = digest([memo.identity, memo.attempt]);
     try {
       const client = await this.#host();
-      const job = await feed.submit(client, { id, film, out, results: memo.results }).catch(async (error: unknown) => {
-        if (!(error instanceof BrokerError && error.code === 'invalid_enqueue')) throw error;
-        // An earlier watch may have submitted it with other options, such as another priority.
-        await client.status(id).catch(() => Promise.reject(error));
-        return client.attach(id);
-      });
+      const outName = this.#backlog.outNameOf(film);
+      const job = await feed
+        .submit(client, { id, film, out, outName, results: memo.results })
+        .catch(async (error: unknown) => {
+          if (!(error instanceof BrokerError && error.code === 'invalid_enqueue')) throw error;
+          // An earlier watch may have submitted it with other options, such as another priority.
+          await client.status(id).catch(() => Promise.reject(error));
+          return client.attach(id);
+        });
       voice.forget(HELD);
-      voice.tell({ event: 'begins', file: name, job: job.jobId, waiting });
+      voice.tell({
+        event: 'begins',
+        file: name,
+        job: job.jobId,
+        waiting,
+        ...(outName !== stemOf(name) && { outName }),
+      });
       const followed = this.#follow(job, memo).finally(() => {
         this.#running.delete(name);
         voice.forget(name);

@@ -1,0 +1,97 @@
+/**
+ * Gives each file its own `{out}`, because a task would overwrite the result of `a.pdf` with that of `a.docx`.
+ *
+ * A claim is a line at the end of a file that all watches of one output folder share. The first claim of a name holds,
+ * for good: the result may outlast its source. It is durable before the job is submitted.
+ */
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
+import { extname } from 'node:path';
+import { appendDurably } from '@reelhost/daemon/internal';
+import { CommandError, ExitCode } from '../exit-codes.js';
+
+/** `file` is the absolute path of a source, and `out` is relative to the output folder. */
+interface Claim {
+  readonly file: string;
+  readonly out: string;
+}
+
+export class OutNames {
+  readonly #byFile = new Map<string, string>();
+  readonly #taken = new Set<string>();
+  #readBytes = 0;
+
+  constructor(private readonly claims: string) {}
+
+  /** `name` without its extension, or if another file has that, `a-docx`, `a-docx-2` and so on. */
+  claim(file: string, name: string): string {
+    for (;;) {
+      this.#readNewClaims();
+      const known = this.#byFile.get(file);
+      if (known !== undefined) return known;
+      const stem = stemOf(name);
+      const longer = extname(name).length > 1 ? `${stem}-${extname(name).slice(1)}` : stem;
+      let out = this.#taken.has(keyOf(stem)) ? longer : stem;
+      for (let number = 2; this.#taken.has(keyOf(out)); number++) out = `${longer}-${number}`;
+      // Another watch may be faster, so only the file tells who has the name.
+      this.#append([{ file, out }]);
+    }
+  }
+
+  /** Claims the plain names that releases up to 0.2.0 gave these files. Of files with one name, the first gets it. */
+  adopt(files: readonly { readonly file: string; readonly name: string }[]): void {
+    this.#readNewClaims();
+    const claims = files.map(({ file, name }) => ({ file, out: stemOf(name) })).filter((claim) => this.#isFree(claim));
+    if (claims.length > 0) this.#append(claims);
+  }
+
+  #isFree({ file, out }: Claim): boolean {
+    return !this.#byFile.has(file) && !this.#taken.has(keyOf(out));
+  }
+
+  /** A kill may have cut the last line, so each one begins with a line break. */
+  #append(claims: readonly Claim[]): void {
+    try {
+      appendDurably(this.claims, claims.map((claim) => `\n${JSON.stringify(claim)}`).join(''));
+    } catch (cause) {
+      throw new CommandError(ExitCode.unhealthy, `cannot write ${this.claims}: ${(cause as Error).message}`, { cause });
+    }
+  }
+
+  #readNewClaims(): void {
+    if (!existsSync(this.claims)) return;
+    const descriptor = openSync(this.claims, 'r');
+    try {
+      const { size } = fstatSync(descriptor);
+      const from = size < this.#readBytes ? 0 : this.#readBytes;
+      const bytes = Buffer.alloc(size - from);
+      readSync(descriptor, bytes, 0, bytes.length, from);
+      // The last line is read again next time, because it may be incomplete.
+      this.#readBytes = from + Math.max(0, bytes.lastIndexOf('\n'));
+      for (const claim of bytes.toString().split('\n').map(parse)) {
+        if (claim === undefined || !this.#isFree(claim)) continue;
+        this.#byFile.set(claim.file, claim.out);
+        this.#taken.add(keyOf(claim.out));
+      }
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+}
+
+export function stemOf(name: string): string {
+  return name.slice(0, name.length - extname(name).length);
+}
+
+/** Some file systems ignore case and Unicode normalisation. */
+function keyOf(out: string): string {
+  return out.normalize('NFC').toLowerCase();
+}
+
+function parse(line: string): Claim | undefined {
+  try {
+    const { file, out } = JSON.parse(line) as Partial<Claim>;
+    return typeof file === 'string' && typeof out === 'string' ? { file, out } : undefined;
+  } catch {
+    return undefined;
+  }
+}
