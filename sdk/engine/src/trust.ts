@@ -1,14 +1,29 @@
 /** A private CA for some work only. Node's `fetch` takes one only for the whole process, and only at its start. */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
+import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
 
 /** As in `fetch`. */
 const SILENCE_MS = 300_000;
 const agents = new AsyncLocalStorage<Agent>();
+
+subscribe('undici:client:connected', repeatMissedClose);
+
+/**
+ * The `fetch` of Node 20 never settles if its first connection closes while the HTTP parser still loads: nobody
+ * listens for `close` yet. So the event is sent again.
+ */
+function repeatMissedClose(message: unknown): void {
+  const { socket } = message as { readonly socket: Socket };
+  if (!socket.destroyed) return;
+  const timer = setTimeout(() => socket.emit('close', false), 1);
+  socket.once('close', () => clearTimeout(timer));
+}
 
 /** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
 export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {

@@ -5,6 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isTransientStoreAnswer } from '@reelhost/media';
 import { AwsV4Signer } from 'aws4fetch';
+import { send } from '../outgoing.js';
 import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
 import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE_SEC } from './file-store.js';
 
@@ -75,7 +76,7 @@ export function openBucket(options: BucketOptions): FileStore {
     // The signal must go to `fetch` itself: one inside a Request is lost at a garbage collection.
     const signal = AbortSignal.timeout(timeoutMs * (method === 'PUT' ? COPY_TIMEOUT_FACTOR : 1));
     try {
-      const response = await fetch(signed.url, { method, headers: signed.headers, signal, redirect: 'manual' });
+      const response = await send(signed.url, { method, headers: signed.headers, signal, redirect: 'manual' });
       const text = await response.text();
       // A copy that fails late answers 200 with an error inside.
       const code = text.includes('<Error>') ? /<Code>(\w+)</.exec(text)?.[1] : undefined;

@@ -5,6 +5,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isSameSecret } from '../auth/same-secret.js';
+import { send } from '../outgoing.js';
 import type { Store } from '../store/store.js';
 import { type HttpAnswer, json } from './http-answer.js';
 
@@ -38,12 +39,12 @@ export class Peers {
   ): Promise<Response> {
     const question = randomBytes(16).toString('base64url');
     const { signal } = init;
-    const said = await fetch(`${address}${PROOF_PATH}?${question}`, { method: 'HEAD', redirect: 'error', signal });
+    const said = await send(`${address}${PROOF_PATH}?${question}`, { method: 'HEAD', redirect: 'error', signal });
     if (!isSameSecret(said.headers.get(PROOF_HEADER) ?? '', this.#proof(instance, question))) {
       throw new Error(`${address} is not the gateway ${instance}`);
     }
     const headers = { ...init.headers, authorization: `Bearer ${this.internalToken ?? ''}` };
-    return await fetch(`${address}/internal/v1${path}`, { ...init, headers, redirect: 'error' });
+    return await send(`${address}/internal/v1${path}`, { ...init, headers, redirect: 'error' });
   }
 
   /** The first word keeps it from being the signature of a job token, which the same key makes. */
