@@ -93,7 +93,7 @@ export function declareHostCommands(maker: CommandMaker): void {
       'Show the log of the host, also when it is stopped.',
       '  $ reelhost logs -f\n  $ reelhost logs --job c4915e20\n  $ reelhost logs --since 2h --json',
     )
-    .option('-f, --follow', 'go on with what comes, until interrupted')
+    .option('-f, --follow', 'go on until interrupted, or the --job ends')
     .option('--job <id>', 'only lines about this job; its first characters suffice')
     .option('--since <when>', 'only lines after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
     .option('-n, --lines <number>', 'how many of the past (200; with --job or --since all)', parseCount)

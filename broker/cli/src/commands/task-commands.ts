@@ -1,6 +1,7 @@
-/** The commands for jobs of any task: submit, wait, retry, priority and schedules. */
+/** The commands for jobs of any task: submit, wait, follow, retry, priority and schedules. */
 import { type Command, Option } from 'commander';
 import type { PriorityOptions } from '../jobs/priority.js';
+import type { FollowJobOptions } from '../tasks/follow-output.js';
 import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
@@ -21,6 +22,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .usage('[options] -- <command...>\n       reelhost submit [options] <task> [arguments...]')
     .showHelpAfterError('(a command goes after "--"; see: reelhost submit --help)')
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
+    .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'json']))
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
     .option('--env <name[=value]>', 'set a variable, or pass yours on; may be repeated', collect)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours")
@@ -46,6 +48,15 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--json', 'one JSON line per job')
     .action(async (ids: string[], options: WaitOptions) => {
       maker.end(await (await import('../tasks/wait.js')).waitForJobs(ids, options));
+    });
+
+  maker
+    .hostCommand('follow', "Print a job's output, live; exit as wait does.", '  $ reelhost follow c4915e20')
+    .argument('<id>', 'the job')
+    .option('--all', 'also earlier attempts')
+    .option('--timeout <duration>', 'exit 6 after this time', parseDurationMs)
+    .action(async (id: string, options: FollowJobOptions) => {
+      maker.end(await (await import('../tasks/follow-output.js')).followJob(id, options));
     });
 
   const retry = maker

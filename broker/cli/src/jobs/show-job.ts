@@ -10,6 +10,7 @@ import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobLog } from '../logs/job-log.js';
+import { outputTails } from '../logs/job-output.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
@@ -37,6 +38,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
+  const output = details && outputTails(host.stateDir, job.id);
   const result: unknown = JSON.parse(details?.resultJson ?? 'null');
   const notices = listOf(fieldsOf(result)['notices'])
     .map(fieldsOf)
@@ -46,7 +48,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const ops = isWhole ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null })) : job.ops;
     const own = details && { ...details, resultJson: undefined, stderr: undefined, logLines: lines };
     printJsonWithResult(
-      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices },
+      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices, ...(isWhole && { output }) },
       details?.resultJson ?? 'null',
     );
     return ExitCode.done;
@@ -71,8 +73,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   };
   const traceback = textOf(details?.error?.['traceback'])?.trim();
   section('traceback', traceback);
-  if (isWhole || job.state === 'failed')
-    section('standard output', textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']));
+  const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
+  if (isWhole || job.state !== 'done') section('standard output', stdout);
+  if (lines.length === 0) section('standard error', output?.stderr);
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
   for (const [at, { stdout, stderr }] of iterations.entries()) {
     if (!isWhole && at < iterations.length - 1) continue;
@@ -85,10 +88,11 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   for (const [at, op] of job.ops.entries()) {
     const stderr = ofOps[at]?.stderr;
     // A command task logs its standard error too.
-    const isShown = lines.length > 0 && logged.includes(stderr?.trim().split('\n').at(-1) ?? '');
+    const isShown = lines.length > 0 ? logged.includes(stderr?.trim().split('\n').at(-1) ?? '') : output?.stderr;
     if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
   }
-  if (isWhole && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
+  if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${shortId(job)}`));
+  else if (isWhole && !stdout && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
     print('', 'no program of it has left a log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));

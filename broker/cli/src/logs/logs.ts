@@ -1,8 +1,12 @@
 /** `reelhost logs`: what the host and its parts wrote, also when none runs any more. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { withBroker } from '../client/broker-access.js';
 import { readHostLog } from '../client/host-log.js';
+import { findJob } from '../client/job-ids.js';
+import { untilStopped } from '../client/job-progress.js';
 import { eventLines, readLine } from '../client/log-line.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
@@ -12,6 +16,10 @@ import { namesJob } from './job-log.js';
 
 /** Lines that are shown when nobody asks for a number. */
 const SHOWN = 200;
+/** How often to ask whether a job has ended. It is also the time that its last lines get to arrive. */
+const ASK_EVERY_MS = 500;
+/** Without a host each question starts a broker. */
+const ASK_JOURNAL_EVERY_MS = 5_000;
 
 /** The options of `logs`. */
 export interface LogsOptions extends PathOptions {
@@ -24,7 +32,7 @@ export interface LogsOptions extends PathOptions {
   readonly color?: ColorFlag;
 }
 
-/** Prints the end of the log, and with `follow` what comes, until interrupted. */
+/** Prints the end of the log, and with `follow` what comes, until interrupted or until `job` has ended. */
 export async function logs(options: LogsOptions): Promise<number> {
   const { stateDir, hint } = runningHost(options);
   if (!existsSync(join(stateDir, HOST_FILES.hostLog))) {
@@ -40,6 +48,12 @@ export async function logs(options: LogsOptions): Promise<number> {
   const most = options.lines ?? (isAll ? Number.POSITIVE_INFINITY : SHOWN);
   const interrupted = new AbortController();
   process.once('SIGINT', () => interrupted.abort()).once('SIGTERM', () => interrupted.abort());
+  let hasEnded = false;
+  if (options.follow === true && options.job !== undefined) {
+    void untilJobEnds(options.job, options, interrupted.signal).then(() => {
+      hasEnded = true;
+    });
+  }
   // The past is collected, because only its end is shown. Then each line is shown as it comes.
   let past: LoggedEvent[] | null = [];
   const showPast = (): void => {
@@ -47,6 +61,7 @@ export async function logs(options: LogsOptions): Promise<number> {
     past = null;
   };
   for await (const line of readHostLog(stateDir, options.follow === true ? interrupted.signal : undefined)) {
+    if (line === null && hasEnded) break;
     if (line === null) showPast();
     else if (line !== '') {
       const event = readLine(line);
@@ -61,6 +76,19 @@ export async function logs(options: LogsOptions): Promise<number> {
   }
   showPast();
   return ExitCode.done;
+}
+
+/** The job need not be known yet: a gateway's may still come. */
+async function untilJobEnds(id: string, options: PathOptions, signal: AbortSignal): Promise<void> {
+  for (let hasEnded = false; !hasEnded && !signal.aborted; ) {
+    let pauseMs = ASK_JOURNAL_EVERY_MS;
+    hasEnded = await withBroker(options, async (client, { runs }) => {
+      if (runs) pauseMs = ASK_EVERY_MS;
+      const job = await findJob(client, id);
+      return job.endedAt !== null && untilStopped(client, job.id);
+    }).catch(() => false);
+    await wait(hasEnded ? ASK_EVERY_MS : pauseMs, undefined, { ref: false });
+  }
 }
 
 function isWanted(event: LoggedEvent, { job, since }: LogsOptions): boolean {

@@ -19,11 +19,15 @@ export class LogFollower {
   ) {}
 
   /** Shows the rest and removes the file. @returns whether there was a log */
-  async finish(): Promise<boolean> {
+  finish(): Promise<boolean> {
+    return this.drain().finally(() => rmSync(this.path, { force: true }));
+  }
+
+  /** The same, but the file stays. */
+  async drain(): Promise<boolean> {
     clearInterval(this.#timer);
     await this.#copying;
     await this.#catchUp();
-    rmSync(this.path, { force: true });
     return this.#bytes > 0;
   }
 

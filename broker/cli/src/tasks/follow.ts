@@ -3,9 +3,12 @@
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import { asCommandError } from '../client/broker-access.js';
+import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { showWaits } from '../client/wait-notes.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -13,6 +16,8 @@ import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
+/** How long a host that is just starting may take. */
+const HOST_WITHIN_MS = 10_000;
 
 export interface FollowedJob {
   readonly handle: JobHandle;
@@ -28,6 +33,15 @@ export interface FollowOptions {
   readonly timeoutMs?: number | undefined;
   /** Prints the end of a single job, in place of its bare result. */
   readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
+  readonly line?: ProgressLine;
+}
+
+/** Connects to the host that is to finish jobs. It starts none. @throws CommandError */
+export function awaitHost(options: PathOptions, command: string): Promise<BrokerClient> {
+  return connect(runningHost(options).socket, command, { connectTimeoutMs: HOST_WITHIN_MS }).catch((cause: unknown) => {
+    if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
+    throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
+  });
 }
 
 /** Aborted by the first SIGINT or SIGTERM. A second one ends the process. */
@@ -46,7 +60,7 @@ export async function follow(
   const { asRecords, interrupt, cancels, timeoutMs, tell } = options;
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
-  const bar = new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
+  const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
   const ends: (JobEnd | undefined)[] = [];
   const tally = { done: 0, failed: 0, cancelled: 0 };
   const tallyText = (): string =>
@@ -99,7 +113,11 @@ export async function follow(
 }
 
 /** Resolves with `work`, the signal or the timeout, whichever comes first. */
-function untilEnd(work: Promise<unknown>, signal: AbortSignal | undefined, timeoutMs?: number): Promise<unknown> {
+export function untilEnd(
+  work: Promise<unknown>,
+  signal: AbortSignal | undefined,
+  timeoutMs?: number,
+): Promise<unknown> {
   return new Promise((resolve, reject) => {
     work.then(resolve, reject);
     if (signal?.aborted) resolve(undefined);

@@ -31,6 +31,11 @@ export function printEnd({ result, ...end }: JobEnd, isRecord: boolean): void {
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);
   else if (result !== undefined) printJsonText(result.text);
+  remarkEnd(end, isRecord);
+}
+
+/** Says on standard error why a job did not succeed. */
+export function remarkEnd(end: JobEnd, isRecord: boolean): void {
   const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line})`}`;
   if (end.state === 'cancelled') remark(`${name} is cancelled`);
   else if (end.error !== undefined) {

@@ -7,6 +7,7 @@ import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type FollowedJob, follow, interruptSignal } from './follow.js';
+import { followSubmitted, requireOutput } from './follow-output.js';
 import { withOrder } from './order-writer.js';
 import { type Input, readSubmission, type SubmissionFlags } from './submission.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -17,6 +18,7 @@ const AT_ONCE = 64;
 /** The options of `submit`. */
 export interface SubmitOptions extends PathOptions, SubmissionFlags {
   readonly wait?: boolean;
+  readonly follow?: boolean;
   readonly json?: boolean;
 }
 
@@ -41,6 +43,7 @@ export function submitTask(
     // The folder and umask of a command are in its order.
     const request = { ...(await jobOptions(client, options)), ...(!order?.command && submitter(client)), task };
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
+      if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();
       const enqueue = (args: RawJson): Promise<JobHandle> =>
         submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }));
@@ -49,6 +52,8 @@ export function submitTask(
     if (jobs.length === 0) throw failure;
     if (warning !== undefined) remark(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
     if (jobs.length < inputs.length) remark(describeRest(inputs, jobs));
+    if (options.follow === true && jobs[0] !== undefined)
+      return followSubmitted(client, jobs[0].handle, task, interrupt);
     if (wait && failure === undefined)
       return follow(client, jobs, { asRecords: json || jsonl !== undefined, interrupt, cancels: true });
     // Only now: a reader that leaves early, such as `head`, ends this process.

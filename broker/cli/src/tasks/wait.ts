@@ -1,7 +1,6 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
 import type { BrokerClient } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
-import { codeOf, connect } from '../client/connection.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/history.js';
 import {
   actionFilter,
@@ -13,15 +12,13 @@ import {
 } from '../client/job-filter.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import type { PathOptions } from '../config/paths.js';
+import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
-import { type FollowOptions, follow, interruptSignal } from './follow.js';
+import { awaitHost, type FollowOptions, follow, interruptSignal } from './follow.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
-/** How long a host that is just starting may take. */
-const HOST_WITHIN_MS = 10_000;
 /** A failure so shortly before the wait probably belongs to the same batch. */
 const JUST_FAILED_MS = 60_000;
 
@@ -101,7 +98,7 @@ async function untilEnded({ ids, ends }: Awaited, options: WaitOptions, manner: 
     for (const end of ends) printEnd(end, manner.asRecords);
     return ends.every(({ state }) => state === 'done') ? ExitCode.done : ExitCode.unexpected;
   }
-  const client = await connect(runningHost(options).socket, 'wait', { connectTimeoutMs: HOST_WITHIN_MS }).catch(refuse);
+  const client = await awaitHost(options, 'wait');
   try {
     const jobs = ids.map((id) => ({ handle: client.attach(id) }));
     return await follow(client, jobs, manner);
@@ -110,9 +107,4 @@ async function untilEnded({ ids, ends }: Awaited, options: WaitOptions, manner: 
   } finally {
     await client.close();
   }
-}
-
-function refuse(cause: unknown): never {
-  if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-  throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
 }

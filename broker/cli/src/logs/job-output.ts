@@ -1,0 +1,39 @@
+/** The kept output of a job, for people. */
+import { type GapReason, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+
+/** Of each stream. `reelhost follow` has the rest. */
+const TAIL_BYTES = 262_144;
+
+const GAPS: Readonly<Record<GapReason, string>> = {
+  limit: 'over the limit max_output_bytes or max_output_total_bytes',
+  full: 'the disk was full',
+  dropped: 'the executor could not deliver it in time',
+  failed: 'a file could not be written, or is damaged',
+};
+
+export function gapText({ reason, bytes }: { readonly reason: GapReason; readonly bytes?: number }): string {
+  return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${GAPS[reason]}`;
+}
+
+/** The end of each stream in the job's last run. Undefined if none is kept, or if it is another user's. */
+export function outputTails(stateDir: string, jobId: string): Record<OutputStream, string> | undefined {
+  const tails = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
+  const held = { stdout: 0, stderr: 0 };
+  const endOf = (stream: OutputStream): Buffer => Buffer.concat(tails[stream]).subarray(-TAIL_BYTES);
+  const add = (stream: OutputStream, bytes: Buffer): void => {
+    // A copy, because a slice would keep the whole block that was read.
+    tails[stream].push(Buffer.from(bytes.subarray(-TAIL_BYTES)));
+    held[stream] += bytes.length;
+    if (held[stream] > 2 * TAIL_BYTES) [tails[stream], held[stream]] = [[endOf(stream)], TAIL_BYTES];
+  };
+  try {
+    for (const part of readOutput(outputDirOf(stateDir), jobId)) {
+      if (part.kind === 'bytes') add(part.stream, part.bytes);
+      else if (part.kind === 'gap') add('stdout', Buffer.from(`\n[${gapText(part)}]\n`));
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error;
+  }
+  if (held.stdout + held.stderr === 0) return undefined;
+  return { stdout: endOf('stdout').toString(), stderr: endOf('stderr').toString() };
+}

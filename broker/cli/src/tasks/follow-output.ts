@@ -1,0 +1,113 @@
+/** `reelhost follow` and `submit --follow`: a job's output, and then the end of `wait` without its result. */
+import { accessSync, constants } from 'node:fs';
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import { asCommandError, withBroker } from '../client/broker-access.js';
+import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
+import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { stateDirOf } from '../run/submit.js';
+import { awaitHost, type FollowOptions, follow, interruptSignal, untilEnd } from './follow.js';
+import { endOf, remarkEnd } from './job-end.js';
+import { OutputFollower, type OutputJob } from './output-follower.js';
+
+/** The options of `follow`. */
+export interface FollowJobOptions extends PathOptions {
+  readonly all?: boolean;
+  /** Milliseconds. */
+  readonly timeout?: number;
+}
+
+/** @returns 0 if the job succeeded, else 1; 130 after Ctrl-C */
+export async function followJob(word: string, options: FollowJobOptions): Promise<number> {
+  const { stateDir, job, outcome } = await withBroker(options, (client) => lookUp(client, word, options.all === true));
+  const output = new OutputFollower(stateDir, job, 'Ctrl-C stops following');
+  let client: BrokerClient | undefined;
+  try {
+    if (outcome !== undefined) return await finish(job.id, output, outcome);
+    client = await awaitHost(options, 'follow');
+    const limits = { interrupt: interruptSignal(), timeoutMs: options.timeout };
+    return await followLive(client, client.attach(job.id), output, limits);
+  } catch (error) {
+    throw asCommandError(error);
+  } finally {
+    output.stop();
+    await client?.close();
+  }
+}
+
+/** Follows a job that was just submitted. An interrupt cancels it. */
+export async function followSubmitted(
+  client: BrokerClient,
+  handle: JobHandle,
+  task: string,
+  interrupt: AbortSignal,
+): Promise<number> {
+  const output = new OutputFollower(stateDirOf(client), { id: handle.jobId, task }, 'Ctrl-C cancels');
+  return followLive(client, handle, output, { interrupt, cancels: true }).finally(() => output.stop());
+}
+
+/** @throws CommandError unless this user can read what this host's jobs print from now on */
+export function requireOutput(client: BrokerClient): void {
+  if (client.terms.maxOutputBytes === undefined) {
+    const advice = 'run "reelhost stop --wait" and try again';
+    throw new CommandError(ExitCode.unhealthy, `the running host is too old to keep output; ${advice}`);
+  }
+  requireOwner(stateDirOf(client));
+}
+
+function requireOwner(stateDir: string): void {
+  try {
+    accessSync(stateDir, constants.R_OK | constants.X_OK);
+  } catch (cause) {
+    const message = `only the host's user can read the output in ${stateDir}; use: reelhost wait`;
+    throw new CommandError(ExitCode.usage, message, { cause });
+  }
+}
+
+async function lookUp(
+  client: BrokerClient,
+  word: string,
+  isAll: boolean,
+): Promise<{ stateDir: string; job: OutputJob; outcome?: JobOutcome }> {
+  const entry = await findJob(client, word);
+  const { id, startedAt } = entry;
+  if (!isSingleJob(entry)) {
+    const why = `its output may hold presigned URLs and is not kept; see: reelhost jobs ${shortId(entry)} --log`;
+    throw new CommandError(ExitCode.usage, `cannot follow ${shortId(entry)}: it is a session, so ${why}`);
+  }
+  const { task, state, attempt, completedAt } = await client.status(id);
+  const isWaiting = completedAt === null && state !== 'executing';
+  const since = isWaiting ? Date.now() : Date.parse(startedAt ?? '') || 0;
+  const job = isAll ? { id, task } : { id, task, attempt: attempt + Number(isWaiting), since };
+  const stateDir = stateDirOf(client);
+  if (completedAt === null) requireOutput(client);
+  else requireOwner(stateDir);
+  if (completedAt === null || !(await untilStopped(client, id, 0))) return { stateDir, job };
+  return { stateDir, job, outcome: await client.attach(id).outcome };
+}
+
+async function followLive(
+  client: BrokerClient,
+  handle: JobHandle,
+  output: OutputFollower,
+  limits: Pick<FollowOptions, 'interrupt' | 'cancels' | 'timeoutMs'>,
+): Promise<number> {
+  const ends: JobOutcome[] = [];
+  const tell = (_id: string, outcome: JobOutcome): void => void ends.push(outcome);
+  const code = await follow(client, [{ handle }], { ...limits, asRecords: false, line: output.line, tell });
+  const [outcome] = ends;
+  if (outcome === undefined) return code;
+  // What a job prints while it stops belongs to its output, so only a further interrupt ends this.
+  const interrupt = limits.interrupt.aborted ? interruptSignal() : limits.interrupt;
+  if (outcome.state !== 'completed') await untilEnd(untilStopped(client, handle.jobId), interrupt);
+  if (!interrupt.aborted) await untilEnd(finish(handle.jobId, output, outcome), interrupt);
+  return interrupt.aborted ? INTERRUPTED : code;
+}
+
+async function finish(id: string, output: OutputFollower, outcome: JobOutcome): Promise<number> {
+  await output.finish(outcome);
+  const end = endOf(id, outcome);
+  remarkEnd(end, false);
+  return end.state === 'done' ? ExitCode.done : ExitCode.unexpected;
+}
