@@ -10,7 +10,7 @@ import { COMMAND_PARTS, defined } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
-import { type EnvFlags, undecodedVariables } from './job-variables.js';
+import { type EnvFlags, namesOf, undecodedVariables } from './job-variables.js';
 import { type Order, openOrders } from './order-writer.js';
 import { isOldBroker, lookUpTask } from './task-host.js';
 
@@ -20,22 +20,33 @@ const DEFAULT_PATH = '/usr/bin:/bin';
 const OF_A_JOB = /^REELHOST_(?:CHILD$|JOB_ID$|USES_)/;
 
 /**
- * Whether the words after `--` mean what they did before commands could be queued: `TASK [JSON]`. The host is asked only
- * if they have that form.
+ * Whether the words after `--` mean what they did before commands could be queued: `TASK [JSON]`. If the name is also a
+ * program's, the task wins only where an earlier release would have accepted the job.
  */
 export async function meansTask(
   words: readonly string[],
-  flags: EnvFlags & { readonly isBatch: boolean },
+  env: EnvFlags,
+  { jsonl, stdin }: { readonly jsonl?: string; readonly stdin?: string },
   openHost: () => Promise<BrokerClient>,
 ): Promise<boolean> {
   const [name = '', json] = words;
-  if (words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
-  const isProgram = whyNoProgram(name, flags) === null;
-  const hasArguments = json === undefined ? flags.isBatch : json !== '-';
-  if (!isProgram && hasArguments && !name.includes('/')) return true;
-  const { isNamed } = await lookUpTask(await openHost(), name);
-  if (isNamed && isProgram) remark(`note: this submits the task ${name}; for the program, write: -- env ${name}`);
-  return isNamed;
+  if (name === '' || words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
+  const hasArguments = (json ?? jsonl) !== undefined;
+  if (whyNoProgram(name, env) !== null) {
+    if (hasArguments && json !== '-' && !name.includes('/')) return true;
+    return (await lookUpTask(await openHost(), name)).isNamed;
+  }
+  if (jsonl === undefined && (stdin !== undefined || namesOf(env).length > 0)) return false;
+  const { isNamed, required } = await lookUpTask(await openHost(), name);
+  if (!isNamed || (!hasArguments && required.length > 0)) return false;
+  remark(`note: this submits the task ${name}; for the program, write: -- env ${name}`);
+  return true;
+}
+
+/** For a user who has left out `--`. Empty unless the first word is a program. */
+export function hintAtCommand(words: readonly string[]): string {
+  const isProgram = whyNoProgram(words[0] ?? '', { named: {}, templates: {} }) === null;
+  return isProgram ? `\nTo run the program: reelhost submit -- ${commandLine(words)}` : '';
 }
 
 /** @throws CommandError usage if the command could only fail */

@@ -15,6 +15,10 @@ command = ["sh", "-c", 'echo "$0 \${API_KEY-unset} \${LEVEL-unset}"; cat; test "
 pass_env = ["API_KEY", "OTHER_TOKEN"]
 allow_env = ["LEVEL"]
 outputs = []
+
+[[task]]
+name = "cat"
+command = ["cat", "{file}"]
 `;
 
 const user = new Owner();
@@ -110,10 +114,14 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(await user.run('submit', 'say', 'b', '--env', 'LD_PRELOAD=x')).toMatchObject(refusal('allow_env'));
     expect(stdoutOf(await user.run('submit', '--wait', '--', 'say', '{"word":"c"}'))).toBe('c unset unset\n');
     expect(stdoutOf(await user.run('submit', '--wait', '--', 'echo', '{"word":"c"}'))).toBe('{"word":"c"}\n');
-    const batch = `seq 70 | sed 's/.*/{"word":&}/' | reelhost submit --jsonl - --stdin input --wait -- say`;
+    user.write('text', 'shared');
+    // Both a task and a program.
+    expect(stdoutOf(await user.run('submit', '--wait', '--', 'cat', '{"file":"text"}'))).toBe('shared');
+    expect(stdoutOf(await user.run('submit', '--wait', '--stdin', 'text', '--', 'cat', '-'))).toBe('shared');
+    const batch = `seq 70 | sed 's/.*/{"word":&}/' | reelhost submit --jsonl - --stdin text --wait -- say`;
     const lines = (await sh(batch)).out.trim().split('\n');
     expect(lines.map((line) => JSON.parse(line).result.stdout)).toEqual(
-      Array.from({ length: 70 }, (_, at) => `${at + 1} unset unset\nchanged`),
+      Array.from({ length: 70 }, (_, at) => `${at + 1} unset unset\nshared`),
     );
     expect(privateFiles()).toEqual([]);
   });

@@ -1,7 +1,6 @@
 /** The words after a task's name: one JSON object, or `key=value`, `key:=JSON` and one bare value. */
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
-import { commandLine } from '../client/queued-command.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
@@ -36,7 +35,8 @@ export async function readOperands(task: string, words: readonly string[]): Prom
   return (facts) => {
     warnOfUnused(task, [...members.keys()], facts);
     const open = facts.required.filter((name) => !members.has(name));
-    if (bare.length > 1 || (bare.length === 1 && open.length !== 1)) throw usage(whyNamed(task, words, open, facts));
+    if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
+      throw usage(facts.warning ?? askForNames(task, open));
     const all = [...members, ...bare.map((value) => [open[0], JSON.stringify(value)])];
     return parseArguments(`{${all.map(([key, json]) => `${JSON.stringify(key)}:${json}`).join(',')}}`);
   };
@@ -58,9 +58,7 @@ function warnOfUnused(task: string, keys: readonly string[], { placeholders }: T
   }
 }
 
-function whyNamed(task: string, words: readonly string[], open: readonly string[], facts: TaskFacts): string {
-  if (facts.warning !== undefined)
-    return `${facts.warning}\nTo run a program: reelhost submit -- ${commandLine([task, ...words])}`;
+function askForNames(task: string, open: readonly string[]): string {
   const example = (open.length > 0 ? open : ['key']).map((name) => `${name}=…`).join(' ');
   return `name each argument, and quote values with spaces: ${task} ${example}`;
 }

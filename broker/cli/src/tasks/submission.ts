@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { stateDirOf } from '../run/submit.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
-import { commandOrder, meansTask, serveCommands } from './command-job.js';
+import { commandOrder, hintAtCommand, meansTask, serveCommands } from './command-job.js';
 import { stdinFrom } from './job-stdin.js';
 import {
   carriedValues,
@@ -57,7 +57,7 @@ export async function readSubmission(
   const env = readEnvFlags(flags.env);
   const stdin = flags.stdin === undefined ? undefined : stdinFrom(flags.stdin);
   const isBatch = flags.jsonl !== undefined;
-  if (isAfterSeparator && !(await meansTask(words, { ...env, isBatch }, openHost))) {
+  if (isAfterSeparator && !(await meansTask(words, env, flags, openHost))) {
     if (isBatch)
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; submit it in a loop');
     const order = { ...commandOrder(words, env, flags), stdin };
@@ -72,7 +72,8 @@ export async function readSubmission(
   if (batch?.length === 0) return undefined;
   const argsFor = await readOperands(task, operands);
   const client = await openHost();
-  const facts = await lookUpTask(client, task);
+  const found = await lookUpTask(client, task);
+  const facts = found.isNamed ? found : { ...found, warning: `${found.warning}${hintAtCommand(words)}` };
   const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   return { task, inputs, order: taskOrder(stateDirOf(client), task, facts, env, stdin), warning: facts.warning };
