@@ -149,6 +149,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
     isShared: true,
+    cpuPriority: block.cpu_priority ?? host.config.guest.priority,
   };
 }
 

@@ -54,6 +54,7 @@ export async function runHost(
     ...output,
     clock: Date.now,
     policy: () => policyOf(host.plan.config),
+    plans: () => host.plan.parts,
     onChange: publish,
     onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
     onVitalFailure: ({ name, state }) => {

@@ -58,6 +58,10 @@ describe.concurrent('tasks in one process', () => {
     owner.write('again');
     for (const id of [again, await run('idle', { s: 'true' })]) expect((await owner.ended(id)).state).toBe('completed');
     expect(owner.runs().sort()).toEqual(['again', 'again', 'once']);
+
+    owner.configure(task('idle', low) + task('urgent', 'cpu_priority = "normal"'));
+    await owner.ok('reload');
+    expect((await owner.ended(await run('urgent', { s: 'nice' }))).result.stdout).toBe(`${getPriority()}\n`);
   });
 
   test('do not repeat a job that ran while the broker was away', async ({ owner }) => {
@@ -76,13 +80,16 @@ describe.concurrent('tasks in one process', () => {
 
   test('are checked for their programs, but a faulty one does not keep the others from starting', async ({ owner }) => {
     const missing = '[[task]]\nname = "typo"\ncommand = ["wisper"]\n';
-    const good = task('good', 'cpu_priority = "low"');
+    const good = task('good', 'cpu_priority = "normal"');
     owner.configure(good + missing + task('stray', 'defaults = { x = 1 }'));
     const fault = 'task typo: there is no wisper on PATH';
     expect(await owner.run('up', '--check')).toMatchObject({ code: 78, err: expect.stringContaining(fault) });
     const up = await owner.up();
     await up.says('up.part_given_up');
     expect((await owner.ended(await owner.enqueue('good', { s: 'true' }))).state).toBe('completed');
+    expect((await owner.ended(await owner.enqueue('typo', {}))).error.message).toContain(
+      'wisper cannot start: it or its',
+    );
     expect(await owner.ok('logs')).toContain('there is no wisper on PATH');
     expect((await owner.run('status')).out).toContain('task stray is given up: defaults has "x"');
     owner.configure(good + missing.replace('wisper', './whisper'));

@@ -23,6 +23,8 @@ import { SharedProcess } from './shared-process.js';
 export interface SupervisorSurroundings extends UpOutput {
   readonly clock: () => number;
   readonly policy: () => RestartPolicy;
+  /** The parts of the configuration in force. */
+  readonly plans: () => readonly PartPlan[];
   /** Called when an executor has exited, before it starts again. Resolves with whether it had a job; never rejects. */
   readonly onExecutorExit: (executor: string, exit: Exit) => Promise<boolean>;
   /** Called after every change. */
@@ -160,7 +162,6 @@ export class Supervisor {
       child.once('error', ({ message }) => this.#input(part, { type: 'spawnFailed', message }));
       return;
     }
-    lowerPriority(child, plan.cpuPriority);
     this.#around.log('info', 'up.part_started', { part: plan.name, pid });
     // Its state is complete only after this turn.
     queueMicrotask(() => this.#input(part, { type: 'started', pid }));
@@ -175,17 +176,18 @@ export class Supervisor {
       // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
       stdio: 'pipe',
     });
+    lowerPriority(child, plan.cpuPriority);
     this.#attend(child, plan.name, plan.executor !== undefined, (exit) => this.#ended([part], child.pid, exit));
     return child;
   }
 
   #share(part: Part): ChildProcess {
-    if (this.#shared?.takesTasks !== true) {
+    if (this.#shared?.takes(part.plan) !== true) {
       const end = (names: Iterable<string>, exit: Exit): void => {
         const parts = [...names].flatMap((name) => this.#parts.get(name) ?? []);
         this.#ended(parts, shared.child.pid, exit);
       };
-      const shared = new SharedProcess((name, exit) => end([name], exit));
+      const shared = new SharedProcess([part.plan, ...this.#around.plans()], (name, exit) => end([name], exit));
       this.#attend(shared.child, SHARED_PART, true, (exit) => {
         const names = [...shared.members];
         shared.members.clear();

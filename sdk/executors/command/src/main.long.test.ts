@@ -61,9 +61,7 @@ test("runs in the submitter's directory, and reports output and failures", async
 });
 
 test('names a missing program, and the signal that killed one', async () => {
-  for (const flags of [[], ['--priority=lowest']]) {
-    expect((await (await serve(['no-such-program'], ...flags)).outcome()).error.message).toContain('not found');
-  }
+  expect((await (await serve(['no-such-program'])).outcome()).error.message).toContain('not found');
   const killed = await serve(['sh', '-c', 'head -c 99999 /dev/zero; head -c 99999 /dev/zero >&2; kill -9 $$']);
   expect((await killed.outcome()).error).toMatchObject({
     message: 'sh was killed by SIGKILL',

@@ -1,6 +1,8 @@
 /** `reelhost executor command`: serves one program as a task, or under `reelhost up` all tasks of the host. */
+import { getPriority, setPriority } from 'node:os';
 import type { Logger } from '@reelhost/daemon';
 import { SHARED_FLAG } from '@reelhost/daemon/internal';
+import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import { type Invocation, readInvocation, USAGE } from './options.js';
@@ -22,6 +24,8 @@ export function run(argv: readonly string[]): Promise<number> {
 }
 
 async function serveAlone(invocation: Invocation, log: Logger): Promise<void> {
+  const { priority } = invocation.options;
+  if (priority !== undefined) setPriority(Math.max(getPriority(), NICENESS[priority]));
   const tasks = new TaskProcess(log);
   const task = tasks.serve(invocation, process.env, log);
   const endSignals = onStopSignal(task.stop);

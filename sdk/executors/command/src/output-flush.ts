@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import { flushFileSystems, flushOutput, type IsChanged } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import type { SyncShells } from './sync-shells.js';
 
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {
@@ -17,10 +18,10 @@ export interface FinishedRun {
 const SHOWN_AFTER_MS = 1_000;
 
 /** @throws TaskError `flush_failed` */
-export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void> {
+export async function flushRun(run: FinishedRun, job: TaskContext, shells: SyncShells): Promise<void> {
   const shown = setTimeout(() => job.progress({ stage: 'flushing to disk' }), SHOWN_AFTER_MS);
   try {
-    await flush(run, job.log.warn);
+    await flush(run, shells, job.log.warn);
   } catch (cause) {
     const { message, syscall } = cause as NodeJS.ErrnoException;
     const why =
@@ -31,8 +32,12 @@ export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void
   }
 }
 
-async function flush({ cwd, words, outputs, isChanged }: FinishedRun, warn: (text: string) => void): Promise<void> {
-  if (outputs === undefined) return await flushFileSystems(cwd, words);
+async function flush(
+  { cwd, words, outputs, isChanged }: FinishedRun,
+  shells: SyncShells,
+  warn: (text: string) => void,
+): Promise<void> {
+  if (outputs === undefined) return await flushFileSystems(cwd, words, shells.flush);
   const others: string[] = [];
   for (const path of outputs) {
     try {
@@ -46,5 +51,5 @@ async function flush({ cwd, words, outputs, isChanged }: FinishedRun, warn: (tex
       others.push(path, ...words);
     }
   }
-  if (others.length > 0) await flushFileSystems(cwd, others);
+  if (others.length > 0) await flushFileSystems(cwd, others, shells.flush);
 }

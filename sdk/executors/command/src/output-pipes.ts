@@ -3,11 +3,13 @@
  * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
  * Making one takes a process, so later jobs open it again through /proc.
  */
+import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 
 /** A process that escaped the tree may keep a pipe open. */
 const DRAIN_MS = 1_500;
@@ -68,8 +70,8 @@ async function makeFifos(count: number): Promise<number[]> {
   try {
     const names = Array.from({ length: count }, (_, at) => String(at));
     const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
-    const { execa } = await import('execa');
-    await execa('mkfifo', ['-m', '600', ...names], { cwd: folder, env, extendEnv: false, cleanup: false });
+    // Not by execa: its modules would make every later fork of this process slower.
+    await promisify(execFile)('mkfifo', ['-m', '600', ...names], { cwd: folder, env });
     return names.map((name) => openSync(join(folder, name), O_PATH));
   } finally {
     await rm(folder, { recursive: true, force: true });

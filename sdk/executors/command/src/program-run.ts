@@ -10,6 +10,7 @@ import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { openStdin } from './stdin.js';
+import type { SyncShells } from './sync-shells.js';
 
 /** What all jobs of a task share. */
 export interface CommandHost {
@@ -18,6 +19,7 @@ export interface CommandHost {
   readonly guardian: Guardian;
   readonly hold: WorkHold;
   readonly pipes: PipePool;
+  readonly syncShells: SyncShells;
   nextMarker(): string;
 }
 
@@ -42,7 +44,7 @@ export async function runProgram(
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask } = launch;
   const { priority } = host;
-  // This process cannot lower its own priority for them: it serves other tasks too, and could never raise it again.
+  // Only where this process has a higher priority, for the sake of another task.
   const [program, argv] =
     priority === undefined ? [launch.program, launch.argv] : niced(launch.program, launch.argv, priority);
   const isNiced = argv !== launch.argv;
