@@ -15,6 +15,7 @@ import { Execution } from './model/execution.js';
 import { Hold } from './model/hold.js';
 import { identityOf } from './model/identity.js';
 import { type Job, NO_TERMS, type StoredExecution } from './model/job.js';
+import { meansOutage } from './model/outages.js';
 import type { RunClock } from './model/run-clock.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
@@ -136,6 +137,7 @@ function restoreWaiting(core: Core, job: Job): void {
     job.state = 'available';
     return makeReady(core, job);
   }
+  if (job.state === 'retryable' && meansOutage(job, job.error)) core.outages.report(job);
   const due = (): void => jobDue(core, job);
   if (job.state === 'scheduled' && job.definition.delayMs === null) {
     job.timer = core.timers.atUtc(job.dueAt, due);

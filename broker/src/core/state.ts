@@ -9,6 +9,7 @@ import type { Execution } from './model/execution.js';
 import type { Hold } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
+import { Outages } from './model/outages.js';
 import type { ConnectionId, Peer, Servers } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
@@ -53,6 +54,7 @@ export class Core {
   readonly sessions = new Map<string, Session>();
   readonly schedules = new Map<string, Schedule>();
   readonly lanes = new ReadyLanes();
+  readonly outages = new Outages();
   /** By task. */
   readonly servers = new Map<string, Servers>();
   /** Until this monotonic ms an executor that lists its ops may come back. */

@@ -15,7 +15,10 @@ import {
 } from '../core/index.js';
 
 /** `jobs.terms`, which is null for most jobs. */
-type JobTerms = Pick<JobDefinition, 'priority' | 'after' | 'runIf' | 'needs' | 'cwd' | 'umask' | 'hasTaskRetries'> & {
+type JobTerms = Pick<
+  JobDefinition,
+  'priority' | 'after' | 'runIf' | 'needs' | 'cwd' | 'umask' | 'availabilityKey' | 'hasTaskRetries'
+> & {
   readonly spent: number;
   readonly newPriority?: number | undefined;
 };
@@ -81,9 +84,9 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
 );
 
 export function termsText({ definition, spentAttempts: spent, newPriority }: Job): string | null {
-  const { priority, after, runIf, needs, cwd, umask, hasTaskRetries } = definition;
+  const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
-  if (isPlain && spent === 0 && newPriority === null && hasTaskRetries === undefined) return null;
+  if (isPlain && spent === 0 && newPriority === null && (hasTaskRetries ?? availabilityKey) === undefined) return null;
   return JSON.stringify({
     priority,
     after,
@@ -92,6 +95,7 @@ export function termsText({ definition, spentAttempts: spent, newPriority }: Job
     cwd,
     umask,
     hasTaskRetries,
+    availabilityKey,
     spent,
     newPriority: newPriority ?? undefined,
   } satisfies JobTerms);
@@ -101,8 +105,20 @@ export function jobOf(row: JobRow): Job {
   const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, endState } = row;
   const { spent, newPriority = null, ...terms } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   // Definitions are compared by the keys that they have.
-  const { umask, runIf } = terms;
-  const definition = { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, ...terms, umask, runIf };
+  const { umask, runIf, availabilityKey } = terms;
+  const definition = {
+    task,
+    queue,
+    maxAttempts,
+    timeoutMs,
+    delayMs,
+    runAt,
+    sessionId,
+    ...terms,
+    umask,
+    runIf,
+    availabilityKey,
+  };
   const job = new Job(row.seq, row.id, definition, row.createdAt, row.args, row.argsBytes);
   const error = endState === null ? row.error : row.endError;
   job.state = JOB_STATES[endState ?? row.state] ?? 'discarded';

@@ -78,7 +78,13 @@ const SETTERS: Readonly<Record<string, Setter>> = {
     draft.run_at = value;
     return undefined;
   },
-  retries(draft, value, { maxRetries, defaultRetries }) {
+  availability_key(draft, value, { maxIdBytes }) {
+    if (!isBoundedText(value, maxIdBytes)) return `availability_key must have 1 to ${maxIdBytes} bytes without NUL`;
+    draft.availability_key = value;
+    return undefined;
+  },
+  retries(draft, given, { maxRetries, defaultRetries }) {
+    const value = given === 'infinity' ? maxRetries : given;
     if (!isWhole(value, 0, maxRetries)) return `retries must be a whole number in 0..${maxRetries}`;
     draft.retries = value;
     if (value === defaultRetries) draft.explicit_retries = true;

@@ -77,6 +77,8 @@ export interface EnqueueOptions {
   /** From `timeout` (seconds) or `timeout_ms`. */
   readonly timeout_ms: number;
   readonly queue: string;
+  /** Names a service that the job needs. While one such job finds it down, the others wait. */
+  readonly availability_key?: string;
   /** Extension: higher runs first. Absent for 0. */
   readonly priority?: number;
   /** Extension: ids of the jobs that must end first, each once. */

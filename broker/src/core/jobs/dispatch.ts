@@ -51,7 +51,11 @@ function runRound(core: Core): void {
   const budget = new Budget(core);
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const { lane, job } = head;
-    if (job.blockers > 0 || stoppingDependency(core, job) !== undefined) {
+    if (
+      job.blockers > 0 ||
+      stoppingDependency(core, job) !== undefined ||
+      core.outages.probeBefore(job) !== undefined
+    ) {
       core.lanes.drop(lane);
       holdBack(core, job);
       pushHead(core, heads, lane);
@@ -83,10 +87,11 @@ function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {
   if (job !== undefined) heads.push({ lane, job });
 }
 
-/** A job that cleans up waits again, because a dependency has been retried or is still stopping. */
+/** A job waits again: for the end of an outage, or as a cleanup whose dependency was retried or is still stopping. */
 function holdBack(core: Core, job: Job): void {
   moveJob(job, 'scheduled');
-  if (job.blockers === 0) job.timer = after(core, LOOK_MS, () => jobDue(core, job));
+  if (core.outages.probeBefore(job) !== undefined) core.outages.hold(job);
+  else if (job.blockers === 0) job.timer = after(core, LOOK_MS, () => jobDue(core, job));
 }
 
 /**

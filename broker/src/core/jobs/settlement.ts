@@ -20,6 +20,7 @@ import {
   TASK_FAILED,
   TAY_ERROR_CODES,
 } from '../model/job.js';
+import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
@@ -110,7 +111,8 @@ function leaveQueue({ executing }: Core, queue: string): void {
 }
 
 function retryLater(core: Core, job: Job, error: JobError, uncounted: boolean): void {
-  const delay = retryDelay(core, Math.max(1, job.attempt - job.spentAttempts));
+  const tries = uncounted && meansOutage(job, error) ? core.outages.report(job) : job.attempt - job.spentAttempts;
+  const delay = retryDelay(core, Math.max(1, tries));
   job.error = error;
   job.dueAt = core.now.wall + delay;
   job.timer = after(core, delay, () => jobDue(core, job));
@@ -136,7 +138,25 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   tellSubscribers(core, job);
   core.queuedFirings.get(job.id)?.();
   core.queuedFirings.delete(job.id);
+  if (end.to === 'completed') endOutage(core, job);
+  else wakeHeld(core, core.outages.leave(job));
   if (job.definition.sessionId !== null) keepInSession(core, job, job.definition.sessionId);
+}
+
+/** A success or a new job is a sign that the service of its key is back. Other waits of its jobs go on. */
+export function endOutage(core: Core, sign: Job): void {
+  if (sign.definition.availabilityKey === undefined) return;
+  for (const job of core.outages.end(sign)) {
+    if (job.state === 'retryable' && meansOutage(job, job.error)) {
+      job.timer?.cancel();
+      jobDue(core, job);
+    } else wakeHeld(core, job);
+    core.records.jobs.add(job);
+  }
+}
+
+function wakeHeld(core: Core, job: Job | undefined): void {
+  if (job?.state === 'scheduled' && job.timer === null) jobDue(core, job);
 }
 
 /** The wait of a job is over. */
@@ -206,6 +226,7 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
 export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Fate {
   const { job, phase } = execution;
   if (phase === 'stopping') return afterTimeout(core, job, failure.details);
+  if (!final && meansOutage(job, failure)) return { to: 'retryable', error: failure, uncounted: true };
   if (final || job.attempt >= lastAttempt(job)) return { to: 'discarded', error: failure };
   return { to: 'retryable', error: failure, uncounted: false };
 }

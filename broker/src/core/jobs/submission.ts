@@ -26,7 +26,7 @@ import { dependencyFault, failedDependency, isNeedless, link } from './dependenc
 import { DEPENDENCY_BYTES } from './dependency-results.js';
 import { jobText, settledFields } from './job-view.js';
 import { weighSecrets } from './secret-places.js';
-import { afterDependency, brokerError, conclude, jobDue, makeReady, SKIPPED } from './settlement.js';
+import { afterDependency, brokerError, conclude, endOutage, jobDue, makeReady, SKIPPED } from './settlement.js';
 import { watchJob } from './subscribers.js';
 import { withKnownRetries, withTaskRetries } from './task-retries.js';
 
@@ -147,6 +147,7 @@ export function createJob(
   core.residentArgsBytes += args.length;
   core.jobs.set(id, job);
   core.records.jobs.add(job);
+  endOutage(core, job);
   return job;
 }
 

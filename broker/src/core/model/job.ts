@@ -110,6 +110,8 @@ export interface JobDefinition {
   readonly needs: Needs | null;
   readonly cwd: string | null;
   readonly umask?: number | undefined;
+  /** See outages.ts. */
+  readonly availabilityKey?: string | undefined;
 }
 
 export const NO_DEPENDENCIES: readonly string[] = [];
@@ -130,6 +132,7 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
     needs: needsOf(options),
     cwd: options.cwd ?? null,
     umask: options.umask,
+    availabilityKey: sessionId === null ? options.availability_key : undefined,
   };
 }
 

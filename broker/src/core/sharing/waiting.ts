@@ -26,6 +26,9 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
   const stopping = stoppingDependency(core, job);
   if (stopping !== undefined)
     return { reason: 'dependency', message: `job ${stopping}, which is still stopping`, jobs: [stopping] };
+  const probe = job.timer === null ? core.outages.probeBefore(job) : undefined;
+  if (probe !== undefined)
+    return { reason: 'dependency', message: `a service that job ${probe.id} has found down`, jobs: [probe.id] };
   const until = job.dueAt ?? job.createdAt;
   if (job.state === 'scheduled') return { reason: 'time', message: 'its start time', until };
   if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };

@@ -1,0 +1,65 @@
+/**
+ * Tay's availability gates. Jobs name a service by their `availability_key`. When one fails with `DependencyUnavailable`,
+ * the service has an outage: that job, the probe, tries again and again, and the others wait. Nothing is stored, because
+ * the errors of the jobs show an outage after a restart.
+ */
+import type { Job, JobError } from './job.js';
+
+interface Outage {
+  /** The jobs that have failed or were held back. The first is the probe. */
+  readonly jobs: Set<Job>;
+  failedProbes: number;
+}
+
+export function meansOutage(job: Job, error: JobError | null): boolean {
+  return job.definition.availabilityKey !== undefined && error?.type === 'DependencyUnavailable';
+}
+
+/** The outages by key. */
+export class Outages {
+  readonly #byKey = new Map<string | undefined, Outage>();
+
+  /** Notes a failure that {@link meansOutage}. @returns how many probes have failed */
+  report(job: Job): number {
+    const key = job.definition.availabilityKey;
+    const outage = this.#byKey.get(key) ?? { jobs: new Set(), failedProbes: 0 };
+    this.#byKey.set(key, outage);
+    outage.jobs.add(job);
+    if (probeOf(outage) === job) outage.failedProbes++;
+    return outage.failedProbes;
+  }
+
+  /** The probe that a job has to wait for, if there is one. */
+  probeBefore(job: Job): Job | undefined {
+    const probe = probeOf(this.#of(job));
+    return probe === job ? undefined : probe;
+  }
+
+  /** Makes a job one of those that the end of the outage wakes. */
+  hold(job: Job): void {
+    this.#of(job)?.jobs.add(job);
+  }
+
+  /** Ends the outage of a job's key. @returns its jobs */
+  end(job: Job): Iterable<Job> {
+    const jobs = this.#of(job)?.jobs ?? [];
+    this.#byKey.delete(job.definition.availabilityKey);
+    return jobs;
+  }
+
+  /** Removes a job that has ended without success. @returns the probe from now on */
+  leave(job: Job): Job | undefined {
+    const outage = this.#of(job);
+    outage?.jobs.delete(job);
+    if (outage?.jobs.size === 0) this.end(job);
+    return probeOf(outage);
+  }
+
+  #of(job: Job): Outage | undefined {
+    return this.#byKey.get(job.definition.availabilityKey);
+  }
+}
+
+function probeOf(outage: Outage | undefined): Job | undefined {
+  return outage?.jobs.values().next().value;
+}
