@@ -11,6 +11,7 @@ import { StderrLog } from './stderr-log.js';
 
 /** Kept of each stream in a failure. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
 const FAILURE_TAIL_BYTES = 1_280;
+const LINE_FEED = 10;
 
 export class Capture {
   /** The job with a log whose warnings and errors also appear in its output. */
@@ -31,7 +32,8 @@ export class Capture {
       this.#files = new OutputWriter(outputDirOf(dirname(sessionsDir)), job, { maxOutputBytes, hostReserveBytes });
     const copied = (level: keyof JobLog) => (message: string) => {
       job.log[level](message);
-      this.#files?.write('stderr', Buffer.from(`reelhost: ${redactLine(message)}\n`));
+      const isInLine = (this.#stderrTail.bytes().at(-1) ?? LINE_FEED) !== LINE_FEED;
+      this.#files?.write('stderr', Buffer.from(`${isInLine ? '\n' : ''}reelhost: ${redactLine(message)}\n`));
     };
     const log = { info: job.log.info, warn: copied('warn'), error: copied('error') };
     this.job = Object.create(job, { log: { value: log } });
