@@ -253,6 +253,7 @@ func (r *runner) run(ctx context.Context, order *core.Order, terms core.Terms) {
 	ctx, release := context.WithTimeoutCause(ctx, order.Timeout, ErrTimeout)
 	defer release()
 	job := r.job(order, terms)
+	job.stopped = ctx.Done()
 	var report core.Report
 	defer func() {
 		job.close()

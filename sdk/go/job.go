@@ -36,6 +36,7 @@ type Job struct {
 	directory string // of the session
 	report    func(progress json.RawMessage)
 	runner    *runner
+	stopped   <-chan struct{}
 
 	after          []core.Dependency
 	isAfterUnknown bool
@@ -102,7 +103,8 @@ func (j *Job) close() {
 }
 
 // Command is exec.CommandContext in the directory of the session. When the context ends, the program and all that it
-// started get SIGTERM, and SIGKILL after five seconds. What is left ends with the job, or when this process is killed.
+// started get SIGTERM, and SIGKILL after five seconds. What is left when the job ends has five seconds to finish.
+// It is also killed when this process is.
 //
 // To change its environment, append to Env: REELHOST_OWNER there finds the children that leave the process group.
 func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cmd {

@@ -113,7 +113,11 @@ func (p *programs) end(owner owner, g *group) {
 	g.ended.Do(func() {
 		p.mu.Lock()
 		g.isGone = true
+		isTold := g.isTold
 		p.mu.Unlock()
+		if !isTold {
+			awaitLeftovers(owner.job, g.marker)
+		}
 		// Not left to the leader, which a program may have stopped or killed with its group.
 		sweeper := exec.Command("/bin/sh", "-c", sweep, "sweep", g.marker)
 		sweeper.Dir, sweeper.Env = "/", []string{}

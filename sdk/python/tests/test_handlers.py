@@ -9,6 +9,7 @@ import unittest
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
+from unittest import mock
 
 from corpus import CORPUS, need
 from reelhost import Executor, Job, JobCancelled, RawJson, TaskError, Workspace, testing
@@ -212,8 +213,13 @@ class Programs(unittest.TestCase):
             self.assertEqual((error.type, error.message), ("command_failed", message))
 
     def test_what_a_program_leaves_behind_ends_with_it(self) -> None:
-        outcome = self.run_program("sh", "-c", "sleep 60 & echo $!")
+        with mock.patch("reelhost.leftovers.GRACE", 0.2), self.assertLogs("reelhost.job", "WARNING") as logs:
+            outcome = self.run_program("sh", "-c", "sleep 60 & echo $!")
         self.assertFalse(is_running(int(outcome.result[1])))
+        self.assertRegex(logs.output[0], "killed (sleep|sh), still running")
+
+    def test_what_a_program_leaves_behind_may_finish(self) -> None:
+        self.assertEqual(self.run_program("sh", "-c", "(sleep 0.2; echo late) &").result, [0, "late\n", ""])
 
 
 def is_running(pid: int) -> bool:

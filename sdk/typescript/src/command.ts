@@ -2,9 +2,9 @@
  * Runs a program for a job, without a shell. The program leads a process group. It ends with the job, and so does
  * everything that it has started there. program-guard.ts ends it when this process is killed.
  *
- * At an abort the group gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. When the program has ended, SIGKILL ends
- * the rest of its group and all that carries its marker. A process that has shed both may hold the output open, so the
- * output is awaited for {@link DRAIN_MS} only.
+ * At an abort the group gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. When the program has ended, and after a
+ * grace for what it has left behind, SIGKILL ends the rest of its group and all that carries its marker. A process that
+ * has shed both may hold the output open, so the output is awaited for {@link DRAIN_MS} only.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,6 +14,7 @@ import { TaskError } from './errors.js';
 import { nextProgramMarker } from './own-process.js';
 import type { OutputSink } from './printed-output.js';
 import { guardGroup, releaseGroup } from './program-guard.js';
+import { awaitLeftovers, LEFTOVER_GRACE_MS } from './program-leftovers.js';
 import { sweepProgram } from './program-sweep.js';
 
 /** How a program is run. */
@@ -56,7 +57,8 @@ function signalGroup(group: number, signal: NodeJS.Signals): void {
 }
 
 /**
- * Runs a program until it ends. `signal` ends it early; `isStopping` tells whether the executor stops.
+ * Runs a program until it ends. `signal` ends it early; `isStopping` tells whether the executor stops. `warn`
+ * is told what was cut off.
  * @throws TaskError `command_failed`; the reason of `signal` after an abort
  */
 export async function runCommand(
@@ -64,6 +66,7 @@ export async function runCommand(
   options: CommandOptions,
   signal: AbortSignal,
   isStopping: () => boolean,
+  warn: (message: string) => void,
   jobOutput?: OutputSink,
 ): Promise<CommandResult> {
   signal.throwIfAborted();
@@ -93,11 +96,17 @@ export async function runCommand(
   try {
     const closed = once(child, 'close');
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+    const killed = await awaitLeftovers(marker, signal);
     // The sweep comes first, because it cannot find and await a process that is already dying.
     await sweepProgram(marker);
     signalGroup(group, 'SIGKILL');
-    await withinDrain(closed);
+    const isRead = await withinDrain(closed);
     signal.throwIfAborted();
+    if (killed.length > 0) {
+      warn(`killed ${killed.join(', ')}, still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`);
+    }
+    if (!isRead)
+      warn(`a process outside the job still has the output of ${name} open; what it writes from now on is lost`);
     const { stdout, stderr, isTooLong } = output();
     if (isTooLong) throw new TaskError('command_failed', `${name} wrote more than ${maxOutputBytes} bytes`);
     if (check && code !== 0) {
@@ -134,10 +143,13 @@ function collect(
   return () => ({ stdout: Buffer.concat(stdout), stderr: stderr.toString(), isTooLong: bytes > most });
 }
 
-async function withinDrain(closed: Promise<unknown>): Promise<void> {
+/** Resolves with whether the output ended in time. */
+async function withinDrain(closed: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  await Promise.race([closed, new Promise((resolve) => (timer = setTimeout(resolve, DRAIN_MS)))]);
+  const late = new Promise<boolean>((resolve) => (timer = setTimeout(resolve, DRAIN_MS, false)));
+  const isInTime = await Promise.race([closed.then(() => true), late]);
   clearTimeout(timer);
+  return isInTime;
 }
 
 function lastLine(text: string): string {

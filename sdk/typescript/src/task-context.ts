@@ -111,7 +111,14 @@ export function taskContext(source: ContextSource): TaskContext {
     },
     progress,
     run: (argv, { cwd = sessionDir, ...options } = {}) =>
-      runCommand(argv, { ...options, cwd }, signal(), () => reason() === 'stopping', output),
+      runCommand(
+        argv,
+        { ...options, cwd },
+        signal(),
+        () => reason() === 'stopping',
+        (text) => log('warn', text),
+        output,
+      ),
     rawArgs: order.args.text,
   };
 }

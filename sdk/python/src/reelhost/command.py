@@ -1,14 +1,15 @@
 """Runs a program for a job. It ends with the job, and so does everything that it has started.
 
 The program leads a process group of its own. At a cancel the group gets SIGTERM, and SIGKILL 5 s later. When the
-program has ended, a small shell kills the rest of its group, and on Linux all that carries its marker in the
-environment. The shell does the same when this process is killed.
+program has ended, and after a grace for what it has left behind, a small shell kills the rest of its group, and on
+Linux all that carries its marker in the environment. The shell does the same when this process is killed.
 """
 
 from __future__ import annotations
 
 import atexit
 import contextlib
+import logging
 import os
 import signal
 import subprocess
@@ -18,6 +19,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import IO, ClassVar, Protocol
 
+from . import leftovers
 from .errors import TaskError
 from .job_output import Sink
 from .own_process import instance_id
@@ -53,6 +55,9 @@ class _Cancellable(Protocol):
 
     @property
     def reason(self) -> str | None: ...
+
+    @property
+    def log(self) -> logging.LoggerAdapter[logging.Logger]: ...
 
     def check(self) -> None: ...
 
@@ -108,11 +113,13 @@ class _Group:
         self._timer.daemon = True
         self._timer.start()
 
-    def wait(self) -> int:
-        """Waits for the program, and ends what is left of its group."""
+    def wait(self, grace: Callable[[], list[str]]) -> tuple[int, list[str]]:
+        """Waits for the program, and after `grace` ends what is left. Returns the exit code and the killed names."""
+        killed = []
         if hasattr(os, "waitid"):
             # The program stays a zombie, so its number still means this group.
             os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
+            killed = grace()
             # The guard comes first, because it cannot find and await a process that is already dying.
             self._guard.communicate(b"end\n")
             self.signal(signal.SIGKILL)
@@ -126,7 +133,7 @@ class _Group:
         if self._timer is not None:
             self._timer.cancel()
         self.running.discard(self)
-        return code
+        return code, killed
 
 
 @atexit.register
@@ -194,7 +201,7 @@ def run(
     for thread in threads:
         thread.start()
     with job.on_cancel(lambda: group.cancel(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
-        code = group.wait()
+        code, killed = group.wait(lambda: leftovers.wait(marker, lambda: job.reason is not None))
     for thread in threads:
         # A process that left the group may hold a pipe for ever.
         thread.join(_DRAIN_WITHIN)
@@ -202,6 +209,10 @@ def run(
         process.stdout.close()
         process.stderr.close()
     job.check()
+    if killed:
+        job.log.warning("killed %s, still running %g s after %s had exited", ", ".join(killed), leftovers.GRACE, name)
+    if any(thread.is_alive() for thread in threads[:2]):
+        job.log.warning("a process outside the job still has the output of %s open; its later output is lost", name)
     said = stderr.decode(errors="replace")
     if too_much.is_set():
         raise TaskError("command_failed", f"{name} wrote more than {max_output} bytes")

@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { runCommand } from './command.js';
+
+async function run(script) {
+  const warnings = [];
+  const { signal } = new AbortController();
+  const { stdout } = await runCommand(
+    ['sh', '-c', script],
+    {},
+    signal,
+    () => false,
+    (text) => warnings.push(text),
+  );
+  return [stdout.toString(), ...warnings];
+}
+
+test('what a program leaves behind may finish, and what is cut off is named', async () => {
+  const scripts = ['(sleep 0.2; echo late) &', 'setsid sleep 60 &', 'env -i setsid sleep 9 & sleep 1'];
+  expect(await Promise.all(scripts.map(run))).toEqual([
+    ['late\n'],
+    ['', 'killed sleep, still running 5 s after sh had exited'],
+    ['', expect.stringContaining('still has the output of sh open')],
+  ]);
+});

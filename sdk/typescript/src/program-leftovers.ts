@@ -1,0 +1,33 @@
+/** Gives the processes that a program leaves behind time to finish, such as the `xz` of `> >(xz > out.xz)`. Linux only. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+
+export const LEFTOVER_GRACE_MS = 5_000;
+const LOOK_EVERY_MS = 50;
+const MAX_NAMES_SHOWN = 10;
+
+/** Resolves when none is left, the grace is over or `signal` fires: with the names of those that still run. */
+export async function awaitLeftovers(marker: string, signal: AbortSignal): Promise<string[]> {
+  const until = performance.now() + LEFTOVER_GRACE_MS;
+  for (let wasEmpty = false; ; await wait(wasEmpty ? 1 : LOOK_EVERY_MS)) {
+    const names = namesOf(marker);
+    // One look is not enough: a process has no environment for a moment while it starts a program.
+    if (signal.aborted || (names.length === 0 ? wasEmpty : performance.now() > until)) return names;
+    wasEmpty = names.length === 0;
+  }
+}
+
+function namesOf(marker: string): string[] {
+  const pids = orElse(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
+  const read = (pid: string, file: string): string => orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
+  const left = pids.filter((pid) => read(pid, 'environ').includes(`REELHOST_OWNER=${marker}`));
+  return [...new Set(left.map((pid) => read(pid, 'comm').trim()))].slice(0, MAX_NAMES_SHOWN);
+}
+
+function orElse<T>(ask: () => T, otherwise: T): T {
+  try {
+    return ask();
+  } catch {
+    return otherwise;
+  }
+}
