@@ -1,4 +1,5 @@
 /** Turns the names that a user gives to `--task` into task keys. */
+import { COMMAND_TASKS } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { jobTypeOfTask } from '@reelhost/sdk';
@@ -7,10 +8,10 @@ import { type Broker, inspect } from './connection.js';
 import { readHistory } from './history.js';
 
 /** Names for the built-in tasks. A task of the owner with such a name comes first. */
-const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map([
+const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
   ['run', [LOCAL_RUN_TASK]],
   ['ffmpeg', [LOCAL_RUN_TASK]],
-  ['command', ['reelhost.command.v1', 'reelhost.command-uses.v1']],
+  ['command', Object.values(COMMAND_TASKS)],
 ]);
 /** The newest jobs, whose tasks are offered for a misspelt name. */
 const JOBS_FOR_ADVICE = 500;
