@@ -1,6 +1,7 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
 export * from './contracts/command-order.js';
+export * from './contracts/job-placeholders.js';
 export * from './contracts/order-claims.js';
 export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';

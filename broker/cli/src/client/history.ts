@@ -40,6 +40,8 @@ export interface OpEntry {
   readonly progress: Progress | null;
   /** The code or exception class of its last error. */
   readonly errorType?: string | undefined;
+  /** It is done without a run, because of `--run-if`. */
+  readonly skipped?: boolean | undefined;
   /** Only while it waits. */
   readonly waiting?: Waiting | undefined;
 }
@@ -290,6 +292,7 @@ function opOf({ progress, ...job }: JobView): OpEntry {
     startedAt: timeOf(job.started_at),
     endedAt: timeOf(job.completed_at),
     reason,
+    skipped: job.skipped,
     errorType: job.errors[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
     progress: progress

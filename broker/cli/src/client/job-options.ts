@@ -10,6 +10,7 @@ export interface JobFlags {
   readonly priority?: number;
   /** Ids as they were typed. */
   readonly after?: readonly string[];
+  readonly runIf?: EnqueueRequest['runIf'];
   readonly uses?: Readonly<Record<string, number>>;
   readonly exclusive?: boolean;
   /** `Infinity` for no limit. */
@@ -33,10 +34,22 @@ function isEarlierRelease({ terms }: BrokerClient): boolean {
 
 /** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
-  const { priority, uses, exclusive, retries, queue, delay } = flags;
+  const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
+  if (runIf !== undefined && runIf !== 'success' && isEarlierRelease(client))
+    throw new CommandError(ExitCode.usage, '--run-if: this host runs an earlier release; stop it and start it again');
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
   const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
-  return { priority, after, uses, exclusive, retries, queue, timeoutMs: timeoutOf(client, flags.timeout), ...start };
+  return {
+    priority,
+    after,
+    runIf,
+    uses,
+    exclusive,
+    retries,
+    queue,
+    timeoutMs: timeoutOf(client, flags.timeout),
+    ...start,
+  };
 }
 
 /** By default the longest that the broker allows. Its own default of 30 s would end most real work. */

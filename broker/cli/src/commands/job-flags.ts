@@ -1,5 +1,6 @@
 /** The flags that all commands which make jobs share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { parseChunkSec, parseTimeout } from '../terminal/flag-values.js';
 
 /** Adds priority, resources and timeout. */
@@ -11,11 +12,18 @@ export function withJobFlags(command: Command): Command {
     .option('--timeout <duration>', 'how long one attempt may run, such as 48h (none)', parseTimeout);
 }
 
-/** `--after`, which collects its values. */
-export function afterFlag(): Option {
-  return new Option('--after <id>', 'start once this job has succeeded; may be repeated').argParser(
-    (id: string, before: string[] = []) => [...before, id],
-  );
+/** Adds `--after`, which collects its values, and `--run-if`. */
+export function withDependencyFlags(command: Command): Command {
+  const collect = (id: string, before: string[] = []): string[] => [...before, id];
+  const runIf = new Option('--run-if <outcome>', 'with --after: run only after a failure, or always (success)');
+  return command
+    .option('--after <id>', 'start once this job has succeeded; may be repeated', collect)
+    .addOption(runIf.choices(['success', 'failure', 'always']))
+    .hook('preAction', () => {
+      const flags = command.opts();
+      if (flags['runIf'] !== undefined && flags['after'] === undefined)
+        throw new CommandError(ExitCode.usage, '--run-if needs --after ID: the job whose outcome decides');
+    });
 }
 
 /** The broker checks the range. @throws InvalidArgumentError */

@@ -9,7 +9,7 @@ import type { WaitOptions } from '../tasks/wait.js';
 import { parseDelay, parseDurationMs, parseFuture } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
-import { afterFlag, parseInteger, withJobFlags } from './job-flags.js';
+import { parseInteger, withDependencyFlags, withJobFlags } from './job-flags.js';
 
 /** Declares them. */
 export function declareTaskCommands(maker: CommandMaker): void {
@@ -25,8 +25,8 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'json']))
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
     .option('--env <name[=value]>', 'set a variable, or pass yours on; may be repeated', collect)
-    .option('--stdin <file>', "copy this as the job's standard input; - is yours")
-    .addOption(afterFlag())
+    .option('--stdin <file>', "copy this as the job's standard input; - is yours");
+  withDependencyFlags(submit)
     .option('--delay <duration>', 'start no earlier than this from now', parseDelay)
     .addOption(
       new Option('--at <time>', "start no earlier than this: 22:00, 'tomorrow 8:00', 2027-01-31")
@@ -138,6 +138,6 @@ function withTask(command: Command): Command {
   return withJobFlags(command)
     .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
     .argument('[arguments...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
-    .option('--retries <number>', 'further attempts after a failure (0)', parseInteger)
+    .option('--retries <number>', 'further attempts after a failure (those of its task, or 0)', parseInteger)
     .option('--queue <name>', "the broker's queue (default)");
 }

@@ -5,7 +5,8 @@ import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { BencherTable } from './bencher-table.js';
 import { checkModel, ModelTable } from './model-table.js';
-import { Commands, checkReferences, Executor, Resources, Task, Watch } from './work-tables.js';
+import { Resources } from './resource-table.js';
+import { Commands, checkReferences, Executor, Task, Watch } from './work-tables.js';
 
 const LogLevel = z.enum(['trace', 'debug', 'info', 'warn', 'error']);
 

@@ -1,8 +1,8 @@
 /** The `[model]` table, and the flags that it gives to the bridge. The bridge judges the address. */
-import { usesFault } from '@reelhost/protocol';
 import { unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { flag } from './part.js';
+import { type ResourceTable, usesProblem } from './resource-table.js';
 import { Executor } from './work-tables.js';
 
 const Url = z
@@ -28,7 +28,7 @@ export type ModelConfig = z.infer<typeof ModelTable>;
 interface Tables {
   readonly model?: ModelConfig | undefined;
   readonly bridge?: { readonly enabled: boolean; readonly pool_credential_file?: string | undefined } | undefined;
-  readonly resources: Readonly<Record<string, number | readonly string[]>>;
+  readonly resources: ResourceTable;
 }
 
 /** Checks `[model]` against the other tables. Without `[bridge]` it is valid and unused, as after `reelhost leave`. */
@@ -39,10 +39,7 @@ export function checkModel({ model, bridge, resources }: Tables, context: z.Refi
   if (bridge?.enabled === true && bridge.pool_credential_file !== undefined) {
     refuse([], 'only a paired device can share a model, not a pool worker');
   }
-  const capacity = Object.fromEntries(
-    Object.entries(resources).map(([name, each]) => [name, typeof each === 'number' ? each : each.length]),
-  );
-  const fault = usesFault(model.uses, capacity);
+  const fault = usesProblem(model.uses, resources);
   if (fault !== undefined) refuse(['uses'], fault);
   for (const [name, units] of Object.entries(model.units)) {
     const problem = Object.hasOwn(model.uses, name) ? unitsProblem(units, resources[name]) : 'is not in uses';

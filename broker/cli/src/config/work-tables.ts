@@ -1,19 +1,13 @@
-/** The tables that say what a host runs and how it is shared: resources, executors, tasks and watched folders. */
+/** The tables that say what a host runs and how it is shared: executors, tasks and watched folders. */
 
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
-import { nearest } from '@reelhost/daemon/nearest';
-import {
-  MAX_JOB_TIMEOUT_MS_EXTENSION,
-  MAX_RESOURCE_COUNT,
-  RESOURCE_NAME,
-  type ResourceCounts,
-  readUses,
-  usesFault,
-} from '@reelhost/protocol';
+import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
+import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { PRESETS } from './presets.js';
+import { placeholderProblem, processVariableProblem, type ResourceTable, usesProblem } from './resource-table.js';
 
 const DAY_SEC = 86_400;
 const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
@@ -23,12 +17,6 @@ const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a v
 const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
 const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
-
-/** Capacity by name. */
-export const Resources = z.record(
-  z.string().regex(RESOURCE_NAME, 'must be up to 64 letters, digits, ".", "_" and "-"'),
-  z.int().min(1).max(MAX_RESOURCE_COUNT),
-);
 
 const Uses = z.unknown().transform((value, context): ResourceCounts => {
   const counts = readUses(value);
@@ -86,6 +74,12 @@ export const Task = z
     timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
+    /** Those of each job that names none. */
+    retries: z.int().min(0).max(MAX_RETRIES).optional(),
+    stdin: z
+      .string(STDIN_RULE)
+      .refine((text) => readStdinPlaceholder(text) !== undefined, STDIN_RULE)
+      .optional(),
     /** The variables that `submit --env` may set, beside those of `pass_env`. */
     allow_env: z.array(Variable).default([]),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
@@ -153,7 +147,7 @@ export type WatchConfig = z.infer<typeof Watch>;
 
 interface WorkTables {
   readonly broker: { readonly enabled: boolean };
-  readonly resources: ResourceCounts;
+  readonly resources: ResourceTable;
   readonly executor: readonly ExecutorConfig[];
   readonly task: readonly TaskConfig[];
   readonly watch: readonly WatchConfig[];
@@ -164,28 +158,41 @@ export function checkReferences(tables: WorkTables, context: z.RefinementCtx): v
   const { resources, task, broker } = tables;
   for (const table of ['executor', 'task', 'watch'] as const) {
     for (const [at, { uses }] of tables[table].entries()) {
-      const fault = usesFault(uses, resources);
-      if (fault !== undefined) refuse(context, [table, at, 'uses'], `${fault}${adviceFor(uses, resources)}`);
+      const fault = usesProblem(uses, resources);
+      if (fault !== undefined) refuse(context, [table, at, 'uses'], fault);
     }
   }
+  checkPlaceholders(tables, context);
   for (const [at, { name }] of task.entries()) {
     const first = task.findIndex((other) => other.name === name);
     if (first < at) refuse(context, ['task', at, 'name'], `task[${first}] has the same name`);
   }
   const hasRules =
     Object.keys(resources).length > 0 ||
-    [...tables.executor, ...task].some((block) => block.exclusive || block.ignore_pause || 'max_silence_sec' in block);
+    [...tables.executor, ...task].some(
+      (block) => block.exclusive || block.ignore_pause || 'max_silence_sec' in block || 'retries' in block,
+    );
   if (hasRules && !broker.enabled) {
-    const message = 'must be true for resources, exclusive, ignore_pause and max_silence_sec: the broker enforces them';
+    const message =
+      'must be true for resources, exclusive, ignore_pause, max_silence_sec and retries: the broker enforces them';
     refuse(context, ['broker', 'enabled'], message);
   }
 }
 
-function adviceFor(uses: ResourceCounts, resources: ResourceCounts): string {
-  const unknown = Object.keys(uses).find((name) => !Object.hasOwn(resources, name));
-  if (unknown === undefined) return '';
-  const meant = nearest(unknown, Object.keys(resources));
-  return meant === undefined ? `; add "${unknown} = 1" to [resources]` : `; did you mean ${meant}?`;
+function checkPlaceholders({ resources, task, executor }: WorkTables, context: z.RefinementCtx): void {
+  const check = (problem: string | undefined, ...path: (string | number)[]): void => {
+    if (problem !== undefined) refuse(context, path, problem);
+  };
+  for (const [at, { command, outputs = [], env }] of task.entries()) {
+    check(placeholderProblem(command, resources), 'task', at, 'command');
+    check(placeholderProblem(outputs, resources), 'task', at, 'outputs');
+    for (const [name, value] of Object.entries(env))
+      check(placeholderProblem([value], resources), 'task', at, 'env', name);
+  }
+  for (const [at, { env }] of executor.entries()) {
+    for (const [name, value] of Object.entries(env))
+      check(processVariableProblem(value, resources), 'executor', at, 'env', name);
+  }
 }
 
 function isChunk(text: string): boolean {

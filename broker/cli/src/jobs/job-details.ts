@@ -15,7 +15,10 @@ export interface JobDetails {
   readonly timeoutMs: number;
   readonly priority: number;
   readonly after: readonly string[];
+  readonly runIf: string;
   readonly uses: Fields;
+  /** The named units that it holds now. */
+  readonly units: Readonly<Record<string, readonly string[]>>;
   readonly exclusive: boolean;
   readonly cwd: string | null;
   /** As the executor sent it; null without a result. */
@@ -43,7 +46,9 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
       timeoutMs: job.timeout_ms ?? 0,
       priority: job.priority ?? 0,
       after: job.after ?? [],
+      runIf: job.run_if ?? 'success',
       uses: job.uses ?? {},
+      units: job.units ?? {},
       exclusive: job.exclusive === true,
       cwd: job.cwd || null,
       resultJson: completed?.resultJson ?? null,

@@ -24,7 +24,8 @@ export function withoutHost(job: JobEntry): JobEntry {
 }
 
 /** The state, with what it waits for, how far it is, or why it failed. */
-export function stateText({ state, reason, errorType = '', progress, waiting }: OpEntry): string {
+export function stateText({ state, reason, errorType = '', progress, waiting, skipped }: OpEntry): string {
+  if (skipped) return 'done: skipped';
   if (state === 'waiting' && waiting) return waitText(waiting);
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
   // The message of an exception, such as Python's KeyError, may say little without its class.

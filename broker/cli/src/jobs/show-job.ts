@@ -139,7 +139,11 @@ function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] 
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),
     after: job.after.map((id) => shortId({ id })).join(' '),
+    'run if': job.runIf !== 'success' && job.runIf,
     uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
+    holds: Object.entries(job.units)
+      .map(([name, units]) => `${name} ${units.join(',')}`)
+      .join('; '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
     result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
     error: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,

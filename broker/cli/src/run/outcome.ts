@@ -32,14 +32,15 @@ export function ffmpegExitCode(outcome: JobOutcome): number | null {
 export function resultOf(outcome: JobOutcome): object {
   if (outcome.state !== 'completed')
     return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
-  const { outputs, omittedOutputs, durationMs, notices, plan, chunks } = fieldsOf(outcome.result);
-  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks };
+  const { outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped } = fieldsOf(outcome.result);
+  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped };
 }
 
 /** The same as text. */
 export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, summary }: Telling): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
+    if (result['skipped'] === true) return remark(`${jobId.slice(0, 8)} is skipped; no output was written`);
     // At a low log level the errors are all that was shown, and need no pointer.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')

@@ -45,7 +45,7 @@ export function sharingLines({ resources, wholeHost, schedules }: Sharing, color
   const head = `${colors.bold('resource')}  `;
   const lines = [
     ...resources.flatMap((each) => [
-      `${head}${each.name}, ${each.used} of ${each.capacity} in use`,
+      `${head}${each.name}, ${each.used} of ${each.capacity} in use${freeText(each)}`,
       ...demandLines(each),
     ]),
     ...(wholeHost.holders.length + wholeHost.waiting === 0 ? [] : [`${head}the whole host`, ...demandLines(wholeHost)]),
@@ -59,6 +59,13 @@ export function sharingLines({ resources, wholeHost, schedules }: Sharing, color
   return lines.length === 0 ? [] : ['', ...lines];
 }
 
+function freeText({ units = [], holders }: Sharing['resources'][number]): string {
+  // A holder that began before the units had names may use any of them.
+  if (holders.some((holder) => holder.count > (holder.units?.length ?? 0))) return '';
+  const free = units.filter((unit) => !holders.some((holder) => holder.units?.includes(unit)));
+  return free.length === 0 ? '' : `; free: ${free.join(', ')}`;
+}
+
 function demandLines({ holders, waiters, waiting }: DemandView): string[] {
   const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
     `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${task}${count > 1 ? ` ×${count}` : ''}`;
@@ -66,7 +73,9 @@ function demandLines({ holders, waiters, waiting }: DemandView): string[] {
   return [
     ...holders.map((holder) => {
       const heldFor = formatDuration(Math.max(0, Date.now() - holder.since));
-      return `held by  ${named(holder)}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
+      const { units = [] } = holder;
+      const which = units.length === 0 ? '' : `, ${units.length === 1 ? 'unit' : 'units'} ${units.join(',')}`;
+      return `held by  ${named(holder)}${which}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
     }),
     ...shown.map(
       (waiter) => `waiting  ${named(waiter)}${waiter.priority === 0 ? '' : `, priority ${waiter.priority}`}`,

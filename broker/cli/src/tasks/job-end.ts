@@ -4,6 +4,9 @@ import { shortId } from '../client/job-ids.js';
 import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { oneLineJson, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
 
+/** The result of a job that `--run-if` has left out. */
+const SKIPPED = '{"skipped":true}';
+
 export interface JobEnd {
   readonly id: string;
   /** Its line in the file of `--jsonl`. */
@@ -26,18 +29,20 @@ export function endOf(id: string, outcome: JobOutcome): JobEnd {
 }
 
 /** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
-export function printEnd({ result, ...end }: JobEnd, isRecord: boolean): void {
+export function printEnd(whole: JobEnd, isRecord: boolean): void {
+  const { result, ...end } = whole;
   const record = { schema: 'reelhost.outcome/1', ...end };
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);
   else if (result !== undefined) printJsonText(result.text);
-  remarkEnd(end, isRecord);
+  remarkEnd(whole, isRecord);
 }
 
-/** Says on standard error why a job did not succeed. */
+/** Says on standard error why a job did not succeed, or did not run. */
 export function remarkEnd(end: JobEnd, isRecord: boolean): void {
   const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line})`}`;
   if (end.state === 'cancelled') remark(`${name} is cancelled`);
+  else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
     remark(`${name} failed: ${end.error.type}: ${end.error.message}${more}`);

@@ -13,6 +13,7 @@ import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { numericCron } from './cron-text.js';
+import { requireDemands } from './job-demands.js';
 import { warnOfScheduledValues } from './job-variables.js';
 import { readOperands } from './operands.js';
 import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
@@ -82,6 +83,7 @@ export async function addSchedule(
     const args = argsFor(facts);
     requireArguments(task, required, args);
     const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
+    await requireDemands(client, job, facts.demands);
     await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
     if (warning !== undefined) remark(`warning: ${warning}`);
     warnOfScheduledValues(facts);

@@ -37,6 +37,7 @@ export interface Submission {
   readonly inputs: readonly Input[];
   /** What each job gets outside the journal. */
   readonly order: Order | undefined;
+  readonly demands?: TaskFacts['demands'];
   /** Set if no executor serves the task now. */
   readonly warning?: string | undefined;
 }
@@ -76,7 +77,13 @@ export async function readSubmission(
   const facts = found.isNamed ? found : { ...found, warning: `${found.warning}${hintAtCommand(words)}` };
   const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
-  return { task, inputs, order: taskOrder(stateDirOf(client), task, facts, env, stdin), warning: facts.warning };
+  return {
+    task,
+    inputs,
+    order: taskOrder(stateDirOf(client), task, facts, env, stdin),
+    warning: facts.warning,
+    demands: facts.demands,
+  };
 }
 
 async function readBatch(file: string, openHost: OpenHost): Promise<readonly Input[]> {

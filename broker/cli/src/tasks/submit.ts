@@ -8,6 +8,7 @@ import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type FollowedJob, follow, interruptSignal } from './follow.js';
 import { followSubmitted, requireOutput } from './follow-output.js';
+import { requireDemands } from './job-demands.js';
 import { withOrder } from './order-writer.js';
 import { type Input, readSubmission, type SubmissionFlags } from './submission.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -38,10 +39,11 @@ export function submitTask(
       remark('the input has no lines; no job was submitted');
       return ExitCode.done;
     }
-    const { task, inputs, order, warning } = submission;
+    const { task, inputs, order, warning, demands } = submission;
     const client = await openHost();
     // The folder and umask of a command are in its order.
     const request = { ...(await jobOptions(client, options)), ...(!order?.command && submitter(client)), task };
+    await requireDemands(client, request, demands, order?.environment.templates);
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();

@@ -1,6 +1,7 @@
 /** Connects to a host for jobs of any task, and finds out whether it serves a task. */
 import { existsSync, realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import type { JobDemands } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
@@ -14,6 +15,7 @@ import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
+import { readDemands } from './job-demands.js';
 
 /** How long a new executor gets to register, before a task is called unserved. */
 const REGISTER_WITHIN_MS = 10_000;
@@ -33,6 +35,8 @@ export interface TaskFacts {
   readonly isUnknown: boolean;
   /** The placeholders of a command task that have no default. */
   readonly required: readonly string[];
+  /** What its `{uses.…}` and `{after.…}` need. */
+  readonly demands?: JobDemands | undefined;
   /** Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];
   /** It is served, or declared in the configuration in force. */
@@ -96,14 +100,19 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders } = servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const { required, placeholders, demands } = servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
         takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
       };
       if (placeholders === undefined) return { ...facts, required: [] };
-      return { ...facts, required: listOf(required).map(String), placeholders: listOf(placeholders).map(String) };
+      return {
+        ...facts,
+        demands: readDemands(demands),
+        required: listOf(required).map(String),
+        placeholders: listOf(placeholders).map(String),
+      };
     }
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
     const mayServe = ({ name }: UpPartStatus): boolean => INTERNAL.test(task) || !BUILT_IN.test(name);

@@ -37,7 +37,9 @@ function liveSettings({ config: { resources, guest, restart, task }, parts }: Ho
     guest,
     restart,
     ...Object.fromEntries(parts.map(({ name, rules }) => [name, rules])),
-    ...Object.fromEntries(task.map(({ name, uses, exclusive }) => [`task ${name}`, { uses, exclusive }])),
+    ...Object.fromEntries(
+      task.map(({ name, uses, exclusive, retries }) => [`task ${name}`, { uses, exclusive, retries }]),
+    ),
   };
 }
 

@@ -128,6 +128,8 @@ export function ownArgs({ name, args }: UpConfig['executor'][number], { bridge }
 
 function planTask(block: TaskConfig, host: Host): PartPlan {
   const base = planProcess(block, `task:${block.name}`, host);
+  // Only their names, because a value may hold a secret.
+  const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
   return {
     ...base,
     name: `task ${block.name}`,
@@ -142,6 +144,8 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--idempotent', block.idempotent),
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
       ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
+      ...flag('--stdin', block.stdin),
+      ...flag('--fill-env', filled.join(',') || undefined),
       '--',
       ...block.command,
     ],

@@ -3,6 +3,7 @@
  * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
  * SIGTERM, it exits. Only then does its successor start.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HostPolicy } from '@reelhost/protocol';
@@ -11,6 +12,7 @@ import type { UpLog } from '../client/host-log.js';
 import { awaitedJobs, jobName, type Patience } from '../client/patience.js';
 import type { UpConfig } from '../config/config.js';
 import type { PartKind, PartPlan } from '../config/part.js';
+import { resourcePolicy } from '../config/resource-table.js';
 import type { BrokerLink } from './broker-link.js';
 import type { Supervisor } from './supervisor.js';
 
@@ -188,9 +190,12 @@ export class HostParts {
         : [[executor, { draining: this.isStopping || this.#leaving.has(name), ...rules }] as const],
     );
     return {
-      resources: config.resources,
+      ...resourcePolicy(config.resources),
       tasks: Object.fromEntries(
-        config.task.map(({ name, uses, exclusive, ignore_pause }) => [name, { uses, exclusive, ignore_pause }]),
+        config.task.map(({ name, uses, exclusive, ignore_pause, retries }) => [
+          name,
+          { uses, exclusive, ignore_pause, retries },
+        ]),
       ),
       executors: Object.fromEntries(executors),
       draining: this.isStopping,

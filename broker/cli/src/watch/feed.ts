@@ -12,6 +12,7 @@ import { type DistributionFlags, distributionOf } from '../run/distribution.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
 import { parseArguments } from '../tasks/arguments.js';
+import { requireDemands } from '../tasks/job-demands.js';
 import { warnOfOtherValues } from '../tasks/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../tasks/task-host.js';
 import { remark } from '../terminal/terminal.js';
@@ -116,6 +117,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
         if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
         if (warning !== undefined) remark(`warning: ${warning}`);
         requireArguments(task, required, args, '--args: ');
+        await requireDemands(client, { task, uses: flags.uses }, facts.demands);
         warnOfOtherValues(facts);
         isFirst = false;
         return client;

@@ -1,6 +1,10 @@
 /** The syntax of a `[[task]]`, shared by the configuration and the command executor. */
+import { readJobPlaceholder } from './job-placeholders.js';
 
-/** `{name}`, or `{name:path}` for a value that is made an absolute path. */
+/**
+ * `{name}`, or `{name:path}` for a value that is made an absolute path. A name with a dot is no field of the job's
+ * arguments: see job-placeholders.ts.
+ */
 export interface Placeholder {
   readonly name: string;
   readonly isPath: boolean;
@@ -9,26 +13,49 @@ export interface Placeholder {
 /** The bridge derives its task keys from these prefixes, so a command must never register one. */
 const RESERVED = /^(?:reelbolt|reelhost|bencher)\./;
 const MAX_NAME_BYTES = 255;
-const BRACES = /(\{\{[\p{L}_][\p{L}\p{N}_-]{0,63}(?::path)?\}\}|(?<!\$)\{[\p{L}_][\p{L}\p{N}_-]{0,63}(?::path)?\})/u;
+const BRACES =
+  /(\{\{[\p{L}_][\p{L}\p{N}_.-]{0,255}(?::path)?\}\}|(?<!\$)\{[\p{L}_][\p{L}\p{N}_.-]{0,255}(?::path)?\})/u;
+const FIELD = /^[^.]{1,64}$/u;
 
 /**
  * Splits one argument into text and placeholders. `{{name}}` is the text `{name}`. Other braces are text, so that JSON,
  * awk programs and `${VARIABLE}` need no escaping.
  */
 export function parseArgument(template: string): (string | Placeholder)[] {
+  return parse(template, (name) => FIELD.test(name) || isOfJob(name));
+}
+
+/** The same for a value of `env`, where only `{uses.…}` and `{after.…}` are placeholders. */
+export function parseVariable(template: string): (string | Placeholder)[] {
+  return parse(template, isOfJob);
+}
+
+function isOfJob(name: string): boolean {
+  return readJobPlaceholder(name) !== undefined;
+}
+
+function parse(template: string, isName: (name: string) => boolean): (string | Placeholder)[] {
   const parts = template.split(BRACES).map((piece, at) => {
     if (at % 2 === 0) return piece;
-    const inner = piece.slice(1, -1);
-    if (inner.startsWith('{')) return inner;
-    const [name = '', modifier] = inner.split(':');
-    return { name, isPath: modifier !== undefined };
+    const [name = '', modifier] = piece.replace(/[{}]/g, '').split(':');
+    if (!isName(name)) return piece;
+    return piece.startsWith('{{') ? piece.slice(1, -1) : { name, isPath: modifier !== undefined };
   });
   return parts.filter((part) => part !== '');
 }
 
-/** The names of a command's placeholders, each once. */
+/** The fields that a command's placeholders name, each once. */
 export function placeholdersOf(command: readonly string[]): string[] {
-  return [...new Set(command.flatMap(parseArgument).flatMap((part) => (typeof part === 'string' ? [] : part.name)))];
+  return namesOf(command.flatMap(parseArgument)).filter((name) => !isOfJob(name));
+}
+
+/** The names of `{uses.…}` and `{after.…}` in arguments, paths or variables, each once. */
+export function jobPlaceholdersOf(templates: readonly string[]): string[] {
+  return namesOf(templates.flatMap(parseVariable));
+}
+
+function namesOf(parts: readonly (string | Placeholder)[]): string[] {
+  return [...new Set(parts.flatMap((part) => (typeof part === 'string' ? [] : part.name)))];
 }
 
 /** Why a task cannot be served, or undefined. The message continues a sentence that starts with the key. */
@@ -48,7 +75,7 @@ export function commandTaskProblem(
     };
   }
   const [program = ''] = command;
-  if (program === '' || placeholdersOf([program]).length > 0) {
+  if (program === '' || namesOf(parseArgument(program)).length > 0) {
     return { key: 'command', message: 'must be a fixed program, then one string per argument: ["whisper", "{file}"]' };
   }
   if (command.some((argument) => argument.includes('\0'))) return { key: 'command', message: 'must not contain NUL' };

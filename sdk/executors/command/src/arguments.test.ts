@@ -19,6 +19,11 @@ test.each([
   ['{a:path}', '{"a":"-x/"}', '/in/-x/'],
   ['{a:path}', '{"a":"/x"}', '/x'],
   [`{{a}} {} {print $1} \${HOME}`, '{}', `{a} {} {print $1} \${HOME}`],
+  [
+    `{a.b} {{a.b}} {after.txt} {after} {{uses.gpu}} \${uses.gpu}`,
+    '{"after":1}',
+    `{a.b} {{a.b}} {after.txt} 1 {uses.gpu} \${uses.gpu}`,
+  ],
   ['{"x":{"n":{a}}}', '{"a":1}', '{"x":{"n":1}}'],
 ])('fills %s from %s', (template, json, argument) => {
   expect(fill(template, json)).toEqual([argument]);
@@ -58,10 +63,10 @@ test('a task cannot take the key of remote work, or let a job choose the program
 });
 
 test('flags after -- belong to the program, and a default needs its placeholder', () => {
-  expect(readInvocation(['--task=x', '--working-dir=/w', '--', './p', '--check', '--'])).toMatchObject({
+  expect(readInvocation(['--task=x', '--working-dir=/w', '--', './p', '--check', '--'], {})).toMatchObject({
     task: { program: '/w/p', templates: ['--check', '--'] },
   });
-  expect(() => readInvocation(['--task=x', '--defaults={"b":1}', '--check', '--', 'p', '{a}'])).toThrow('no {b}');
+  expect(() => readInvocation(['--task=x', '--defaults={"b":1}', '--check', '--', 'p', '{a}'], {})).toThrow('no {b}');
 });
 
 test('the log has the last state of a progress bar, and both ends of a flood', () => {

@@ -1,6 +1,6 @@
 /** Fills a command's placeholders. A value never adds an argument, never starts an option, and is never expanded. */
 import { isAbsolute } from 'node:path';
-import { type Placeholder, parseArgument } from '@reelhost/daemon/command-task';
+import { type Placeholder, parseArgument, parseVariable } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { TaskError } from '@reelhost/sdk';
 
@@ -52,6 +52,13 @@ export function fillPaths(templates: readonly string[], values: Values, director
   });
 }
 
+/** Fills a value of `env`. @throws TaskError `invalid_args` */
+export function fillVariable(template: string, values: Values, directory: string): string {
+  return parseVariable(template)
+    .map((part) => (typeof part === 'string' ? part : textOf(part, values, directory)))
+    .join('');
+}
+
 function textOf(placeholder: Placeholder, values: Values, directory: string): string {
   const { name, isPath } = placeholder;
   if (!Object.hasOwn(values, name)) {
@@ -80,5 +87,7 @@ function textOf(placeholder: Placeholder, values: Values, directory: string): st
 }
 
 function invalid({ name }: Placeholder, problem: string): TaskError {
-  return new TaskError('invalid_args', `args.${name} ${problem}`, { final: true });
+  return new TaskError('invalid_args', `${name.includes('.') ? `{${name}}` : `args.${name}`} ${problem}`, {
+    final: true,
+  });
 }

@@ -1,8 +1,8 @@
 /** A program as a task. A job ends only when the program and everything that it started are gone. */
 
 import { basename } from 'node:path';
-import { placeholdersOf } from '@reelhost/daemon/command-task';
-import { watchChanges } from '@reelhost/daemon/internal';
+import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
+import { demandsOf, watchChanges } from '@reelhost/daemon/internal';
 import {
   type JsonObject,
   type ProgressReport,
@@ -30,10 +30,16 @@ const START_PROBLEMS: Readonly<Record<string, string>> = {
 
 export function commandTask(task: CommandTask, host: CommandHost): TaskDefinition {
   const placeholders = placeholdersOf(task.templates);
+  const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
+  const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
   return {
     idempotent: task.idempotent,
     maxTimeoutMs: task.maxTimeoutMs,
-    attributes: { placeholders, required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)) },
+    attributes: {
+      placeholders,
+      required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)),
+      ...demands,
+    },
     handler(args, job) {
       // Only a ReelBolt gateway has a say in task keys, and its work always arrives in a session.
       if (job.sessionId !== undefined) {

@@ -2,10 +2,11 @@
 import { realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
-import type { OrderedCommand } from '@reelhost/daemon/internal';
+import type { AfterPlaceholder, OrderedCommand } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
-import { orderedVariables, orderOf } from './job-order.js';
+import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
+import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 
 export interface CommandTemplate {
   /** An absolute path, or a name to find on `PATH`. */
@@ -16,6 +17,9 @@ export interface CommandTemplate {
   readonly workingDir: string | undefined;
   /** Templates of the files to flush. Undefined: whole file systems. */
   readonly outputs: readonly string[] | undefined;
+  /** Templates of variables, by name. */
+  readonly variables: Readonly<Record<string, string>>;
+  readonly stdin: AfterPlaceholder | undefined;
 }
 
 export interface Launch {
@@ -24,8 +28,8 @@ export interface Launch {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
   readonly umask: number | undefined;
-  /** The path of the standard input. Default: empty. */
-  readonly stdin: string | undefined;
+  /** The path of the standard input, or its bytes. Default: empty. */
+  readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
   /** The arguments and the values in them. Any may be a path. */
   readonly words: readonly string[];
   /** Absolute paths. Undefined if the task declares none. */
@@ -37,30 +41,40 @@ type Program = Omit<Launch, 'env' | 'stdin'>;
 /** @throws TaskError `invalid_args`, `no_order`, `command_failed` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
-  const start = order?.command === undefined ? filledTemplate(task, job) : asOrdered(order.command);
+  const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
   const { program, cwd } = start;
   if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
     const problem = `its working directory ${cwd} is not accessible`;
     throw new TaskError('command_failed', `${basename(program)} cannot start: ${problem}`);
   }
-  const variables = order === undefined ? env : { ...orderedVariables(env, order), ...order.templates };
+  const given = order === undefined ? env : orderedVariables(env, order);
+  const variables = await jobEnvironment(given, variableTemplates(task, order), job, job.cwd ?? cwd);
   // A shell's PWD keeps the links by which the user came there.
   const logical = order?.command && variables['PWD'];
   const isSame = logical !== undefined && (await realpath(logical).catch(() => undefined)) === cwd;
   return {
     ...start,
     env: { ...variables, PWD: isSame ? logical : cwd, REELHOST_JOB_ID: job.jobId },
-    stdin: order?.stdin,
+    stdin: order?.stdin ?? (task.stdin && dependencyInput(task.stdin, job)),
   };
 }
 
-function filledTemplate(task: CommandTemplate, job: TaskContext): Program {
+/** What the job brings along wins over the task's `env`. */
+function variableTemplates({ variables }: CommandTemplate, order: JobOrder | undefined): Launch['env'] {
+  if (order === undefined) return variables;
+  const brought = { ...order.inherited, ...order.named };
+  const kept = Object.entries(variables).filter(([name]) => !Object.hasOwn(brought, name));
+  return { ...Object.fromEntries(kept), ...order.templates };
+}
+
+async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<Program> {
   const { program, templates } = task;
   const cwd = task.workingDir ?? job.cwd ?? process.cwd();
-  const values = { ...task.defaults, ...parseValues(job.rawArgs) };
+  const ofJob = await jobValues([...templates, ...(task.outputs ?? [])], job);
+  const values = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
   const argv = fillArguments(templates, values, job.cwd ?? cwd);
   const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
-  const words = [...argv, ...placeholdersOf(templates).map((name) => String(values[name]))];
+  const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
   return { program, argv, cwd, umask: job.umask, words, outputs };
 }
 

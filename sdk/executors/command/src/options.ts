@@ -2,7 +2,13 @@
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
-import { isCommandTask, programProblem } from '@reelhost/daemon/internal';
+import {
+  type AfterPlaceholder,
+  isCommandTask,
+  programProblem,
+  readStdinPlaceholder,
+  STDIN_RULE,
+} from '@reelhost/daemon/internal';
 import {
   anyText,
   describeOptions,
@@ -46,6 +52,8 @@ const OPTIONS = {
     help: 'array of the files to flush before a job succeeds (default: their file systems)',
     read: readOutputs,
   },
+  stdin: { value: 'PLACEHOLDER', help: 'standard input from dependencies, such as {after.stdout}', read: readStdin },
+  'fill-env': { value: 'NAMES', help: 'variables whose {uses.…} and {after.…} are filled', read: anyText },
   priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
   socket: SESSION_OPTIONS.socket,
   'state-dir': SESSION_OPTIONS['state-dir'],
@@ -92,6 +100,8 @@ export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv):
     maxStdoutBytes: options['max-stdout-bytes'],
     idempotent: options.idempotent === 'true',
     outputs: options.outputs,
+    variables: Object.fromEntries(options['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
+    stdin: options.stdin,
   };
   if (!flags.includes('--check')) return { name, task, options };
   const fault = isOrdered ? null : programProblem(task.program, env['PATH'], workingDir);
@@ -109,6 +119,12 @@ function readOutputs(json: string): string[] {
   const paths: unknown = json.trimStart().startsWith('[') ? JSON.parse(json) : undefined;
   if (Array.isArray(paths) && paths.every((path) => typeof path === 'string')) return paths;
   throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
+}
+
+function readStdin(text: string): AfterPlaceholder {
+  const placeholder = readStdinPlaceholder(text);
+  if (placeholder === undefined) throw new UsageError(STDIN_RULE);
+  return placeholder;
 }
 
 function readDefaults(json: string): Values {

@@ -1,5 +1,4 @@
 /** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
-import { closeSync } from 'node:fs';
 import { basename } from 'node:path';
 import { NICE, niced } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
@@ -55,7 +54,7 @@ export async function runProgram(
   };
   let release: (() => void) | undefined;
   let isHeld = false;
-  const stdin = openStdin(launch.stdin);
+  const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
   const [stdout, stderr] = await host.pipes.open([readers.onStdout, onStderr], job.log.warn);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
@@ -66,7 +65,7 @@ export async function runProgram(
     env,
     umask,
     marker: host.nextMarker(),
-    stdio: { stdin, outputs: stdout && stderr && [stdout.descriptor, stderr.descriptor] },
+    stdio: { stdin: stdin?.fd, outputs: stdout && stderr && [stdout.descriptor, stderr.descriptor] },
     signal: job.signal,
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
@@ -89,7 +88,7 @@ export async function runProgram(
   };
   const outcome = await runChild(request, host.guardian);
   release?.();
-  if (stdin !== undefined) closeSync(stdin);
+  await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
   if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
   const code = NICE_FAILURES[outcome.exitCode];

@@ -1,13 +1,34 @@
 /** A program's standard input is a regular file: it may leave it unread, seek in it, or open `/dev/stdin`. */
-import { openSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { TaskError } from '@reelhost/sdk';
 
-/** The caller closes the descriptor. @throws TaskError `command_failed` */
-export function openStdin(path: string | undefined): number | undefined {
+/** The caller closes the file. @throws TaskError `command_failed`, or that of the source */
+export async function openStdin(source: string | AsyncIterable<Uint8Array>): Promise<FileHandle> {
   try {
-    return path === undefined ? undefined : openSync(path, 'r');
+    return await (typeof source === 'string' ? open(source, 'r') : spool(source));
   } catch (cause) {
+    if (cause instanceof TaskError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;
     throw new TaskError('command_failed', `the job's standard input cannot be opened (${code})`, { cause });
+  }
+}
+
+/** The program starts only when its input is whole. The file has no name, so no crash leaves it behind. */
+async function spool(chunks: AsyncIterable<Uint8Array>): Promise<FileHandle> {
+  const path = join(tmpdir(), `reelhost-stdin-${randomUUID()}`);
+  const writer = await open(path, 'wx', 0o600);
+  let reader: FileHandle | undefined;
+  try {
+    reader = await open(path, 'r').finally(() => unlink(path));
+    for await (const chunk of chunks) await writer.writeFile(chunk);
+    return reader;
+  } catch (error) {
+    await reader?.close();
+    throw error;
+  } finally {
+    await writer.close();
   }
 }

@@ -1,0 +1,75 @@
+/** `[resources]`, and the checks of what other tables say about resources. */
+import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
+import { readJobPlaceholder } from '@reelhost/daemon/internal';
+import { nearest } from '@reelhost/daemon/nearest';
+import { type HostPolicy, MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, usesFault } from '@reelhost/protocol';
+import { capacityOf, unitsFault } from '@reelhost/protocol/internal';
+import { z } from 'zod';
+
+const Count = z.int().min(1).max(MAX_RESOURCE_COUNT);
+
+const Resource = z.unknown().transform((value, context): number | readonly string[] => {
+  const wrongCount = (): string | undefined =>
+    Count.safeParse(value).success
+      ? undefined
+      : `must be a whole number in 1..${MAX_RESOURCE_COUNT}, or a list of units such as ["0", "1"]`;
+  const message = Array.isArray(value) ? unitsFault(value) : wrongCount();
+  if (message !== undefined) context.addIssue({ code: 'custom', message });
+  return value as number | readonly string[];
+});
+
+/** A count or the names of the units, by resource. */
+export const Resources = z.record(
+  z.string().regex(RESOURCE_NAME, 'must be up to 64 letters, digits, ".", "_" and "-"'),
+  Resource,
+);
+
+export type ResourceTable = z.infer<typeof Resources>;
+
+/** The table as the broker reads it. */
+export function resourcePolicy(table: ResourceTable): Pick<HostPolicy, 'resources' | 'units'> {
+  const resources: Record<string, number> = {};
+  const units: Record<string, readonly string[]> = {};
+  for (const [name, value] of Object.entries(table)) {
+    if (typeof value === 'number') resources[name] = value;
+    else units[name] = value;
+  }
+  return Object.keys(units).length === 0 ? { resources } : { resources, units };
+}
+
+/** Why the host can never grant `uses`, or undefined. */
+export function usesProblem(uses: ResourceCounts, table: ResourceTable): string | undefined {
+  const fault = usesFault(uses, capacityOf(resourcePolicy(table)));
+  const unknown = Object.keys(uses).find((name) => !Object.hasOwn(table, name));
+  return fault && unknown !== undefined ? `${fault}; ${adviceFor(unknown, '1', table)}` : fault;
+}
+
+/** Why a placeholder in the templates of a task can never be filled, or undefined. */
+export function placeholderProblem(templates: readonly string[], table: ResourceTable): string | undefined {
+  for (const name of jobPlaceholdersOf(templates)) {
+    const found = readJobPlaceholder(name);
+    if (found?.kind === 'after' && found.number === 0) return `has {${name}}, but dependencies count from 1`;
+    if (found?.kind !== 'uses') continue;
+    const { resource } = found;
+    if (!Object.hasOwn(table, resource))
+      return `has {${name}}, but there is no resource ${resource}; ${adviceFor(resource, '["0"]', table)}`;
+    if (typeof table[resource] === 'number')
+      return `has {${name}}, but ${resource} is only counted; name its units in [resources]: ${resource} = ["0", "1"]`;
+  }
+  return undefined;
+}
+
+/** Why a variable of an `[[executor]]` cannot mean what it says, or undefined. */
+export function processVariableProblem(value: string, table: ResourceTable): string | undefined {
+  const meant = jobPlaceholdersOf([value]).find((name) => {
+    const found = readJobPlaceholder(name);
+    return found?.kind === 'uses' && Array.isArray(table[found.resource]);
+  });
+  return meant && `has {${meant}}, but one process runs many jobs; read the units of each job in its handler`;
+}
+
+function adviceFor(unknown: string, value: string, table: ResourceTable): string {
+  const meant = nearest(unknown, Object.keys(table));
+  if (meant !== undefined) return `did you mean ${meant}?`;
+  return value === '1' ? `add "${unknown} = 1" to [resources]` : `add ${unknown} = ${value} to [resources]`;
+}

@@ -1,0 +1,69 @@
+/** The placeholders that the broker's order fills: the units that a job holds, and the outcomes of its dependencies. */
+
+export type DependencyField = 'id' | 'state' | 'stdout' | 'result' | 'error';
+
+/** `{after.2.result.a.b}`. `number` counts from 1; without it, the job's only dependency is meant. */
+export interface AfterPlaceholder {
+  readonly kind: 'after';
+  readonly number: number | undefined;
+  readonly field: DependencyField;
+  readonly path: readonly string[];
+}
+
+export type JobPlaceholder = { readonly kind: 'uses'; readonly resource: string } | AfterPlaceholder;
+
+const USES = /^uses\.([A-Za-z0-9][\w.-]{0,63})$/;
+const AFTER = /^after\.(?:(\d{1,4})\.)?(?:(id|state|stdout)|(result|error)(?:\.(.+))?)$/;
+
+export const STDIN_RULE = 'must be one placeholder of a dependency, such as "{after.stdout}" or "{after.result}"';
+
+/** Undefined for any other name. Releases up to 0.2.0 kept all names with a dot as text, and the others still are. */
+export function readJobPlaceholder(name: string): JobPlaceholder | undefined {
+  const [, resource] = USES.exec(name) ?? [];
+  if (resource !== undefined) return { kind: 'uses', resource };
+  const [, digits, plain, nested, path] = AFTER.exec(name) ?? [];
+  const field = (plain ?? nested) as DependencyField | undefined;
+  const number = digits === undefined ? undefined : Number(digits);
+  return field && { kind: 'after', number, field, path: path?.split('.') ?? [] };
+}
+
+/** Reads a task's `stdin`. Without a number it stands for all dependencies. Undefined if it breaks {@link STDIN_RULE}. */
+export function readStdinPlaceholder(text: string): AfterPlaceholder | undefined {
+  const found = readJobPlaceholder(/^\{([^{}:]+)\}$/.exec(text)?.[1] ?? '');
+  return found?.kind === 'after' && found.number !== 0 ? found : undefined;
+}
+
+/** What a job must have, so that some placeholders can be filled. */
+export type JobDemands = {
+  /** Resources of which it holds named units. */
+  readonly units: string[];
+  /** The least number of dependencies. */
+  readonly after: number;
+  /** A placeholder without a number, which allows only one dependency. */
+  readonly single: string | null;
+};
+
+export function demandsOf(names: readonly string[], stdin?: AfterPlaceholder): JobDemands {
+  const units: string[] = [];
+  let after = stdin === undefined ? 0 : (stdin.number ?? 1);
+  let single: string | null = null;
+  for (const name of names) {
+    const found = readJobPlaceholder(name);
+    if (found?.kind === 'uses') units.push(found.resource);
+    else if (found !== undefined) {
+      after = Math.max(after, found.number ?? 1);
+      if (found.number === undefined) single = name;
+    }
+  }
+  return { units, after, single };
+}
+
+/** Why a job with so many dependencies cannot fill the placeholders, or undefined. */
+export function dependencyCountFault({ after, single }: JobDemands, count: number): string | undefined {
+  if (count < after) {
+    const needed = after === 1 ? 'a dependency' : `${after} dependencies`;
+    return `its {after.…} placeholders need ${needed}, and the job has ${count || 'none'}; submit it with --after ID`;
+  }
+  if (single === null || count === 1) return undefined;
+  return `{${single}} is ambiguous with ${count} dependencies; number it, as in {${single.replace('.', '.1.')}}`;
+}

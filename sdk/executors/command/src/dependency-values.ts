@@ -1,0 +1,107 @@
+/** Reads what a placeholder names of a dependency. A value is whole, or the job fails: nothing is cut or replaced. */
+import { dirname } from 'node:path';
+import { type AfterPlaceholder, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
+import { parseValues, type Values } from './arguments.js';
+
+/** Linux starts no program with a longer argument or variable. */
+const MAX_VALUE_BYTES = 131_071;
+
+/** The value of an argument or variable. @throws TaskError `invalid_args` */
+export async function dependencyText(from: Dependency, wanted: AfterPlaceholder, job: TaskContext): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of dependencyBytes(from, wanted, job)) {
+    size += chunk.length;
+    if (size > MAX_VALUE_BYTES)
+      throw invalid(from, wanted, `has more than ${MAX_VALUE_BYTES} bytes; pass it with the task's key stdin`);
+    chunks.push(Buffer.from(chunk));
+  }
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.concat(chunks)).replace(/\n$/, '');
+  } catch {
+    throw invalid(from, wanted, "is not UTF-8; pass it with the task's key stdin");
+  }
+}
+
+/** Standard output byte for byte, or any other value and a newline. @throws TaskError `invalid_args` */
+export async function* dependencyBytes(
+  from: Dependency,
+  wanted: AfterPlaceholder,
+  job: TaskContext,
+): AsyncGenerator<Uint8Array> {
+  if (wanted.field === 'stdout') yield* stdoutOf(from, wanted, job);
+  else yield Buffer.from(`${await fieldOf(from, wanted)}\n`);
+}
+
+async function fieldOf(from: Dependency, wanted: AfterPlaceholder): Promise<string> {
+  if (wanted.field === 'id') return from.jobId;
+  if (wanted.field === 'state') return stateOf(from);
+  const outcome = await from.outcome();
+  if (wanted.field === 'error') {
+    if (!from.failed) return '';
+    const path = wanted.path.length === 0 ? ['message'] : wanted.path;
+    return memberOf(errorOf(outcome), path, from, wanted);
+  }
+  if (outcome.state !== 'completed') throw invalid(from, wanted, `is missing: that job ended as ${outcome.error.type}`);
+  const json = outcome.resultJson.trim();
+  // Line breaks in JSON text are only white space.
+  if (wanted.path.length === 0 && !json.startsWith('"')) return json.replace(/[\r\n]/g, ' ');
+  const result = parseValues(json);
+  // The result has only the beginning of a long output.
+  if (wanted.path.join('.') === 'stdout' && !isWhole(result))
+    throw invalid(from, wanted, 'is incomplete in the result; write {after.stdout}');
+  return memberOf(result, wanted.path, from, wanted);
+}
+
+/** The words of `reelhost wait`. */
+function stateOf({ state, failed, skipped }: Dependency): string {
+  if (state === 'cancelled') return state;
+  return failed ? 'failed' : skipped ? 'skipped' : 'done';
+}
+
+function errorOf(outcome: JobOutcome): unknown {
+  if (outcome.state !== 'completed') return outcome.error;
+  const { exitCode } = outcome.result as Values;
+  return { type: 'program_failed', message: `its program ended with exit code ${exitCode}`, details: { exitCode } };
+}
+
+function memberOf(root: unknown, path: readonly string[], from: Dependency, wanted: AfterPlaceholder): string {
+  let value = root;
+  for (const key of path) {
+    const members = (typeof value === 'object' ? (value ?? {}) : {}) as Values;
+    const known = Object.keys(members).slice(0, 10).join(', ').slice(0, 200);
+    if (!Object.hasOwn(members, key)) throw invalid(from, wanted, `is missing${known && `; there is only ${known}`}`);
+    value = members[key];
+  }
+  if (typeof value === 'object') throw invalid(from, wanted, 'must be a string, number or boolean');
+  return String(value);
+}
+
+function isWhole(result: Values | null): boolean {
+  return result?.['stdoutTruncated'] !== true && result?.['stdoutNotUtf8'] !== true;
+}
+
+async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskContext): AsyncGenerator<Uint8Array> {
+  if (from.skipped) return;
+  const outcome = await from.outcome();
+  const known = (outcome.state === 'completed' ? outcome.result : outcome.error.details) as Values | null | undefined;
+  const stdout = known?.['stdout'];
+  if (outcome.state === 'completed') {
+    if (typeof stdout !== 'string') throw invalid(from, wanted, 'is missing: it ran no command; use {after.result}');
+    if (isWhole(known ?? null)) return yield Buffer.from(stdout);
+  }
+  const { sessionsDir } = job.terms;
+  let isKept = false;
+  for (const piece of sessionsDir === undefined ? [] : readOutput(outputDirOf(dirname(sessionsDir)), from.jobId)) {
+    if (piece.kind === 'gap') throw invalid(from, wanted, 'was cut at the limit for the output of a job; use a file');
+    isKept = true;
+    if (piece.kind === 'bytes' && piece.stream === 'stdout') yield piece.bytes;
+  }
+  // A failed job that printed nothing has no files either.
+  if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
+}
+
+function invalid({ jobId }: Dependency, { field, path }: AfterPlaceholder, problem: string): TaskError {
+  return new TaskError('invalid_args', `${[field, ...path].join('.')} of job ${jobId} ${problem}`, { final: true });
+}

@@ -1,0 +1,88 @@
+/** The values of `{uses.…}` and `{after.…}`, and the variables that carry them. */
+import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
+import {
+  type AfterPlaceholder,
+  demandsOf,
+  dependencyCountFault,
+  type JobDemands,
+  readJobPlaceholder,
+} from '@reelhost/daemon/internal';
+import { type Dependency, type TaskContext, TaskError } from '@reelhost/sdk';
+import { fillVariable, type Values } from './arguments.js';
+import { dependencyBytes, dependencyText } from './dependency-values.js';
+
+type Variables = Readonly<Record<string, string>>;
+
+const UNIT_VARIABLE = 'REELHOST_USES_';
+
+/** By the name of the placeholder. @throws TaskError `invalid_args` */
+export async function jobValues(templates: readonly string[], job: TaskContext): Promise<Values> {
+  const names = jobPlaceholdersOf(templates);
+  if (names.length === 0) return {};
+  const after = dependenciesFor(demandsOf(names), job);
+  const values: Record<string, string> = {};
+  for (const name of names) {
+    const found = readJobPlaceholder(name);
+    if (found?.kind === 'uses') values[name] = unitsOf(found.resource, job);
+    else if (found !== undefined) {
+      const dependency = after[(found.number ?? 1) - 1];
+      if (dependency === undefined) throw invalid(`{${name}}: dependencies count from 1`);
+      values[name] = await dependencyText(dependency, found, job);
+    }
+  }
+  return values;
+}
+
+/** A task's `stdin`: that of the numbered dependency, or of all in their order. @throws TaskError `invalid_args` */
+export async function* dependencyInput(wanted: AfterPlaceholder, job: TaskContext): AsyncGenerator<Uint8Array> {
+  const after = dependenciesFor(demandsOf([], wanted), job);
+  const { number } = wanted;
+  for (const dependency of number === undefined ? after : after.slice(number - 1, number)) {
+    for await (const chunk of dependencyBytes(dependency, wanted, job)) {
+      job.signal.throwIfAborted();
+      yield chunk;
+    }
+  }
+}
+
+function dependenciesFor(demands: JobDemands, job: TaskContext): readonly Dependency[] {
+  const after = demands.after === 0 && demands.single === null ? [] : (job.after ?? []);
+  const fault = dependencyCountFault(demands, after.length);
+  if (fault !== undefined) throw invalid(fault);
+  return after;
+}
+
+function unitsOf(resource: string, { units = {} }: TaskContext): string {
+  if (Object.hasOwn(units, resource)) return units[resource]?.join(',') ?? '';
+  const fix = `list its units in [resources], and put it into the task's uses or give --uses ${resource}`;
+  throw invalid(`{uses.${resource}}: the job holds no named unit of ${resource}; ${fix}`);
+}
+
+/**
+ * Adds the filled templates, and `REELHOST_USES_GPU` for the units of `gpu`. Such a variable of `env` is dropped: it
+ * describes the job that started this host or submitted this one.
+ *
+ * @param directory the base of `{name:path}`
+ * @throws TaskError `invalid_args`
+ */
+export async function jobEnvironment(
+  env: Variables,
+  templates: Variables,
+  job: TaskContext,
+  directory: string,
+): Promise<Variables> {
+  const values = await jobValues(Object.values(templates), job);
+  return Object.fromEntries([
+    ...Object.entries(env).filter(([name]) => !name.startsWith(UNIT_VARIABLE)),
+    ...Object.entries(templates).map(([name, template]) => [name, fillVariable(template, values, directory)]),
+    ...Object.entries(job.units ?? {}).map(([name, units]) => [variableOf(name), units.join(',')]),
+  ]);
+}
+
+function variableOf(resource: string): string {
+  return UNIT_VARIABLE + resource.toUpperCase().replace(/[.-]/g, '_');
+}
+
+function invalid(message: string): TaskError {
+  return new TaskError('invalid_args', message, { final: true });
+}
