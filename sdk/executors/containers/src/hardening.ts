@@ -42,6 +42,8 @@ export interface ContainerPlan {
   /** `TMPDIR`, and the size of the largest file. Neither applies to a dedicated container. */
   readonly temporaryFolder?: string;
   readonly maxFileBytes?: number;
+  /** Further variables, as `NAME=value`. A dedicated container has its own. */
+  readonly variables?: readonly string[];
   /** For the control of the probe, and for a benchmark if the owner allows it. */
   readonly network?: 'bridge';
   readonly dedicated?: DedicatedPlan;
@@ -133,11 +135,11 @@ function hardened(plan: ContainerPlan, seccomp: string | undefined): ContainerCr
 }
 
 function inBackground(plan: ContainerPlan): ContainerCreateOptions {
-  const { temporaryFolder, maxFileBytes } = plan;
+  const { temporaryFolder, maxFileBytes, variables = [] } = plan;
   return {
     User: `${BOX_USER}:${BOX_USER}`,
     WorkingDir: plan.volume === undefined ? '/' : (plan.mountAt ?? WORKSPACE),
-    Env: ['HOME=/tmp', ...(temporaryFolder === undefined ? [] : [`TMPDIR=${temporaryFolder}`])],
+    Env: ['HOME=/tmp', ...(temporaryFolder === undefined ? [] : [`TMPDIR=${temporaryFolder}`]), ...variables],
     HostConfig: {
       ReadonlyRootfs: true,
       NanoCpus: Math.round(plan.cores * 1e9),

@@ -18,7 +18,6 @@ const AGAIN_MS = 250;
 
 /** dockerode holds a whole answer in memory. Only the output of programs is longer, and that is read as it comes. */
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
-const MEASURE_MS = 20;
 
 /** The engine gave no answer. It may come back. */
 export class EngineAway extends Error {
@@ -61,8 +60,7 @@ class BoundedAgent extends Agent {
   ): Socket {
     const socket = super.createConnection(options, created) as Socket;
     if ((options.headers as Record<string, unknown> | undefined)?.['Upgrade'] !== undefined) return socket;
-    const timer = setInterval(() => socket.bytesRead > MAX_ANSWER_BYTES && socket.destroy(), MEASURE_MS);
-    return socket.once('close', () => clearInterval(timer));
+    return socket.on('data', () => socket.bytesRead > MAX_ANSWER_BYTES && socket.destroy());
   }
 }
 

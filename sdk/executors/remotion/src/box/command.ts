@@ -29,6 +29,13 @@ const TIDY_MS = 1_000;
 const DELETED_FILES_MS = 3_000;
 /** Remotion's own browser, which ReelBolt's image has, passes frames through shared memory. */
 const REELBOLT_SHM_BYTES = 1024 ** 3;
+/**
+ * Node 22 and later keep compiled code here, beside the bundler's cache, so it lasts as long as the session. It has a file
+ * for each module, so a workspace with a smaller quota goes without.
+ */
+const COMPILE_CACHE = { folder: 'node_modules/.cache/node', minBytes: 512 * 1024 ** 2, minFiles: 20_000 };
+/** With a new home folder, npm would look for an update of itself in every command. */
+const NO_NPM_UPDATE = 'npm_config_update_notifier=false';
 
 /** @throws TaskError, see CommandEnd */
 export async function runCommand(
@@ -125,8 +132,10 @@ function surroundings({ landmarks, quota }: Proven, session: BoxSession): Partia
   const dialect = dialectOf(session.spec);
   const isTheirImage = layoutFor(landmarks, dialect) === REELBOLT_LAYOUT;
   const mountAt = isTheirImage || dialect === 'reelbolt' ? REELBOLT_WORKSPACE : WORKSPACE;
+  const hasRoom = quota.workspaceBytes >= COMPILE_CACHE.minBytes && quota.workspaceFiles >= COMPILE_CACHE.minFiles;
   return {
     mountAt,
+    variables: [NO_NPM_UPDATE, ...(hasRoom ? [`NODE_COMPILE_CACHE=${mountAt}/${COMPILE_CACHE.folder}`] : [])],
     temporaryFolder: `${mountAt}/${TEMPORARY_FOLDER}`,
     // The kernel keeps this limit, also for /tmp, even while nobody can stop the command.
     maxFileBytes: Math.max(quota.workspaceBytes, TMP_BYTES),

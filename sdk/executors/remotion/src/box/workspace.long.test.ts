@@ -154,3 +154,18 @@ describeWithEngine('the files of a workspace', () => {
     expect((await workspace.room()).quotaBytes).toBeGreaterThan(20 * 1024 ** 2);
   });
 });
+
+describeWithEngine("Node's compile cache", () => {
+  it('lasts from one command to the next, and no other session has it', async () => {
+    const kit = await openBoxKit({ workspaceBytes: 1024 ** 3, workspaceFiles: 50_000 });
+    try {
+      const [one, other] = [await kit.open(), await kit.open()];
+      await sh(one, 'mkdir -p "$NODE_COMPILE_CACHE" && echo compiled > "$NODE_COMPILE_CACHE/entry"');
+      const look = 'cat "$NODE_COMPILE_CACHE/entry"';
+      expect(await sh(one, look)).toMatchObject({ stdout: 'compiled\n' });
+      expect(await sh(other, look)).toMatchObject({ exitCode: 1, stdout: '' });
+    } finally {
+      await kit.close();
+    }
+  });
+});
