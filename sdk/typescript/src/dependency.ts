@@ -1,7 +1,6 @@
 /** The jobs that a job has waited for. The broker sends small outcomes with the order; others are fetched when needed. */
 import type { JsonValue } from '@reelhost/protocol';
 import type { DependencyView } from '@reelhost/protocol/internal';
-import { BrokerClient } from './client.js';
 import { completed, type JobOutcome, outcomeError } from './client-views.js';
 import { TaskError } from './errors.js';
 
@@ -21,9 +20,6 @@ export interface Dependency {
 
 export type OutcomeFetcher = (jobId: string, signal: AbortSignal) => Promise<JobOutcome>;
 
-/** Long enough for a restart of the broker. */
-const CONNECT_WITHIN_MS = 30_000;
-
 export function dependencyOf(view: DependencyView, fetch: (jobId: string) => Promise<JobOutcome>): Dependency {
   const { job_id: jobId, state, failed, skipped = false, result_json: resultJson, error } = view;
   const outcome = async (): Promise<JobOutcome> => {
@@ -36,31 +32,4 @@ export function dependencyOf(view: DependencyView, fetch: (jobId: string) => Pro
     throw new TaskError('dependency_failed', `job ${jobId} has no result: ${end.error.message}`, { final: true });
   };
   return { jobId, state, failed, skipped, outcome, result };
-}
-
-/** Fetches one outcome at a time, so that an executor takes one more connection at most. */
-export function outcomeFetcher(socketPath: string | undefined): OutcomeFetcher {
-  let last: Promise<unknown> = Promise.resolve();
-  return (jobId, signal) => {
-    const next = last.then(() => fetchOutcome(socketPath, jobId, signal));
-    last = next.then(
-      () => undefined,
-      () => undefined,
-    );
-    return next;
-  };
-}
-
-async function fetchOutcome(socketPath: string | undefined, jobId: string, signal: AbortSignal): Promise<JobOutcome> {
-  signal.throwIfAborted();
-  const client = await BrokerClient.connect({ socketPath, connectTimeoutMs: CONNECT_WITHIN_MS });
-  const close = (): void => void client.close();
-  signal.addEventListener('abort', close);
-  try {
-    signal.throwIfAborted();
-    return await client.attach(jobId).outcome;
-  } finally {
-    signal.removeEventListener('abort', close);
-    close();
-  }
 }

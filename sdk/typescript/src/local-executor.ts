@@ -18,7 +18,6 @@ import {
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
 import { Deferred } from './deferred.js';
-import { outcomeFetcher } from './dependency.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { stderrLog } from './event-log.js';
 import type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
@@ -26,6 +25,7 @@ import { ExecutorRuns } from './executor-runs.js';
 import { type ConnectionTerms, readHelloOk } from './hello-reply.js';
 import { hostSettings, MAX_GRACE_MS } from './host-settings.js';
 import { Link, type LinkOwner } from './link.js';
+import { outcomeFetcher } from './outcome-fetcher.js';
 import { processFields } from './own-process.js';
 import { runWithProcess } from './process-end.js';
 import { STOPPING_GRACE_MS } from './run.js';

@@ -1,0 +1,34 @@
+/** Asks the broker for the outcome of a dependency that did not fit into the order. */
+import { BrokerClient } from './client.js';
+import type { JobOutcome } from './client-views.js';
+import type { OutcomeFetcher } from './dependency.js';
+
+/** Long enough for a restart of the broker. */
+const CONNECT_WITHIN_MS = 30_000;
+
+/** Fetches one outcome at a time, so that an executor takes one more connection at most. */
+export function outcomeFetcher(socketPath: string | undefined): OutcomeFetcher {
+  let last: Promise<unknown> = Promise.resolve();
+  return (jobId, signal) => {
+    const next = last.then(() => fetchOutcome(socketPath, jobId, signal));
+    last = next.then(
+      () => undefined,
+      () => undefined,
+    );
+    return next;
+  };
+}
+
+async function fetchOutcome(socketPath: string | undefined, jobId: string, signal: AbortSignal): Promise<JobOutcome> {
+  signal.throwIfAborted();
+  const client = await BrokerClient.connect({ socketPath, connectTimeoutMs: CONNECT_WITHIN_MS });
+  const close = (): void => void client.close();
+  signal.addEventListener('abort', close);
+  try {
+    signal.throwIfAborted();
+    return await client.attach(jobId).outcome;
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
