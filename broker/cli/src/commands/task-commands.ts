@@ -19,7 +19,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
       'Queue a command, or a job of any task, and print its id.',
       `  $ reelhost submit -- make -j8\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
     )
-    .usage('[options] -- <command...>\n       reelhost submit [options] <task> [arguments...]')
+    .usage('[options] -- <command...>\n       reelhost submit [options] <task> [args...]')
     .showHelpAfterError('(a command goes after "--"; see: reelhost submit --help)')
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'json']))
@@ -137,7 +137,7 @@ function collect(value: string, before: string[] = []): string[] {
 function withTask(command: Command): Command {
   return withJobFlags(command)
     .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
-    .argument('[arguments...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
+    .argument('[args...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
     .option('--retries <number>', 'further attempts after a failure (those of its task, or 0)', parseInteger)
     .option('--queue <name>', "the broker's queue (default)");
 }
