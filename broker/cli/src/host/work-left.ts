@@ -1,6 +1,6 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { readRemoteJobs } from '../client/bridge-status.js';
+import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -36,8 +36,10 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const stopping = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
   const [job] = running;
   const { percent = null, detail = null } = job?.ops.at(-1)?.progress ?? {};
-  const what = job?.what ?? held[0]?.jobType ?? stopping[0]?.task;
-  return { jobs: ids.size + stopping.length, first: what === undefined ? null : { what, percent, detail } };
+  const { alive, model } = await readBridgeStatus(stateDir);
+  const relayed = alive ? (model?.active ?? 0) : 0;
+  const what = job?.what ?? held[0]?.jobType ?? stopping[0]?.task ?? (relayed > 0 ? 'model request' : undefined);
+  return { jobs: ids.size + stopping.length + relayed, first: what === undefined ? null : { what, percent, detail } };
 }
 
 /** Shows how far the rest is, and returns when nothing is left. */

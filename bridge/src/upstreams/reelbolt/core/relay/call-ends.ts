@@ -4,8 +4,8 @@ import type { LlmErrorCode } from '@reelhost/reelbolt-protocol/internal';
 import { log, nextId, send, type Turn } from '../turn.js';
 import { type Call, needsHold, type Relay } from './relay-state.js';
 
-/** `message` is our own text. */
-export type Fault = { readonly code: LlmErrorCode; readonly message: string };
+/** Both texts are our own. `cause` may name files of this host, so only the log gets it. */
+export type Fault = { readonly code: LlmErrorCode; readonly message: string; readonly cause?: string };
 
 /** A server notices a closed connection only at its next token or its next check, and works on until then. */
 const ABORT_HOLD_MS = 1_000;
@@ -14,7 +14,7 @@ const ABORT_HOLD_MS = 1_000;
 export function refuseRequest(turn: Turn, requestId: string, fault: Fault): void {
   if (turn.state.relay !== null) turn.state.relay.counts.refused += 1;
   log(turn, 'debug', 'model.refused', { requestId: printable(requestId), code: fault.code, reason: fault.message });
-  send(turn, { type: 'llm.error', id: nextId(turn), payload: { requestId, ...fault } });
+  sendError(turn, requestId, fault);
 }
 
 export function completeCall(turn: Turn, relay: Relay, call: Call): void {
@@ -34,8 +34,12 @@ export function failCall(turn: Turn, relay: Relay, call: Call, fault: Fault): vo
   }
   if (phase === 'running') turn.orders.push({ kind: 'abortCall', call: call.number });
   if (needsHold(call)) relay.holdUntil = turn.now + ABORT_HOLD_MS;
-  if (isHeard) send(turn, { type: 'llm.error', id: nextId(turn), payload: { requestId, ...fault } });
+  if (isHeard) sendError(turn, requestId, fault);
   forget(turn, relay, call, fault);
+}
+
+function sendError(turn: Turn, requestId: string, { code, message }: Fault): void {
+  send(turn, { type: 'llm.error', id: nextId(turn), payload: { requestId, code, message } });
 }
 
 function forget(turn: Turn, relay: Relay, { requestId, route, status, bytes, since }: Call, fault: Fault | null): void {
@@ -43,11 +47,7 @@ function forget(turn: Turn, relay: Relay, { requestId, route, status, bytes, sin
   relay.counts[fault === null && (status ?? 0) < 400 ? 'served' : 'failed'] += 1;
   const ms = Math.round(turn.now - since);
   const fields = { requestId: printable(requestId), path: route.path, status, bytes, ms };
-  if (fault === null) log(turn, 'info', 'model.answered', fields);
-  else
-    log(turn, 'info', 'model.failed', {
-      ...fields,
-      code: fault.code,
-      reason: `a model request failed: ${fault.message}`,
-    });
+  if (fault === null) return log(turn, 'info', 'model.answered', fields);
+  const reason = `a model request ended: ${fault.message}${fault.cause === undefined ? '' : `: ${fault.cause}`}`;
+  log(turn, 'info', 'model.failed', { ...fields, code: fault.code, reason });
 }

@@ -58,7 +58,7 @@ export function flush(turn: Turn, relay: Relay, link: OpenLink): void {
     call.isPaused = isFull;
     if (call.phase !== 'flushing' || call.unsent !== '') continue;
     if (call.failure === null) completeCall(turn, relay, call);
-    else failCall(turn, relay, call, { code: 'server_unreachable', message: `the model server: ${call.failure}` });
+    else failCall(turn, relay, call, { code: 'server_unreachable', message: 'the server failed', cause: call.failure });
   }
 }
 
