@@ -91,14 +91,16 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     if (typeof stdout !== 'string') throw invalid(from, wanted, 'is missing: it ran no command; use {after.result}');
     if (isWhole(known ?? null)) return yield Buffer.from(stdout);
   }
+  // The files of a silent run may be those of an earlier attempt.
+  if (outcome.state !== 'completed' && stdout === '') return;
   const { sessionsDir } = job.terms;
   let isKept = false;
   for (const piece of sessionsDir === undefined ? [] : readOutput(outputDirOf(dirname(sessionsDir)), from.jobId)) {
-    if (piece.kind === 'gap') throw invalid(from, wanted, 'was cut at the limit for the output of a job; use a file');
+    if (piece.kind === 'gap') throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');
     isKept = true;
     if (piece.kind === 'bytes' && piece.stream === 'stdout') yield piece.bytes;
   }
-  // A failed job that printed nothing has no files either.
+  // A job that was stopped before it printed anything has no files either.
   if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
 }
 
