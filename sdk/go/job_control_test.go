@@ -57,3 +57,32 @@ func TestAFinalFailureEndsItsDependentAndARetryRevivesIt(t *testing.T) {
 		t.Error(info, err)
 	}
 }
+
+func TestACleanupRunsAfterAFailureAndReadsALargeResult(t *testing.T) {
+	b, ctx := startBroker(t), within(t)
+	executor := &reelhost.Executor{}
+	reelhost.Handle(executor, "make", func(_ context.Context, _ *reelhost.Job, in struct{ Size int }) (string, error) {
+		if in.Size == 0 {
+			return "", &reelhost.TaskError{Type: "empty"}
+		}
+		return strings.Repeat("x", in.Size), nil
+	})
+	reelhost.Handle(executor, "clean", func(ctx context.Context, job *reelhost.Job, _ none) (int, error) {
+		after, err := job.After()
+		if err != nil || codeOf(after[0].Outcome(ctx, nil)) != "empty" {
+			return 0, err
+		}
+		var text string
+		err = after[1].Outcome(ctx, &text)
+		return len(text), err
+	})
+	b.run(executor)
+	client, once := b.client(), jobOptions{Timeout: time.Minute, Retries: reelhost.NoRetries}
+	bad := enqueue(t, client, "make", map[string]int{}, once)
+	large := enqueue(t, client, "make", map[string]int{"Size": 200_000}, once)
+	terms := jobOptions{Timeout: time.Minute, After: []string{bad.ID, large.ID}, RunIf: "failure"}
+	var size int
+	if err := enqueue(t, client, "clean", none{}, terms).Outcome(ctx, &size); size != 200_000 {
+		t.Error(size, err)
+	}
+}

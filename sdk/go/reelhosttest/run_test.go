@@ -51,3 +51,17 @@ func TestAHandlerRunsWithoutABroker(t *testing.T) {
 		t.Errorf("%+v", stopped.Err)
 	}
 }
+
+func TestAHandlerGetsUnitsAndDependencies(t *testing.T) {
+	describe := func(ctx context.Context, job *reelhost.Job, _ args) (string, error) {
+		after, err := job.After()
+		var first string
+		after[0].Outcome(ctx, &first)
+		return job.Units["gpu"][0] + first + after[1].Outcome(ctx, nil).Error(), err
+	}
+	failure := reelhosttest.After(&reelhost.TaskError{Type: "no_audio", Message: "silent"})
+	outcome := reelhosttest.Run(t, describe, args{}, reelhosttest.Units("gpu", "1"), reelhosttest.After(" and "), failure)
+	if outcome.Result != "1 and silent" {
+		t.Error(outcome)
+	}
+}

@@ -10,6 +10,7 @@ from pathlib import Path
 from real_broker import BrokerCase, code_of, until
 
 import reelhost
+from reelhost import testing
 
 
 class Clients(BrokerCase):
@@ -53,6 +54,27 @@ class Clients(BrokerCase):
         july = client.schedule("july", "step", timeout=60, cron="0 12 15 7 *", timezone="Europe/Berlin", priority=1)
         client.cancel_schedule(july["id"])
         self.assertEqual(july["next_at"] // 3_600_000 % 24, 10)
+
+    def test_a_cleanup_runs_after_a_failure_and_reads_a_large_result(self) -> None:
+        executor = reelhost.Executor(self.socket)
+
+        @executor.task("make")
+        def make(args, job):
+            if not args:
+                raise reelhost.TaskError("empty", "no size")
+            return "x" * args["size"]
+
+        @executor.task("clean")
+        def clean(args, job):
+            return [job.units, job.after[0].error.type, len(job.after[1].result)]
+
+        client = self.client()
+        with executor:
+            after = [client.enqueue("make", args, timeout=60).id for args in ({}, {"size": 200_000})]
+            cleanup = client.enqueue("clean", timeout=60, after=after, run_if="failure")
+            self.assertEqual(cleanup.outcome(60).result, [{}, "empty", 200_000])
+        alone = testing.run(clean, units={"gpu": ["1"]}, after=[reelhost.TaskError("empty", ""), "ab"])
+        self.assertEqual(alone.result, [{"gpu": ["1"]}, "empty", 2])
 
     def test_sessions_have_a_directory_that_handlers_see(self) -> None:
         executor = reelhost.Executor(self.socket)
