@@ -7,7 +7,7 @@ import { eventually, Owner } from '../../tests/owner.js';
 
 const CONFIG = `
 [resources]
-gpu = 2
+gpu = ["4", "5"]
 
 [[task]]
 name = "say"
@@ -97,10 +97,20 @@ describe('queued commands', { timeout: 180_000 }, () => {
     const queue = (flags, script) => user.ok('submit', ...flags, '--', 'sh', '-c', script);
     await queue([], 'until test -e 4 -a -e 5; do sleep 0.05; done; echo first >> runs');
     const second = await queue([], 'echo second >> runs');
-    const meet = 'touch "$DEVICE"; until test -e 4 -a -e 5; do sleep 0.05; done';
-    for (const unit of [4, 5]) await queue(['--uses', 'gpu', '--env', `DEVICE=${unit}`], meet);
+    const meet =
+      'test "$DEVICE" = "$REELHOST_USES_GPU" && touch "$DEVICE"; until test -e 4 -a -e 5; do sleep 0.05; done';
+    for (const _ of [4, 5]) await queue(['--uses', 'gpu', '--env', 'DEVICE={uses.gpu}'], meet);
     await user.ok('wait', second);
     expect(user.runs()).toEqual(['first', 'second']);
+  });
+
+  it('run as many at once as [commands] says, and can be followed', async () => {
+    user.configure(`${CONFIG}\n[commands]\nconcurrency = 2`);
+    await user.ok('submit', '--', 'sh', '-c', 'touch one; until test -e two; do sleep 0.05; done');
+    const script = 'until test -e one; do sleep 0.05; done; touch two; echo met; exit 3';
+    const { code, out, err } = await user.run('submit', '--follow', '--', 'sh', '-c', script);
+    expect([code, out]).toEqual([1, 'met\n']);
+    expect(err).toContain('exited with code 3');
   });
 });
 
@@ -119,11 +129,12 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(stdoutOf(await user.run('submit', '--wait', '--', 'cat', '{"file":"text"}'))).toBe('shared');
     expect(stdoutOf(await user.run('submit', '--wait', '--stdin', 'text', '--', 'cat', '-'))).toBe('shared');
     const batch = `seq 70 | sed 's/.*/{"word":&}/' | reelhost submit --jsonl - --stdin text --wait -- say`;
+    const before = privateFiles();
     const lines = (await sh(batch)).out.trim().split('\n');
     expect(lines.map((line) => JSON.parse(line).result.stdout)).toEqual(
       Array.from({ length: 70 }, (_, at) => `${at + 1} unset unset\nshared`),
     );
-    expect(privateFiles()).toEqual([]);
+    expect(privateFiles()).toEqual(before);
   });
 
   it('refuses more lines than can wait', async () => {
