@@ -4,6 +4,7 @@
  * bridge is given up, the host ends with that part's exit code.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import { readClaims } from '@reelhost/daemon/internal';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus, rereadGate } from '../client/broker-status.js';
@@ -92,6 +93,11 @@ export async function runHost(
     void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(finish);
   }
 
+  function stopIdle(): void {
+    // A `submit --stdin -` may still be reading from a slow pipe.
+    if (!readClaims(stateDir).some((claim) => claim.isAlive())) stop('nothing to do', 'all');
+  }
+
   async function handle(request: UpRequest): Promise<UpChanges> {
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     switch (request.type) {
@@ -139,7 +145,7 @@ export async function runHost(
   let endSilenceWatch = watchSilence(socket, first.config.restart.silent_sec * 1_000, supervisor);
   const stopWatches = [
     watchNpm(() => stop('npm, which started it, has ended', 'none')),
-    ...(file === LOCAL_HOST ? [watchIdle(socket, () => stop('nothing to do', 'all'))] : []),
+    ...(file === LOCAL_HOST ? [watchIdle(socket, stopIdle)] : []),
   ];
   try {
     serveRequests(stateDir, log, handle);
