@@ -22,6 +22,7 @@ test.each([
   [`${MODEL}uses = ["gpu"]`, 'model.uses: there is no resource gpu'],
   [`${MODEL}units = { gpu = ["0"] }`, 'model.units.gpu: is not in uses'],
   [`${MODEL}uses = ["gpu"]\nunits = { gpu = ["0"] }\n[resources]\ngpu = 2`, 'needs a list of units in [resources]'],
+  [`${MODEL}uses = ["gpu"]\nunits = { gpu = ["2"] }\n[resources]\ngpu = ["0", "1"]`, 'has no unit "2"'],
 ])('%j is refused', (text, message) => {
   expect(() => checkConfig(text, places)).toThrow(message);
 });
