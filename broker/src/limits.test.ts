@@ -308,6 +308,7 @@ test('what a job, a queue and a session get when they name nothing is set by lim
     extensions: ['reelhost.1'],
   });
   expect(hello['limits']).toEqual({
+    max_output_bytes: 67_108_864,
     max_frame_bytes: 65_536,
     max_result_bytes: 900,
     max_timeout_ms: 10_000,

@@ -294,7 +294,8 @@ class Executor:
 
     def _work(self, order: Order, job: Job, task: _Task | None) -> None:
         job._thread = threading.get_ident()
-        self._end(order, job, lambda: job_output.printing_to(job._output, self._handler(order, job, task)))
+        job_output.current.set(job._output)
+        self._end(order, job, lambda: self._handler(order, job, task)())
 
     async def _work_async(self, order: Order, job: Job, task: _Task) -> None:
         async def work() -> Any:
@@ -331,6 +332,7 @@ class Executor:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
+        job_output.current.set(None)
         # The reports of quick jobs leave together.
         self._connection.call(
             lambda core, now: core.finished(order.execution_id, report, now), may_wait=self._threads.will_look
