@@ -1,5 +1,6 @@
 /** Translates what crontab means into the broker's cron, which follows Tay: numbers only, and other rules for steps. */
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
 
 const NICKNAMES = new Map([
   ['@hourly', '0 * * * *'],
@@ -64,6 +65,8 @@ function withSteps(part: string, { field, min, max }: Field): string {
     throw refusal(`the ${field} "${part}" is not a value, a range or *, with an optional step such as /5`);
   }
   if (part === '*/1') return '*';
+  if (Number(part.split('/')[1]) > max - min + 1)
+    remark(`warning: --cron: the ${field} "${part}" matches only its first value; for a longer interval use --every`);
   const [, from, to, step = ''] = /^(\d+)(?:-(\d+))?(\/\d+)?$/.exec(part) ?? [];
   if (Number(to) < Number(from)) {
     throw refusal(`the ${field} range ${from}-${to} runs backwards; write ${from}-${max},${min}-${to}`);

@@ -89,6 +89,7 @@ export async function addSchedule(
     warnOfScheduledValues(facts);
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
+    if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
     if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
     else {
       print(name);
