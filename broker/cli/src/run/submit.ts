@@ -5,14 +5,17 @@ import { basename, dirname } from 'node:path';
 import { freeChunks, jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
+  isOrderSweepDue,
   jobFile,
   LOCAL_RUN_TASK,
   type LocalPipes,
   type PresetOrder,
+  renewLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Distribution } from './distribution.js';
@@ -40,11 +43,18 @@ export async function submit(
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const { priority, uses, exclusive, timeoutMs } = options;
   const terms = { priority, uses, exclusive, timeoutMs };
+  if (isOrderSweepDue(stateDirOf(client))) await renewUnfinished(client);
   writeLocalOrder(stateDirOf(client), id, { schema: 'reelhost.run/1', argv, unchecked, ...command, ...user, terms });
   if (token !== undefined) writeWhole(jobFile(stateDirOf(client), id, 'token'), token, { flush: true });
   await freeFailedTwins(client, { ...command, argv });
   const args = { title: titleOf(argv) };
   return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
+}
+
+/** A job may run, or wait for another one, for longer than orders are kept. */
+async function renewUnfinished(client: BrokerClient): Promise<void> {
+  const { jobs } = await selectJobs(client, { keys: [LOCAL_RUN_TASK], states: UNFINISHED }, true);
+  for (const { id } of jobs) renewLocalOrder(stateDirOf(client), id);
 }
 
 /** After a reboot users type their command again. A second job would start from zero beside the one that resumes. */

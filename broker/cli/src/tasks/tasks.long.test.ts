@@ -1,5 +1,5 @@
 /** The job commands against a real host with command tasks. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -163,6 +163,16 @@ describe('job commands', { timeout: 180_000 }, () => {
     expect(await add()).toMatchObject(refusal('--name show replaces it'));
     await user.ok('schedules', 'remove', 'show');
     expect(JSON.parse(await user.ok('schedules', '--json')).schedules).toEqual([]);
+  });
+
+  it('keep the command of an encode that has waited for weeks', async () => {
+    const gate = await user.ok('submit', 'hold', file('weeks'));
+    const encode = ['--', '-f', 'lavfi', '-i', 'sine=d=0.1'];
+    const id = await user.ok('run', '--detach', '--after', gate, ...encode, 'late.wav');
+    for (const name of [`${id}.json`, 'swept']) utimesSync(join(user.dir, 'home/state/orders', name), 1e9, 1e9);
+    await user.ok('run', ...encode, 'now.wav');
+    user.write('weeks');
+    await user.ok('wait', id);
   });
 
   it('chain jobs of run, and retry a failed ffmpeg after the host has stopped', async () => {

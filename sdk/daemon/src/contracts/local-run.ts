@@ -142,9 +142,15 @@ const JOB_ID = /^[0-9a-f]{32}$/;
 /** Writes an order before its job is enqueued. @throws the error of the file system */
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
   const folder = openOrders(stateDir);
-  removeOldOrders(folder);
+  // Only the submitter of a new job has renewed the orders of those that still wait.
+  if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
   // Two watches of one folder order the same job. A step that has lost its order is ordered again.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order), { flush: order.step === undefined });
+}
+
+/** Whether the next order of a new job removes the old ones. */
+export function isOrderSweepDue(stateDir: string): boolean {
+  return ageMs(join(stateDir, FOLDER, SWEPT)) >= SWEEP_EVERY_MS;
 }
 
 /** Creates the private folder of the orders. @returns its path */
@@ -179,7 +185,6 @@ function ageMs(path: string): number {
 }
 
 function removeOldOrders(folder: string): void {
-  if (ageMs(join(folder, SWEPT)) < SWEEP_EVERY_MS) return;
   for (const name of readdirSync(folder))
     if (ageMs(join(folder, name)) > KEPT_MS) rmSync(join(folder, name), { force: true, recursive: true });
   writeFileSync(join(folder, SWEPT), '', { mode: 0o600 });
