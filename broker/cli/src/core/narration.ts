@@ -46,6 +46,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     const box = sandbox === undefined || sandbox === 'none' ? '' : `, sandbox ${sandbox}, network ${sandboxNetwork}`;
     return `${part} is ready${program}${box}`;
   },
+  'task.unrunnable': ({ task, reason }) => `the jobs of task ${task} will fail: ${reason}`,
   'container.proven': ({ part, container }) => `${part} runs sessions in ${container}`,
   'bridge.started': ({ gateway }) => `connecting to ${gateway}`,
   'link.open': ({ part, runnerId }) => `connected to the ${remoteOf(part)} as ${runnerId}`,
