@@ -74,25 +74,25 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   return ExitCode.done;
 }
 
-/** No slot is freed before every waiting job is cancelled. Jobs that are submitted meanwhile are left alone. */
+/** No slot is freed before every waiting job is cancelled. It does not chase jobs that are submitted meanwhile. */
 async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
   const startedAt = Date.now();
   const { states = UNFINISHED } = filter;
   const ends = new Map<string, { readonly state: JobState; readonly stopped: boolean }>();
   const { foreign, dependents } = await withBroker(options, async (client, { stateDir, runs }) => {
-    const cancelState = async (state: JobState): Promise<number> => {
+    const cancelState = async (state: JobState, until: number): Promise<number> => {
       const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, runs);
-      const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= startedAt);
+      const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= until);
       await inBatches(earlier, async (job) => {
         const end = await cancelJob(client, job, stateDir, job.state === 'waiting');
         if ('id' in end) ends.set(job.id, { state, stopped: end.stopped });
       });
       return foreign;
     };
-    for (;;) {
+    for (let until = Number.POSITIVE_INFINITY; ; until = startedAt) {
       const before = ends.size;
       let foreign = 0;
-      for (const state of states) foreign += await cancelState(state);
+      for (const state of states) foreign += await cancelState(state, until);
       // A job may have gone from running to waiting between the two lists.
       if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
     }
