@@ -300,6 +300,16 @@ func TestBothSidesWorkWithAPlainTayBroker(t *testing.T) {
 	if err := waits.Outcome(within(t), nil); codeOf(err) != "cancelled" {
 		t.Errorf("%v", err)
 	}
+	// A job whose result cannot be read has not failed.
+	extended := &reelhost.Executor{}
+	reelhost.Handle(extended, "plain.large.v1", func(context.Context, *reelhost.Job, none) (string, error) {
+		return strings.Repeat("x", 400_000), nil
+	})
+	b.run(extended)
+	var unknown *reelhost.BrokerError
+	if err := enqueue(t, client, "plain.large.v1", none{}, minute).Outcome(within(t), nil); !errors.As(err, &unknown) {
+		t.Errorf("%v", err)
+	}
 	if _, err := client.OpenSession(within(t), "s", "a", nil); codeOf(err) != "not_supported" {
 		t.Errorf("%v", err)
 	}
