@@ -14,5 +14,5 @@ it('gives a handler all of a timeout that is too long for one timer', async () =
   await vi.advanceTimersByTimeAsync(60 * DAY_MS - 1);
   expect(ended).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(1);
-  expect(ended.mock.calls).toMatchObject([[{ type: 'failed', error: { type: 'timeout' } }]]);
+  expect(ended.mock.calls).toMatchObject([[{ type: 'failed', error: expect.stringContaining('"type":"timeout"') }]]);
 });
