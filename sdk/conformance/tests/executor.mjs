@@ -3,6 +3,7 @@
  * suite has the table of mistakes, and which check finds each.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { fstatSync, readFileSync, readlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 
@@ -119,7 +120,7 @@ function refuse({ reservation_id, execution_id }, type, message) {
   send('failed', { reservation_id, execution_id, error: { type, message } });
 }
 
-function begin({ task, args, text, reservation_id, execution_id, job_id }) {
+function begin({ task, args, text, reservation_id, execution_id, job_id, units = {}, after = [] }) {
   const ids = is('wrong ids') ? { reservation_id, execution_id: job_id } : { reservation_id, execution_id };
   const job = { ids, job_id, state: 'running', stop: () => fail(job, 'cancelled', 'cancelled'), link };
   jobs.set(execution_id, job);
@@ -132,7 +133,7 @@ function begin({ task, args, text, reservation_id, execution_id, job_id }) {
   }
   if (!is('started with the result') && !is('never started')) send('started', ids);
   if (work === undefined) return fail(job, 'Unknown', 'not served');
-  work(job, args, text);
+  work(Object.assign(job, { units, after }), args, text);
 }
 
 function succeed(job, value) {
@@ -177,6 +178,15 @@ const TASKS = {
     for (let n = 0; n < times; n += 1) send('progress', { ...job.ids, progress: { stage: 'work', percent } });
     succeed(job, null);
   },
+  async context(job) {
+    const after = [];
+    for (const { job_id: id, state, failed, result_json, error } of job.after) {
+      const value = error?.type ?? (result_json === undefined ? await fetchResult(id) : JSON.parse(result_json));
+      after.push({ id, state, failed, value });
+    }
+    if (is('sorts dependencies')) after.sort((a, b) => a.id.localeCompare(b.id));
+    succeed(job, { units: is('drops units') ? {} : job.units, after });
+  },
   child(job, { argv: [file, ...args] }) {
     const child = spawn(file, args, { stdio: 'ignore', detached: true });
     const { stop } = job;
@@ -187,6 +197,20 @@ const TASKS = {
     };
   },
 };
+
+/** The suite's replies are small, so each arrives in one piece. */
+async function fetchResult(job_id) {
+  if (is('takes a missing result for null')) return null;
+  const socket = connect(process.env.TAY_SOCKET_PATH);
+  const ask = async (type, fields) => {
+    send(type, fields, socket);
+    return JSON.parse((await once(socket, 'data'))[0].subarray(4));
+  };
+  await ask('hello', { mode: 'client', runtime_id: 'fetch', max_concurrency: 0, extensions: ['reelhost.1'] });
+  const { result } = await ask('result', { job_id });
+  socket.destroy();
+  return result;
+}
 
 function greeted(message) {
   if (is('hello twice')) send('hello', { mode: 'worker', runtime_id: 'r', max_concurrency: SLOTS });
@@ -263,6 +287,7 @@ function dial() {
       runtime_id: is('new runtime id') ? `r-${Date.now()}-${requests}` : `r-${process.pid}`,
       max_concurrency: is('no slots') ? 0 : SLOTS,
       prefetch: 2,
+      after_results: true,
       extensions: ['reelhost.1'],
       pid: is('pid as text') ? `${process.pid}` : process.pid,
       pid_namespace: is('only a name and a pid') ? undefined : is('namespace without boot id') ? 'pid:[1]' : NAMESPACE,
