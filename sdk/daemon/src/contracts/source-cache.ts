@@ -64,13 +64,14 @@ export class SourceCacheFolder {
     }
   }
 
-  /** Evicts down to `limitBytes`, but spares running downloads. @returns whether the rest fits */
+  /** Evicts down to `limitBytes`, but spares running downloads. @returns false, and evicts nothing, if they alone exceed it */
   trim(limitBytes: number): boolean {
     const entries = this.#entries();
+    if (sum(entries.filter(isRunning).map(({ bytes }) => bytes)) > limitBytes) return false;
     let excessBytes = sum(entries.map(({ bytes }) => bytes)) - limitBytes;
     let excessSmall = entries.filter(({ bytes }) => bytes < SMALL_BYTES).length - MAX_SMALL_ENTRIES;
     for (const entry of entries) {
-      if (entry.isUnfinished && !isStalled(entry)) continue;
+      if (isRunning(entry)) continue;
       const isSmall = entry.bytes < SMALL_BYTES;
       const isAbandoned = entry.isUnfinished && entry.idleMs > ABANDONED_MS;
       if (!(excessBytes > 0 || (isSmall && excessSmall > 0) || isAbandoned) || !evict(entry)) continue;
@@ -150,6 +151,10 @@ export class SourceCacheFolder {
 
 function isStalled({ isUnfinished, idleMs }: Entry): boolean {
   return isUnfinished && idleMs > STALLED_SOURCE_MS;
+}
+
+function isRunning(entry: Entry): boolean {
+  return entry.isUnfinished && !isStalled(entry);
 }
 
 function evict({ path, isUnfinished }: Entry): boolean {

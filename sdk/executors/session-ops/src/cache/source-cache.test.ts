@@ -362,6 +362,17 @@ describe('the limit', () => {
     },
   );
 
+  it('counts running downloads, and evicts nothing for one that they leave no room for', async () => {
+    kit.limitBytes = 150_000;
+    kit.put('/b', B);
+    const { first, rest } = await halfWay();
+    kit.put('/small', Buffer.from('small'));
+    for (const target of ['/small', '/b', '/small']) await kit.stage(target);
+    rest();
+    await expectStaged(first, A);
+    expect([kit.statuses().at(-1), kit.files().length]).toEqual([304, 2]);
+  });
+
   it('many small objects do not evict a large one', async () => {
     const large = randomBytes(1024 ** 2);
     kit.put('/large', large);
