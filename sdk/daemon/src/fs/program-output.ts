@@ -55,14 +55,9 @@ export async function flushTree(root: string, bounds: TreeBounds, isChanged: IsC
 /**
  * For a program whose outputs are unknown: flushes the file system of `folder`, and each one that a word of its command
  * line points into. This also waits for what other programs have written there.
- * @param tryFlush a cheaper way to flush the file system of one folder; false if it could not try
  * @throws Error if the disk fails, or with the code ENOENT if the host has no `sync`
  */
-export async function flushFileSystems(
-  folder: string,
-  words: readonly string[] = [],
-  tryFlush?: (folder: string) => Promise<boolean>,
-): Promise<void> {
+export async function flushFileSystems(folder: string, words: readonly string[] = []): Promise<void> {
   const names = words.flatMap((word) => [word, word.replace(/^(?:[^/=]*=|file:|-\w(?=\/))/, '')]);
   const paths = names.map((name) => (isAbsolute(name) ? name : `${folder}/${name}`));
   const readable = new Map<number, string | undefined>();
@@ -72,7 +67,6 @@ export async function flushFileSystems(
   }
   const places = [...readable.values()].filter((place) => place !== undefined);
   const isEachKnown = process.platform === 'linux' && places.length === readable.size;
-  if (isEachKnown && tryFlush !== undefined && (await Promise.all(places.map(tryFlush))).every(Boolean)) return;
   // Node has no syncfs(2). Without arguments, `sync` flushes every file system.
   const argv = isEachKnown ? ['-f', ...places] : [];
   const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };

@@ -80,7 +80,7 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
-    await flushRun({ ...launch, isChanged }, job, host.syncShells);
+    await flushRun({ ...launch, isChanged }, job);
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;

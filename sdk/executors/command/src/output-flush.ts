@@ -2,7 +2,6 @@
 import { statSync } from 'node:fs';
 import { flushFileSystems, flushOutput, type IsChanged } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import type { SyncShells } from './sync-shells.js';
 
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {
@@ -18,10 +17,10 @@ export interface FinishedRun {
 const SHOWN_AFTER_MS = 1_000;
 
 /** @throws TaskError `flush_failed` */
-export async function flushRun(run: FinishedRun, job: TaskContext, shells: SyncShells): Promise<void> {
+export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void> {
   const shown = setTimeout(() => job.progress({ stage: 'flushing to disk' }), SHOWN_AFTER_MS);
   try {
-    await flush(run, shells, job.log.warn);
+    await flush(run, job.log.warn);
   } catch (cause) {
     const { message, syscall } = cause as NodeJS.ErrnoException;
     const why =
@@ -32,12 +31,8 @@ export async function flushRun(run: FinishedRun, job: TaskContext, shells: SyncS
   }
 }
 
-async function flush(
-  { cwd, words, outputs, isChanged }: FinishedRun,
-  shells: SyncShells,
-  warn: (text: string) => void,
-): Promise<void> {
-  if (outputs === undefined) return await flushFileSystems(cwd, words, shells.flush);
+async function flush({ cwd, words, outputs, isChanged }: FinishedRun, warn: (text: string) => void): Promise<void> {
+  if (outputs === undefined) return await flushFileSystems(cwd, words);
   const others: string[] = [];
   for (const path of outputs) {
     try {
@@ -51,5 +46,5 @@ async function flush(
       others.push(path, ...words);
     }
   }
-  if (others.length > 0) await flushFileSystems(cwd, others, shells.flush);
+  if (others.length > 0) await flushFileSystems(cwd, others);
 }

@@ -9,7 +9,6 @@ import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { openStdin } from './stdin.js';
-import type { SyncShells } from './sync-shells.js';
 
 /** What all jobs of a task share. */
 export interface CommandHost {
@@ -18,7 +17,6 @@ export interface CommandHost {
   readonly guardian: Guardian;
   readonly hold: WorkHold;
   readonly pipes: PipePool;
-  readonly syncShells: SyncShells;
   nextMarker(): string;
 }
 

@@ -11,7 +11,6 @@ import { commandTask } from './command-task.js';
 import type { Invocation } from './options.js';
 import { PipePool } from './output-pipes.js';
 import type { CommandHost } from './program-run.js';
-import { SyncShells } from './sync-shells.js';
 
 /** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
@@ -29,7 +28,6 @@ export class TaskProcess {
   readonly #guardian = createGuardian(this.#owner);
   readonly #nextMarker = markerSequence(this.#owner);
   readonly #pipes = new PipePool();
-  readonly #syncShells = new SyncShells();
   readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;
   /** By state directory. */
   readonly #holds = new Map<string | undefined, { readonly hold: WorkHold; close(): void }>();
@@ -53,7 +51,6 @@ export class TaskProcess {
       hold: this.#holdOf(options['state-dir']),
       guardian: this.#guardian,
       pipes: this.#pipes,
-      syncShells: this.#syncShells,
       nextMarker: this.#nextMarker,
     };
     const executor = createExecutor({
