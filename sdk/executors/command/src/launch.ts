@@ -15,6 +15,8 @@ export interface CommandTemplate {
   readonly defaults: Values;
   /** Default: the submitter's directory. */
   readonly workingDir: string | undefined;
+  /** For jobs without either. A process that serves several tasks changes its own directory. */
+  readonly startDir: string;
   /** Templates of the files to flush. Undefined: whole file systems. */
   readonly outputs: readonly string[] | undefined;
   /** Templates of variables, by name. */
@@ -69,7 +71,7 @@ function variableTemplates({ variables }: CommandTemplate, order: JobOrder | und
 
 async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<Program> {
   const { program, templates } = task;
-  const cwd = task.workingDir ?? job.cwd ?? process.cwd();
+  const cwd = task.workingDir ?? job.cwd ?? task.startDir;
   const ofJob = await jobValues([...templates, ...(task.outputs ?? [])], job);
   const values = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
   const argv = fillArguments(templates, values, job.cwd ?? cwd);

@@ -96,6 +96,7 @@ export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv):
     templates,
     defaults,
     workingDir,
+    startDir: process.cwd(),
     maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
     maxStdoutBytes: options['max-stdout-bytes'],
     idempotent: options.idempotent === 'true',

@@ -48,7 +48,7 @@ export async function serveShared(log: Logger): Promise<void> {
   endSignals();
 }
 
-/** All tasks of a host have the same directory, that of its configuration. */
+/** Only for reading the flags: the next task may have another directory. */
 function enter(cwd: string | undefined): void {
   try {
     if (cwd !== undefined) process.chdir(cwd);
