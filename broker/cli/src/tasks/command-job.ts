@@ -1,5 +1,6 @@
 /** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobFlags } from '../client/job-options.js';
@@ -18,22 +19,30 @@ import { isOldBroker, lookUpTask } from './task-host.js';
 const DEFAULT_PATH = '/usr/bin:/bin';
 /** They describe the job that submits, if a job does. */
 const OF_A_JOB = /^REELHOST_(?:CHILD$|JOB_ID$|USES_)/;
+const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
+/** Flags that came with commands, so no older script has them. */
+const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf'] as const;
+
+type TaskFlags = JobFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
 
 /**
  * Whether the words after `--` mean what they did before commands could be queued: `TASK [JSON]`. If the name is also a
- * program's, the task wins only where an earlier release would have accepted the job.
+ * program's, the task wins only where an earlier release would have accepted the job. If it is neither, its executor may
+ * still connect.
  */
 export async function meansTask(
   words: readonly string[],
   env: EnvFlags,
-  { jsonl, stdin }: { readonly jsonl?: string; readonly stdin?: string },
+  flags: TaskFlags,
   openHost: () => Promise<BrokerClient>,
 ): Promise<boolean> {
   const [name = '', json] = words;
+  const { jsonl, stdin } = flags;
   if (name === '' || words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
   const hasArguments = (json ?? jsonl) !== undefined;
   if (whyNoProgram(name, env) !== null) {
-    if (hasArguments && json !== '-' && !name.includes('/')) return true;
+    const isNewForm = namesOf(env).length > 0 || NEW_FLAGS.some((flag) => flags[flag] !== undefined);
+    if ((hasArguments || !isNewForm) && !looksLikeCommand(name, hasArguments, flags)) return true;
     return (await lookUpTask(await openHost(), name)).isNamed;
   }
   if (jsonl === undefined && (stdin !== undefined || namesOf(env).length > 0)) return false;
@@ -41,6 +50,21 @@ export async function meansTask(
   if (!isNamed || (!hasArguments && required.length > 0)) return false;
   remark(`note: this submits the task ${name}; for the program, write: -- env ${name}`);
   return true;
+}
+
+/** For a name that is no program: a path, a file that lacks its `./`, or text for a shell. */
+function looksLikeCommand(name: string, hasArguments: boolean, { after }: JobFlags): boolean {
+  if (/^[.~]{0,2}\//.test(name)) return true;
+  if (hasArguments) return false;
+  // A dependency may make the folder.
+  if (name.includes('/')) return after !== undefined || existsSync(dirname(name));
+  return SHELL_TEXT.test(name) || name.includes('=') || programProblem(`./${name}`, undefined) === null;
+}
+
+/** Begins the warning of an unknown task after `--`, which may be a misspelt program. */
+export function hintAtTypo(name: string, env: EnvFlags): string {
+  const problem = whyNoProgram(name, env);
+  return problem === null ? '' : `${problem}, so it is submitted as a task\nBut `;
 }
 
 /** For a user who has left out `--`. Empty unless the first word is a program. */
@@ -92,7 +116,7 @@ function whyNoProgram(file: string, { named, templates }: EnvFlags): string | nu
 }
 
 function adviceFor(program: string): string {
-  if (/[\s|&;<>$*]/.test(program) || /^(?:cd|export|source|\.|for|while|if)$/.test(program))
+  if (SHELL_TEXT.test(program))
     return `; there is no shell, so write: reelhost submit -- sh -c ${program.includes(' ') ? commandLine([program]) : "'…'"}`;
   return program.includes('/')
     ? '; if an earlier job makes it, add --after ID'

@@ -19,6 +19,10 @@ outputs = []
 [[task]]
 name = "cat"
 command = ["cat", "{file}"]
+
+[[task]]
+name = "where"
+command = ["pwd"]
 `;
 
 const user = new Owner();
@@ -116,6 +120,24 @@ describe('queued commands', { timeout: 180_000 }, () => {
 
 describe('a named task', { timeout: 180_000 }, () => {
   beforeAll(() => user.configure(CONFIG));
+
+  it("runs in the configuration's folder if its job names none, also beside commands", async () => {
+    await user.ok('submit', '--wait', '--', 'true');
+    await user.ok('restart', 'commands', '--wait');
+    const { result } = await user.ended(await user.enqueue('where', {}));
+    expect(result.stdout).toBe(`${user.dir}/home/config\n`);
+  });
+
+  it('waits for its executor after "--", as in earlier releases, unless only a program can be meant', async () => {
+    const { code, out, err } = await user.run('submit', '--', 'later');
+    expect([code, err]).toEqual([0, expect.stringMatching(/no later on PATH, so .* no executor serves the task/s)]);
+    user.write('mine.sh', '', 0o700);
+    for (const words of ['--follow -- later', '-- ./later', '-- mine.sh', '-- cd'])
+      expect(await user.run('submit', ...words.split(' '))).toMatchObject({ code: 2, out: '' });
+    user.configure(`${CONFIG}\n[[task]]\nname = "later"\ncommand = ["echo", "served"]`);
+    await user.ok('reload');
+    expect(stdoutOf(await user.run('wait', out.trim()))).toBe('served\n');
+  });
 
   it('takes key=value, --env and --stdin, and the forms with "--" of earlier releases', async () => {
     expect(stdoutOf(await sh('echo in | reelhost submit say word=a --env LEVEL=3 --stdin - --wait'))).toBe(

@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { stateDirOf } from '../run/submit.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
-import { commandOrder, hintAtCommand, meansTask, serveCommands } from './command-job.js';
+import { commandOrder, hintAtCommand, hintAtTypo, meansTask, serveCommands } from './command-job.js';
 import { stdinFrom } from './job-stdin.js';
 import {
   carriedValues,
@@ -74,7 +74,8 @@ export async function readSubmission(
   const argsFor = await readOperands(task, operands);
   const client = await openHost();
   const found = await lookUpTask(client, task);
-  const facts = found.isNamed ? found : { ...found, warning: `${found.warning}${hintAtCommand(words)}` };
+  const typo = isAfterSeparator ? hintAtTypo(task, env) : '';
+  const facts = found.isNamed ? found : { ...found, warning: `${typo}${found.warning}${hintAtCommand(words)}` };
   const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   return {
