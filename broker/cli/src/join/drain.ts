@@ -18,8 +18,8 @@ const NOTE = 'reelhost leave';
 const PAUSE_MARGIN_MS = 30_000;
 
 /**
- * Pauses the host, waits up to `limitSec` for the gateway's jobs, runs `work` and resumes. A reload cannot do the
- * draining: it would restart the executors without the gateway's stores and authority.
+ * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. A reload
+ * cannot do the draining: it would restart the executors without the gateway's stores and authority.
  */
 export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
   if (!(await readBridgeStatus(stateDir)).alive) return await work();
@@ -32,11 +32,13 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
   process.once('SIGINT', interrupt);
   try {
     for (let isTold = false; Date.now() < deadline; await wait(LOOK_EVERY_MS)) {
-      const { alive, stuck, paused, jobs } = await readBridgeStatus(stateDir);
-      if (!alive || stuck || (paused && jobs.length === 0)) break;
+      const { alive, stuck, paused, jobs, model } = await readBridgeStatus(stateDir);
+      const relayed = model?.active ?? 0;
+      if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;
-      if (isTold || running === 0) continue;
-      remark(`Waiting up to ${limitSec} s for ${count(running, 'job')} of the gateway to finish.`);
+      if (isTold || running + relayed === 0) continue;
+      const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
+      remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
       isTold = true;
     }
     return await work();
