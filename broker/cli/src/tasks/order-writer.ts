@@ -15,6 +15,7 @@ import {
   openClaims,
   orderFile,
   ordersFolder,
+  SourceCacheFolder,
 } from '@reelhost/daemon/internal';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { ORDER_MARK } from '@reelhost/protocol/internal';
@@ -131,8 +132,9 @@ class OrderWriter {
   }
 
   async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    const cache = new SourceCacheFolder(this.stateDir);
     const { bavail, bsize } = statfsSync(this.stateDir);
-    const room = Math.max(0, bavail * bsize - this.reserveBytes);
+    const room = Math.max(0, bavail * bsize + cache.bytesOnDiskOf(this.stateDir) - this.reserveBytes);
     let size = 0;
     for await (const chunk of chunks) {
       size += chunk.length;
@@ -141,6 +143,7 @@ class OrderWriter {
         const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(room)}`;
         throw new CommandError(ExitCode.unhealthy, message);
       }
+      cache.giveWay(this.reserveBytes, chunk.length);
       yield chunk;
     }
   }
