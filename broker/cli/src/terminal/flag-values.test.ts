@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseDelay, parseFuture, parseTimeout } from './flag-values.js';
+import { parseDelay, parseDurationMs, parseFuture, parsePast, parseTimeout } from './flag-values.js';
 
 const NOW = new Date(2026, 11, 31, 21, 30);
 
@@ -29,4 +29,11 @@ it('reads a delay in either form, and a timeout that may be absent', () => {
     Number.POSITIVE_INFINITY,
   ]);
   expect(() => parseTimeout('48')).toThrow('or none');
+});
+
+it('adds the parts of a duration', () => {
+  expect(['1d12h', '1h30m', '1m0.5s', '1m5ms'].map(parseDurationMs)).toEqual([129_600_000, 5_400_000, 60_500, 60_005]);
+  expect(parsePast('1h30m', NOW)).toEqual(new Date(2026, 11, 31, 20, 0));
+  for (const text of ['', '1h30', 'h', '0h0m', '1h 30m', '-1h'])
+    expect(() => parseDurationMs(text)).toThrow('like 90s');
 });

@@ -4,15 +4,17 @@ import { formatDay } from './amounts.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const MAX_DURATION_MS = 36_500 * 86_400_000;
+const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d)){1,5}$/;
 
-/** "90s", "5m", "1h", "2d", "250ms" in milliseconds. @throws InvalidArgumentError saying which forms are understood */
+/** "90s", "5m", "1h", "1d12h", "250ms" in milliseconds. @throws InvalidArgumentError saying which forms are understood */
 export function parseDurationMs(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
-  const unit = UNIT_MS[match?.[2] ?? ''];
-  const value = Number(match?.[1]) * (unit ?? Number.NaN);
+  const parts = DURATION.test(text.trim()) ? text.trim().split(/(?<=[a-z])(?=\d)/) : [];
+  const value = parts.reduce(
+    (sum, part) => sum + Number.parseFloat(part) * (UNIT_MS[part.replace(/[\d.]/g, '')] ?? 0),
+    0,
+  );
   if (value > MAX_DURATION_MS) throw new InvalidArgumentError('It may be at most 100 years.');
-  if (!Number.isFinite(value) || Math.round(value) <= 0)
-    throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
+  if (Math.round(value) <= 0) throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
   return Math.round(value);
 }
 
@@ -73,7 +75,7 @@ export function parsePast(text: string, now: Date = new Date()): Date {
   const word = text.trim();
   const day = new Date(now.getFullYear(), now.getMonth(), now.getDate() - (word === 'yesterday' ? 1 : 0));
   if (word === 'today' || word === 'yesterday') return day;
-  if (/^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/.test(word)) return new Date(now.getTime() - parseDurationMs(word));
+  if (DURATION.test(word)) return new Date(now.getTime() - parseDurationMs(word));
   const date = /^\d{1,2}:\d{2}$/.test(word) ? `${formatDay(day)}T${word.padStart(5, '0')}` : word;
   const found = new Date(/^\d{4}-\d{2}-\d{2}$/.test(date) ? `${date}T00:00` : date.replace(' ', 'T'));
   if (!/^\d{4}-/.test(date) || Number.isNaN(found.getTime())) {
