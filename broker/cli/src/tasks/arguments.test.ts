@@ -81,4 +81,5 @@ it('means by steps and ranges what crontab means, or refuses', () => {
   expect(() => numericCron('0 3 */2 * 1')).toThrow('both the day */2 and the weekday 1');
   expect(() => numericCron('0 3 1-7 * */2')).toThrow('both the day 1-7 and the weekday */2');
   expect(() => numericCron('0 22-2 * * *')).toThrow('the hour range 22-2 runs backwards; write 22-23,0-2');
+  expect(() => numericCron('0 22-2/2 * * *')).toThrow('runs backwards; list its values');
 });

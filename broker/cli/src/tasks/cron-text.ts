@@ -69,7 +69,8 @@ function withSteps(part: string, { field, min, max }: Field): string {
     remark(`warning: --cron: the ${field} "${part}" matches only its first value; for a longer interval use --every`);
   const [, from, to, step = ''] = /^(\d+)(?:-(\d+))?(\/\d+)?$/.exec(part) ?? [];
   if (Number(to) < Number(from)) {
-    throw refusal(`the ${field} range ${from}-${to} runs backwards; write ${from}-${max},${min}-${to}`);
+    const advice = step === '' ? `write ${from}-${max},${min}-${to}` : 'list its values, with commas';
+    throw refusal(`the ${field} range ${from}-${to} runs backwards; ${advice}`);
   }
   return from !== undefined && to === undefined && step !== '' ? `${from}-${max}${step}` : part;
 }
