@@ -1,6 +1,7 @@
 /** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobFlags } from '../client/job-options.js';
@@ -85,6 +86,8 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobF
   if (problem !== null && flags.after !== undefined) remark(`warning: for now, ${problem}`);
   else if (problem !== null) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
   for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
+  for (const name of jobPlaceholdersOf(argv))
+    remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
   const inherited = Object.entries(defined(process.env)).filter(([name]) => !OF_A_JOB.test(name));
   return {
     command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask() },

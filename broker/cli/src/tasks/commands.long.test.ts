@@ -100,7 +100,10 @@ describe('queued commands', { timeout: 180_000 }, () => {
     user.configure(CONFIG);
     const queue = (flags, script) => user.ok('submit', ...flags, '--', 'sh', '-c', script);
     await queue([], 'until test -e 4 -a -e 5; do sleep 0.05; done; echo first >> runs');
-    const second = await queue([], 'echo second >> runs');
+    const { out, err } = await user.run('submit', '--', 'sh', '-c', 'echo second >> runs # {uses.gpu}');
+    const second = out.trim();
+    expect(err).toContain('{uses.gpu} stays text in a command');
+    await eventually(async () => expect(await user.ok('jobs', second)).toContain('a free command slot'));
     const meet =
       'test "$DEVICE" = "$REELHOST_USES_GPU" && touch "$DEVICE"; until test -e 4 -a -e 5; do sleep 0.05; done';
     for (const _ of [4, 5]) await queue(['--uses', 'gpu', '--env', 'DEVICE={uses.gpu}'], meet);

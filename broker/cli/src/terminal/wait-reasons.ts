@@ -1,8 +1,10 @@
 /** Shortens the broker's reasons for a wait, for one line of a terminal. */
 
-/** The broker names other jobs by their whole id, which leaves a line no room for the cause. */
+/** The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks. */
 export function withShortIds(message: string): string {
-  return message.replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2');
+  return message
+    .replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2')
+    .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)');
 }
 
 /** Reasons that differ only in counts and job ids are told once. */
