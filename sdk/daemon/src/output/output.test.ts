@@ -127,3 +127,12 @@ test('no other text than a job id becomes a path', () => {
   say(output, 'a');
   expect([readdirSync(dir), output.problem]).toEqual([[], expect.stringContaining('job id')]);
 });
+
+test('shows a retry whose earlier output was removed while it waited', () => {
+  say(writer(), 'old');
+  const reader = new OutputReader(dir, jobId, 2);
+  rmSync(join(dir, jobId), { recursive: true });
+  say(writer({ executionId: 'second', attempt: 2 }), 'new');
+  expect(shown(reader.read())).toBe('<attempt 2>new');
+  reader.close();
+});

@@ -33,7 +33,8 @@ export function* readOutput(outputDir: string, jobId: string): Generator<OutputP
 
 export class OutputReader {
   readonly #folder: string;
-  readonly #firstRun: number;
+  /** Runs that are left out. Their numbers alone can return, if the folder is removed over the total limit. */
+  readonly #skipped: ReadonlySet<string>;
   #piece: Piece | undefined;
   #file: PieceFile | undefined;
   /** Of the next byte in the run. */
@@ -43,13 +44,15 @@ export class OutputReader {
   /** Begins with the last run, unless that is of an attempt before `attempt`. Without one it begins with the first. */
   constructor(outputDir: string, jobId: string, attempt?: number) {
     this.#folder = jobFolder(outputDir, jobId);
-    const last = piecesIn(this.#folder).at(-1);
-    this.#firstRun = attempt === undefined || last === undefined ? 1 : last.run + Number(last.attempt < attempt);
+    const pieces = piecesIn(this.#folder);
+    const last = pieces.at(-1);
+    const firstRun = attempt === undefined || last === undefined ? 1 : last.run + Number(last.attempt < attempt);
+    this.#skipped = new Set(pieces.filter(({ run }) => run < firstRun).map(runOf));
   }
 
   /** Whether it leaves out earlier runs. */
   get skipsRuns(): boolean {
-    return this.#firstRun > 1;
+    return this.#skipped.size > 0;
   }
 
   /** Everything that is new since the last call. */
@@ -76,7 +79,9 @@ export class OutputReader {
 
   #next(): Piece | undefined {
     const at = this.#piece;
-    return piecesIn(this.#folder).find((piece) => (at ? comparePieces(piece, at) > 0 : piece.run >= this.#firstRun));
+    return piecesIn(this.#folder).find((piece) =>
+      at ? comparePieces(piece, at) > 0 : !this.#skipped.has(runOf(piece)),
+    );
   }
 
   *#enter(piece: Piece): Generator<OutputPart> {
@@ -99,6 +104,10 @@ export class OutputReader {
       ? { kind: 'gap', reason: 'limit', bytes: missing }
       : { kind: 'gap', reason: piece.gap };
   }
+}
+
+function runOf({ run, tag }: Piece): string {
+  return `${run}.${tag}`;
 }
 
 /** The records of one piece. It stays readable when the writer removes it. */
