@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -16,10 +17,10 @@ const maxNamesShown = 10
 
 // awaitLeftovers returns when none is left, the grace is over or the job is stopped. It names those that outlast the
 // grace in the job's log. It finds them on Linux only.
-func awaitLeftovers(job *Job, marker string) {
+func awaitLeftovers(job *Job, marker string, group int) {
 	until := time.Now().Add(leftoverGrace)
 	for wasEmpty := false; ; {
-		names := namesOf(marker)
+		names := namesOf(marker, group)
 		pause := 50 * time.Millisecond
 		switch {
 		case len(names) == 0 && wasEmpty:
@@ -40,11 +41,13 @@ func awaitLeftovers(job *Job, marker string) {
 	}
 }
 
-func namesOf(marker string) (names []string) {
+// namesOf finds those with the marker, and the members of the group: on a busy host one may be without an environment
+// for long.
+func namesOf(marker string, group int) (names []string) {
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	for _, process := range processes {
 		environment, _ := os.ReadFile(process + "/environ")
-		if bytes.Contains(environment, []byte("REELHOST_OWNER="+marker)) {
+		if isMember(process, group) || bytes.Contains(environment, []byte("REELHOST_OWNER="+marker)) {
 			name, _ := os.ReadFile(process + "/comm")
 			names = append(names, strings.TrimSpace(string(name)))
 		}
@@ -52,4 +55,16 @@ func namesOf(marker string) (names []string) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	return names[:min(len(names), maxNamesShown)]
+}
+
+// isMember leaves out the leader, which is our own guard.
+func isMember(process string, group int) bool {
+	stat, _ := os.ReadFile(process + "/stat")
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	leader := strconv.Itoa(group)
+	if len(fields) < 3 || fields[0] == "Z" || fields[2] != leader || filepath.Base(process) == leader {
+		return false
+	}
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
 }

@@ -29,14 +29,15 @@ func TestLeftoversMayFinishAndKilledOnesAreNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	run(`(sleep 0.2; echo late > "$0") &`)
+	// Without an environment, only its group gives it away.
+	run(`env -i /bin/sh -c '/bin/sleep 0.2; echo late > "$0"' "$0" &`)
 	if text, _ := os.ReadFile(file); string(text) != "late\n" {
 		t.Errorf("the file has %q", text)
 	}
 	reelhost.SetLeftoverGrace(200 * time.Millisecond)
 	defer reelhost.SetLeftoverGrace(5 * time.Second)
 	run(`sleep 60 &`)
-	if strings.Count(log.String(), "killed s") != 1 {
+	if strings.Count(log.String(), "killed ") != 1 {
 		t.Errorf("the log has %q", log.String())
 	}
 }

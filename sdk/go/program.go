@@ -116,7 +116,7 @@ func (p *programs) end(owner owner, g *group) {
 		isTold := g.isTold
 		p.mu.Unlock()
 		if !isTold {
-			awaitLeftovers(owner.job, g.marker)
+			awaitLeftovers(owner.job, g.marker, g.leader.Process.Pid)
 		}
 		// Not left to the leader, which a program may have stopped or killed with its group.
 		sweeper := exec.Command("/bin/sh", "-c", sweep, "sweep", g.marker)

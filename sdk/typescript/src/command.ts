@@ -96,7 +96,7 @@ export async function runCommand(
   try {
     const closed = once(child, 'close');
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
-    const killed = await awaitLeftovers(marker, signal);
+    const killed = await awaitLeftovers(marker, group, signal);
     // The sweep comes first, because it cannot find and await a process that is already dying.
     await sweepProgram(marker);
     signalGroup(group, 'SIGKILL');

@@ -1,5 +1,5 @@
 /** Gives the processes that a program leaves behind time to finish, such as the `xz` of `> >(xz > out.xz)`. Linux only. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 
 export const LEFTOVER_GRACE_MS = 5_000;
@@ -7,20 +7,27 @@ const LOOK_EVERY_MS = 50;
 const MAX_NAMES_SHOWN = 10;
 
 /** Resolves when none is left, the grace is over or `signal` fires: with the names of those that still run. */
-export async function awaitLeftovers(marker: string, signal: AbortSignal): Promise<string[]> {
+export async function awaitLeftovers(marker: string, group: number, signal: AbortSignal): Promise<string[]> {
   const until = performance.now() + LEFTOVER_GRACE_MS;
   for (let wasEmpty = false; ; await wait(wasEmpty ? 1 : LOOK_EVERY_MS)) {
-    const names = namesOf(marker);
+    const names = namesOf(marker, group);
     // One look is not enough: a process has no environment for a moment while it starts a program.
     if (signal.aborted || (names.length === 0 ? wasEmpty : performance.now() > until)) return names;
     wasEmpty = names.length === 0;
   }
 }
 
-function namesOf(marker: string): string[] {
+/** Those with the marker, and the members of the group: on a busy host one may be without an environment for long. */
+function namesOf(marker: string, group: number): string[] {
   const pids = orElse(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
   const read = (pid: string, file: string): string => orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
-  const left = pids.filter((pid) => read(pid, 'environ').includes(`REELHOST_OWNER=${marker}`));
+  const isProcOurs = orElse(() => readlinkSync('/proc/self'), '') === String(process.pid);
+  const isMember = (pid: string): boolean => {
+    const stat = read(pid, 'stat');
+    const [state, , ofGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    return isProcOurs && state !== 'Z' && ofGroup === String(group);
+  };
+  const left = pids.filter((pid) => isMember(pid) || read(pid, 'environ').includes(`REELHOST_OWNER=${marker}`));
   return [...new Set(left.map((pid) => read(pid, 'comm').trim()))].slice(0, MAX_NAMES_SHOWN);
 }
 

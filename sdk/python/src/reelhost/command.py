@@ -201,7 +201,7 @@ def run(
     for thread in threads:
         thread.start()
     with job.on_cancel(lambda: group.cancel(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
-        code, killed = group.wait(lambda: leftovers.wait(marker, lambda: job.reason is not None))
+        code, killed = group.wait(lambda: leftovers.wait(marker, process.pid, lambda: job.reason is not None))
     for thread in threads:
         # A process that left the group may hold a pipe for ever.
         thread.join(_DRAIN_WITHIN)
