@@ -8,13 +8,13 @@ import { basename, isAbsolute } from 'node:path';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
-import type { JobHandle, JobOutcome } from '@reelhost/sdk';
+import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
-import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
+import { INTERRUPTED } from '../client/job-progress.js';
+import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { openHost, untilLost } from '../client/local-host.js';
-import { showWaits } from '../client/wait-notes.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -118,11 +118,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     const log = new LogFollower(jobFile(stateDir, id, 'log'), line);
     let ended: Ended | undefined;
     for (;;) {
-      const { lost, end } = untilLost(client);
-      const endNotes = isSilent ? undefined : showWaits(client, () => id, line);
-      ended = await follow(job, lost, isSilent ? undefined : line)
-        .finally(end)
-        .finally(endNotes);
+      ended = await follow(client, job, isSilent ? undefined : line);
       if (ended !== undefined) break;
       line.clear();
       remark('the host has gone: starting it again');
@@ -189,22 +185,13 @@ function isProgram(word: string): boolean {
 }
 
 /** @returns undefined when the host is lost */
-async function follow(
-  job: JobHandle,
-  lost: Promise<undefined>,
-  line: ProgressLine | undefined,
-): Promise<Ended | undefined> {
-  let isCancelled = false;
-  let stopped: Promise<unknown> | undefined;
-  const cancel = (): void => {
-    isCancelled = true;
-    stopped = job.cancel({ waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
-  };
-  process.once('SIGINT', cancel).once('SIGTERM', cancel);
-  const shown = followProgress(job, ({ stage, percent, detail }) => line?.show(percent, detail, stage));
+async function follow(client: BrokerClient, job: JobHandle, line?: ProgressLine): Promise<Ended | undefined> {
+  const { lost, end } = untilLost(client);
+  const ended = Promise.race([job.outcome, lost]).finally(end);
+  const interrupt = interruptSignal(ended);
   line?.show(undefined, undefined);
-  const outcome = await Promise.race([job.outcome, lost]);
-  if (outcome !== undefined) await Promise.all([shown, stopped]);
-  process.off('SIGINT', cancel).off('SIGTERM', cancel);
-  return outcome && { outcome, isCancelled };
+  const show = ({ stage, percent, detail }: ProgressReport): void => line?.show(percent, detail, stage);
+  await awaitJobs(client, { jobs: [job], ended, interrupt, cancels: true, line, show });
+  const outcome = await ended;
+  return outcome && { outcome, isCancelled: interrupt.aborted };
 }

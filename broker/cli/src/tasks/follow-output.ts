@@ -4,10 +4,11 @@ import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
+import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stateDirOf } from '../run/submit.js';
-import { awaitHost, type FollowOptions, follow, interruptSignal, untilEnd } from './follow.js';
+import { awaitHost, type FollowOptions, follow } from './follow.js';
 import { endOf, remarkEnd } from './job-end.js';
 import { OutputFollower, type OutputJob } from './output-follower.js';
 

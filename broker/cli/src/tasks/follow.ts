@@ -6,8 +6,8 @@ import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
-import { CANCEL_WITHIN_MS, followProgress, INTERRUPTED } from '../client/job-progress.js';
-import { showWaits } from '../client/wait-notes.js';
+import { INTERRUPTED } from '../client/job-progress.js';
+import { awaitJobs } from '../client/job-wait.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -15,7 +15,6 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
-const MAX_TIMER_MS = 2 ** 31 - 1;
 /** How long a host that is just starting may take. */
 const HOST_WITHIN_MS = 10_000;
 
@@ -42,13 +41,6 @@ export function awaitHost(options: PathOptions, command: string): Promise<Broker
     if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
     throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
   });
-}
-
-/** Aborted by the first SIGINT or SIGTERM. A second one ends the process. */
-export function interruptSignal(): AbortSignal {
-  const controller = new AbortController();
-  process.once('SIGINT', () => controller.abort()).once('SIGTERM', () => controller.abort());
-  return controller.signal;
 }
 
 /** @returns 0 if all succeeded, else 1, or 130 after an interrupt @throws CommandError timedOut */
@@ -83,24 +75,16 @@ export async function follow(
       if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
     }),
   );
-  const unfinished = (): JobHandle[] => jobs.filter((_, at) => ends[at] === undefined).map(({ handle }) => handle);
   if (canRedraw(process.stderr)) bar.show(undefined, 'in progress');
-  if (only !== undefined)
-    void followProgress(only, ({ stage, percent, detail }) => ended > 0 || bar.show(percent, detail ?? stage, stage));
-  const endNotes = showWaits(client, () => jobs[printed]?.handle.jobId ?? '', bar);
-  try {
-    await untilEnd(all, interrupt, timeoutMs);
-    if (ended < jobs.length && interrupt.aborted && cancels && client.isConnected) {
-      // The last first, so that none starts in the slot of a cancelled one.
-      const replies = unfinished()
-        .reverse()
-        .map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
-      await untilEnd(Promise.allSettled([...replies, all]), undefined, CANCEL_WITHIN_MS);
-    }
-  } finally {
-    endNotes();
-    bar.clear();
-  }
+  await awaitJobs(client, {
+    jobs: jobs.map(({ handle }) => handle),
+    ended: all,
+    interrupt,
+    cancels,
+    timeoutMs,
+    line: bar,
+    show: ({ stage, percent, detail }) => bar.show(percent, detail ?? stage, stage),
+  }).finally(() => bar.clear());
   for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
   const left = jobs.length - ended;
@@ -110,18 +94,4 @@ export async function follow(
   if (left > 0) remark(rest);
   if (tally.done === jobs.length) return ExitCode.done;
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
-}
-
-/** Resolves with `work`, the signal or the timeout, whichever comes first. */
-export function untilEnd(
-  work: Promise<unknown>,
-  signal: AbortSignal | undefined,
-  timeoutMs?: number,
-): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    work.then(resolve, reject);
-    if (signal?.aborted) resolve(undefined);
-    signal?.addEventListener('abort', resolve);
-    if (timeoutMs !== undefined) setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS)).unref();
-  });
 }

@@ -5,13 +5,14 @@ import { withBroker } from '../client/broker-access.js';
 import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { interruptSignal } from '../client/job-wait.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { kindOf, tell } from '../run/outcome.js';
 import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { follow, interruptSignal } from './follow.js';
+import { follow } from './follow.js';
 import { renewValues, retryAsOwner } from './retry-orders.js';
 import { withTaskHost } from './task-host.js';
 

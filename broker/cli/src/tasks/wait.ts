@@ -12,11 +12,12 @@ import {
 } from '../client/job-filter.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
+import { interruptSignal } from '../client/job-wait.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
-import { awaitHost, type FollowOptions, follow, interruptSignal } from './follow.js';
+import { awaitHost, type FollowOptions, follow } from './follow.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
 /** A failure so shortly before the wait probably belongs to the same batch. */

@@ -1,0 +1,65 @@
+/** The one way in which a command waits for jobs: it shows their progress or why they wait, and handles Ctrl-C. */
+import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
+import type { ProgressLine } from '../terminal/progress-line.js';
+import { CANCEL_WITHIN_MS, followProgress } from './job-progress.js';
+import { showWaits } from './wait-notes.js';
+
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export interface JobWait {
+  readonly jobs: readonly JobHandle[];
+  /** Ends the wait. */
+  readonly ended: Promise<unknown>;
+  readonly interrupt: AbortSignal;
+  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  readonly cancels?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
+  /** Gets the reason why the first unfinished job waits. */
+  readonly line: ProgressLine | undefined;
+  /** Gets the progress of a single job. */
+  show(report: ProgressReport): void;
+}
+
+/** Resolves with `ended`, at the timeout, or after an interrupt. */
+export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<void> {
+  const { jobs, ended, interrupt, line } = wait;
+  const unfinished = new Set(jobs);
+  for (const job of jobs) job.outcome.then(() => unfinished.delete(job)).catch(() => undefined);
+  const [only] = jobs.length === 1 ? jobs : [];
+  if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
+  const endNotes = line && showWaits(client, () => unfinished.values().next().value?.jobId ?? '', line);
+  try {
+    await untilEnd(ended, interrupt, wait.timeoutMs);
+    if (!interrupt.aborted || wait.cancels !== true) return;
+    // The last first, so that none starts in the slot of a cancelled one.
+    const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
+    const stopped = Promise.allSettled([...replies, ended]);
+    if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
+  } finally {
+    endNotes?.();
+  }
+}
+
+/** Aborted by the first SIGINT or SIGTERM. A second one ends the process, and so does the first after `until`. */
+export function interruptSignal(until?: Promise<unknown>): AbortSignal {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const release = (): void => void process.off('SIGINT', abort).off('SIGTERM', abort);
+  process.once('SIGINT', abort).once('SIGTERM', abort);
+  until?.then(release, release);
+  return controller.signal;
+}
+
+/** Resolves with `work`, the signal or the timeout, whichever comes first. */
+export function untilEnd(
+  work: Promise<unknown>,
+  signal: AbortSignal | undefined,
+  timeoutMs?: number,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    work.then(resolve, reject);
+    if (signal?.aborted) resolve(undefined);
+    signal?.addEventListener('abort', resolve);
+    if (timeoutMs !== undefined) setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS)).unref();
+  });
+}
