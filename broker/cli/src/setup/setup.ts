@@ -113,8 +113,8 @@ export async function deviceKey(file: string): Promise<DevicePublicKey> {
 async function askForId(gateway: string, key: DevicePublicKey, say: (text: string) => void): Promise<string | null> {
   if (!canAsk()) return null;
   say(USE_JOIN);
-  say(`Otherwise register this device at ${new URL(gateway).host}, then paste the id that it gives you.\n`);
-  say(`  public key  ${key.publicKey}\n`);
+  say(`Otherwise register this device at ${new URL(gateway).host}, then paste the id that it gives you.`);
+  say(`  public key  ${key.publicKey}`);
   return (await ask('device id: ')) || null;
 }
 
