@@ -12,7 +12,6 @@ import type { OpTable, Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
 import { folderFiles, takeOverFolder } from './session/folder-files.js';
-import { awaitLateFlush, flushLater, forgetLateFlush, takeOverFlush } from './session/late-flush.js';
 import { checkSessionDir } from './session/session-path.js';
 
 /** The ops that every session executor serves. */
@@ -61,11 +60,7 @@ export async function runSessionOp<S extends Services>(
   const session = { id: basename(dir), dir, spec: job.session.spec };
   try {
     // `close` removes everything, and must work in a folder that cannot be searched.
-    if (job.op === 'close') forgetLateFlush(dir);
-    else {
-      await takeOverFlush(dir, services.sessionMaxFiles);
-      await takeOverFolder(dir, services.sessionMaxFiles);
-    }
+    if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
     const cache = context.terms && services.sourceCache?.(context.terms);
     const result = await op(job.args, {
@@ -81,12 +76,9 @@ export async function runSessionOp<S extends Services>(
       progress: (report) => context.progress(report),
       services,
     });
-    if (READING_OPS.has(job.op)) return result;
     // A session outlives a reboot, and its next op builds on this one's files.
-    const isStagedHere = op === stage && services.openFiles === undefined;
-    if (isStagedHere && flushLater(dir, Number(result['bytes']), services.sessionMaxFiles)) return result;
-    await awaitLateFlush(dir);
-    await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
+    if (!READING_OPS.has(job.op))
+      await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
     return result;
   } catch (error) {
     if (error instanceof TaskError && error.code === 'output_too_large' && OUTPUT_OPS.has(job.op)) {

@@ -7,6 +7,9 @@ import type { IncomingFile, OutgoingFile, TargetFile } from '../session/session-
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';
 import { readTrailer, type SourceFacts, TRAILER_BYTES } from './entry-trailer.js';
 
+/** The op flushes the copy in the end. Flushing on the way lets the disk work during the copy, not after it. */
+const BLOCKS_PER_FLUSH = 16;
+
 class DamagedEntry extends Error {
   readonly code = 'damaged';
 }
@@ -82,6 +85,7 @@ export class CachedSource {
     const blocks = takeBlocks();
     let checksum = 0;
     let written: Promise<unknown> = Promise.resolve();
+    let flushed: Promise<unknown> = Promise.resolve();
     try {
       for (let at = 0, turn = 1; at < bytes; turn += 1) {
         const block = blocks[turn % blocks.length] as Block;
@@ -91,15 +95,16 @@ export class CachedSource {
         const [piece, position] = [block.memory.subarray(0, bytesRead), at];
         written = written.then(() => to && writeAll(to, piece, position));
         block.free = written;
-        written.catch(() => undefined);
+        if (turn % BLOCKS_PER_FLUSH === 0) flushed = Promise.all([flushed, written]).then(() => to?.flush?.());
+        for (const pending of [written, flushed]) pending.catch(() => undefined);
         checksum = crc32(piece, checksum);
         await onBytes(at);
         at += bytesRead;
       }
-      await written;
+      await Promise.all([written, flushed]);
       return checksum;
     } finally {
-      await written.catch(() => undefined);
+      await Promise.allSettled([written, flushed]);
       giveBackBlocks(blocks.map(({ memory }) => ({ memory, free: Promise.resolve() })));
     }
   }

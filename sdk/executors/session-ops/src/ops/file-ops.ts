@@ -3,7 +3,7 @@ import { walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { MAX_DEPTH } from '../session/disk-usage.js';
-import { resolveSessionPath, UNFLUSHED_MARK } from '../session/session-path.js';
+import { resolveSessionPath } from '../session/session-path.js';
 import { readWhole } from '../session/whole-file.js';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, parseArgs } from './op.js';
 
@@ -51,8 +51,7 @@ export const list: Op = async (args, run) => {
   const found: { path: string; bytes: number }[] = [];
   const overflow = await walkTree(absolute, { entries: run.services.sessionMaxFiles, depth: MAX_DEPTH }, (entry) => {
     const name = Buffer.from(entry.path, 'latin1').toString();
-    if (!entry.stats.isFile() || name === UNFLUSHED_MARK) return;
-    if (name > (after ?? '')) found.push({ path: name, bytes: entry.stats.size });
+    if (entry.stats.isFile() && name > (after ?? '')) found.push({ path: name, bytes: entry.stats.size });
   });
   if (overflow !== undefined)
     throw new TaskError('output_too_large', 'the folder has too many entries; raise --session-max-files');

@@ -10,7 +10,7 @@ import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
 import type { IncomingFile, OutgoingFile, SessionFiles } from './session-files.js';
-import { RESERVED_PREFIX, resolveFile, resolveSessionPath, resolveTarget, UNFLUSHED_MARK } from './session-path.js';
+import { RESERVED_PREFIX, resolveFile, resolveSessionPath, resolveTarget } from './session-path.js';
 
 /** Exists at the top of a session while a download runs, so that no op has to search the session for partial files. */
 const DOWNLOAD_MARK = `${RESERVED_PREFIX}pending`;
@@ -81,9 +81,7 @@ export async function takeOverFolder(folder: string, maxFiles: number): Promise<
 /** A session runs one op at a time, so every partial file is abandoned. No op could name it. Returns what stays. */
 async function removePartials(folder: string, maxFiles: number): Promise<DiskUsage> {
   const usage = await measure(folder, maxFiles);
-  const partials = [...usage.files.keys()].filter(
-    (path) => basename(path).startsWith(RESERVED_PREFIX) && path !== UNFLUSHED_MARK,
-  );
+  const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
   if (partials.length === 0) return usage;
   // The mark goes last, in case this executor is killed too. The walk gives names as bytes, unlike `folder`.
   for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARK), DOWNLOAD_MARK]) {
@@ -143,6 +141,7 @@ function incoming(file: FileHandle, partial: string, path: string): IncomingFile
   let isFinished = false;
   return {
     writev: (pieces, position) => file.writev(pieces, position),
+    flush: () => file.datasync(),
     async finish() {
       await rename(partial, path);
       isFinished = true;

@@ -45,6 +45,8 @@ export interface OutgoingFile {
 /** An open file that is written. */
 export interface IncomingFile {
   writev(pieces: readonly Buffer[], position: number): Promise<{ bytesWritten: number }>;
+  /** Sends what it has so far to the disk. */
+  flush?(): Promise<void>;
   /** Gives the complete file its name. */
   finish(): Promise<void>;
   /** Closes it. One that is not finished disappears. */

@@ -9,8 +9,6 @@ import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
 
 /** Temporary files of transfers begin with this; an op may not name them. */
 export const RESERVED_PREFIX = '.part-';
-/** See late-flush.ts. */
-export const UNFLUSHED_MARK = `${RESERVED_PREFIX}unflushed`;
 
 /**
  * A job names its session directory, so the name is judged first. The directory must lie right in `sessionsDir`, the
