@@ -86,7 +86,7 @@ async function declare(
     .configureOutput({ writeErr })
     .addHelpText('after', DAEMON_HELP);
   const maker = new CommandMaker(program, end);
-  // Declaring all commands takes longer than the work of these two.
+  // Monitors poll these two. Without this and the GROUPS of bundle.mjs, `status` takes a fifth longer.
   if (name === 'status') declareStatus(maker);
   else if (name === 'jobs') declareJobs(maker);
   else (await import('./all-commands.js')).declareAllCommands(maker);
