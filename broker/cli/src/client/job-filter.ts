@@ -30,6 +30,8 @@ export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>
 export interface JobFilter {
   /** As they were typed. */
   readonly tasks?: readonly string[] | undefined;
+  /** An unknown task is a warning, not an error. */
+  readonly onlyWarns?: boolean | undefined;
   /** Task keys, in place of `tasks`. */
   readonly keys?: readonly string[] | undefined;
   readonly states?: readonly JobState[] | undefined;
@@ -111,7 +113,7 @@ export function remarkOnForeign(foreign: number): void {
 /** At least the newest `limit` of each state. The steps of a chunked encode never match. */
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
-  const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns) : filter.keys;
+  const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
   if (states === undefined) return [...(await readHistory(client, { limit, since, tasks })).jobs];
   const found = new Map<string, JobEntry>();
   // Without a host nothing runs, although the journal says so.

@@ -64,6 +64,8 @@ describe('filters', { timeout: 180_000 }, () => {
     ];
     expect(await list('--task', 'hold', '--waiting')).toHaveLength(600);
     expect(await user.run('cancel', '--task', 'wide', '--task', 'hodl')).toMatchObject(refusal('did you mean hold?'));
+    const typo = await user.run('retry', '--failed', '--task', 'hodl');
+    expect(typo).toMatchObject({ code: 0, err: expect.stringMatching(/^warning: .*did you mean hold/) });
     expect(await user.run('cancel', '--all')).toEqual({
       code: 0,
       out: 'cancelled 617 jobs: 600 waiting, 17 running\n',

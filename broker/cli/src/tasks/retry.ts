@@ -33,7 +33,8 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   const states = filter?.states ?? RETRIABLE;
   const { jobs, foreign } = await withBroker(options, async (client, { runs }) => {
     if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
-    const found = await selectJobs(client, { ...filter, states }, runs);
+    // Since 0.2.0, `--failed --task NAME` succeeds for any name.
+    const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);
     return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
   });
   remarkOnForeign(foreign);

@@ -34,6 +34,7 @@ it('reads a delay in either form, and a timeout that may be absent', () => {
 it('adds the parts of a duration', () => {
   expect(['1d12h', '1h30m', '1m0.5s', '1m5ms'].map(parseDurationMs)).toEqual([129_600_000, 5_400_000, 60_500, 60_005]);
   expect(parsePast('1h30m', NOW)).toEqual(new Date(2026, 11, 31, 20, 0));
+  expect(parsePast('99999d', NOW).getFullYear()).toBe(1927);
   for (const text of ['', '1h30', 'h', '0h0m', '1h 30m', '-1h'])
     expect(() => parseDurationMs(text)).toThrow('like 90s');
 });

@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import { formatDay } from './amounts.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+/** A longer duration, such as `--since 99999d`, means the same. */
 const MAX_DURATION_MS = 36_500 * 86_400_000;
 const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d)){1,5}$/;
 
@@ -13,9 +14,8 @@ export function parseDurationMs(text: string): number {
     (sum, part) => sum + Number.parseFloat(part) * (UNIT_MS[part.replace(/[\d.]/g, '')] ?? 0),
     0,
   );
-  if (value > MAX_DURATION_MS) throw new InvalidArgumentError('It may be at most 100 years.');
   if (Math.round(value) <= 0) throw new InvalidArgumentError('Write it like 90s, 5m, 1h or 2d.');
-  return Math.round(value);
+  return Math.min(Math.round(value), MAX_DURATION_MS);
 }
 
 /** A duration, or `Infinity` for no limit. @throws InvalidArgumentError */
