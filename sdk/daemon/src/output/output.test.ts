@@ -136,3 +136,13 @@ test('shows a retry whose earlier output was removed while it waited', () => {
   expect(shown(reader.read())).toBe('<attempt 2>new');
   reader.close();
 });
+
+test.each([1, 2])('shows the next attempt if the output of the %i that it has read was removed', (attempts) => {
+  for (let attempt = 1; attempt <= attempts; attempt++) say(writer({ executionId: `run-${attempt}`, attempt }), 'old');
+  const reader = new OutputReader(dir, jobId);
+  expect(shown(reader.read())).toContain(`<attempt ${attempts}>old`);
+  rmSync(join(dir, jobId), { recursive: true });
+  say(writer({ executionId: 'last', attempt: 3 }), 'more than one piece');
+  expect(shown(reader.read())).toBe('<attempt 3>more than one piece');
+  reader.close();
+});

@@ -33,8 +33,10 @@ export function* readOutput(outputDir: string, jobId: string): Generator<OutputP
 
 export class OutputReader {
   readonly #folder: string;
-  /** Runs that are left out. Their numbers alone can return, if the folder is removed over the total limit. */
-  readonly #skipped: ReadonlySet<string>;
+  /** Whether it leaves out earlier runs. */
+  readonly skipsRuns: boolean;
+  /** Tags of the runs that are left out or begun. Numbers start again if the folder is removed over the total limit. */
+  readonly #passed: Set<string>;
   #piece: Piece | undefined;
   #file: PieceFile | undefined;
   /** Of the next byte in the run. */
@@ -47,12 +49,8 @@ export class OutputReader {
     const pieces = piecesIn(this.#folder);
     const last = pieces.at(-1);
     const firstRun = attempt === undefined || last === undefined ? 1 : last.run + Number(last.attempt < attempt);
-    this.#skipped = new Set(pieces.filter(({ run }) => run < firstRun).map(runOf));
-  }
-
-  /** Whether it leaves out earlier runs. */
-  get skipsRuns(): boolean {
-    return this.#skipped.size > 0;
+    this.#passed = new Set(pieces.filter(({ run }) => run < firstRun).map(({ tag }) => tag));
+    this.skipsRuns = this.#passed.size > 0;
   }
 
   /** Everything that is new since the last call. */
@@ -80,7 +78,7 @@ export class OutputReader {
   #next(): Piece | undefined {
     const at = this.#piece;
     return piecesIn(this.#folder).find((piece) =>
-      at ? comparePieces(piece, at) > 0 : !this.#skipped.has(runOf(piece)),
+      piece.tag === at?.tag ? comparePieces({ ...piece, run: at.run }, at) > 0 : !this.#passed.has(piece.tag),
     );
   }
 
@@ -92,10 +90,11 @@ export class OutputReader {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
       throw error;
     }
-    const isNewRun = piece.run !== this.#piece?.run;
+    const isNewRun = piece.tag !== this.#piece?.tag;
     const missing = piece.offset - (isNewRun ? 0 : this.#offset);
     const isSaid = this.#isInGap && !isNewRun;
     this.#piece = piece;
+    this.#passed.add(piece.tag);
     this.#offset = piece.offset;
     this.#isInGap = isSaid || piece.gap !== undefined || missing > 0;
     if (isNewRun) yield { kind: 'run', run: piece.run, attempt: piece.attempt };
@@ -104,10 +103,6 @@ export class OutputReader {
       ? { kind: 'gap', reason: 'limit', bytes: missing }
       : { kind: 'gap', reason: piece.gap };
   }
-}
-
-function runOf({ run, tag }: Piece): string {
-  return `${run}.${tag}`;
 }
 
 /** The records of one piece. It stays readable when the writer removes it. */
