@@ -12,6 +12,11 @@ export function codeOf(error: unknown): string | undefined {
   return error instanceof BrokerError ? error.code : undefined;
 }
 
+/** A broker before 0.3.0 may still run after an upgrade. */
+export function isEarlierRelease({ terms }: BrokerClient): boolean {
+  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
+}
+
 /** What answers `inspect`. */
 export type Broker = Pick<BrokerClient, 'inspect'> & Partial<Pick<BrokerClient, 'terms'>>;
 

@@ -3,6 +3,7 @@ import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/prot
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
+import { isEarlierRelease } from './connection.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
 /** Durations are milliseconds. */
@@ -26,10 +27,6 @@ export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
 /** What a task's program inherits from this command. Brokers before 0.3.0 refuse the option `umask`. */
 export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask'> {
   return { cwd: process.cwd(), umask: isEarlierRelease(client) ? undefined : process.umask() };
-}
-
-function isEarlierRelease({ terms }: BrokerClient): boolean {
-  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
 }
 
 /** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */

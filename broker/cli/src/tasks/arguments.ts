@@ -46,6 +46,15 @@ export function parseArguments(text: string, firstLine?: number): RawJson {
   throw new CommandError(ExitCode.usage, `${where}the arguments must be a JSON object, such as {"file":"a.wav"}`);
 }
 
+export function isJsonObject(text: string): boolean {
+  try {
+    parseArguments(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 function syntaxError(text: string, atByte: number, reason: string, firstLine: number): string {
   const before = Buffer.from(text).toString('utf8', 0, atByte);
   const lines = before.split(LINE_END);

@@ -134,6 +134,9 @@ describe('a named task', { timeout: 180_000 }, () => {
   it('waits for its executor after "--", as in earlier releases, unless only a program can be meant', async () => {
     const { code, out, err } = await user.run('submit', '--', 'later');
     expect([code, err]).toEqual([0, expect.stringMatching(/no later on PATH, so .* no executor serves the task/s)]);
+    const unserved = await user.run('submit', '--json', '--', 'touch', '{"a":1}');
+    expect([JSON.parse(unserved.out).task, unserved.err]).toEqual(['touch', expect.stringContaining('-- env touch')]);
+    expect(await user.ok('submit', '--follow', '--', 'echo', '{"a":1}')).toBe('{"a":1}');
     user.write('mine.sh', '', 0o700);
     for (const words of ['--follow -- later', '-- ./later', '-- mine.sh', '-- cd'])
       expect(await user.run('submit', ...words.split(' '))).toMatchObject({ code: 2, out: '' });
@@ -148,7 +151,7 @@ describe('a named task', { timeout: 180_000 }, () => {
     );
     expect(await user.run('submit', 'say', 'b', '--env', 'LD_PRELOAD=x')).toMatchObject(refusal('allow_env'));
     expect(stdoutOf(await user.run('submit', '--wait', '--', 'say', '{"word":"c"}'))).toBe('c unset unset\n');
-    expect(stdoutOf(await user.run('submit', '--wait', '--', 'echo', '{"word":"c"}'))).toBe('{"word":"c"}\n');
+    expect(stdoutOf(await user.run('submit', '--wait', '--', 'echo', '{word}'))).toBe('{word}\n');
     user.write('text', 'shared');
     // Both a task and a program.
     expect(stdoutOf(await user.run('submit', '--wait', '--', 'cat', '{"file":"text"}'))).toBe('shared');

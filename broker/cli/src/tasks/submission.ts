@@ -1,4 +1,5 @@
 /** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
+import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
 import { inspect } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
@@ -6,7 +7,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { stateDirOf } from '../run/submit.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
-import { commandOrder, hintAtCommand, hintAtTypo, meansTask, serveCommands } from './command-job.js';
+import { commandOrder, serveCommands } from './command-job.js';
 import { stdinFrom } from './job-stdin.js';
 import {
   carriedValues,
@@ -19,6 +20,7 @@ import {
 import { readOperands } from './operands.js';
 import { type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
+import { meansTask, withCommandHint } from './task-or-command.js';
 
 export interface SubmissionFlags extends JobFlags {
   readonly jsonl?: string;
@@ -74,8 +76,9 @@ export async function readSubmission(
   const argsFor = await readOperands(task, operands);
   const client = await openHost();
   const found = await lookUpTask(client, task);
-  const typo = isAfterSeparator ? hintAtTypo(task, env) : '';
-  const facts = found.isNamed ? found : { ...found, warning: `${typo}${found.warning}${hintAtCommand(words)}` };
+  const facts = found.isNamed
+    ? found
+    : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
   const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   return {
@@ -107,6 +110,7 @@ function taskOrder(
   stdin: Order['stdin'],
 ): Order | undefined {
   const given = namesOf(env);
+  if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
   if (given.length > 0 || stdin !== undefined) {
     if (!facts.takesOrders)
       throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is none`);

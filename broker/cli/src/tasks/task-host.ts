@@ -5,7 +5,7 @@ import type { JobDemands } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { inspect } from '../client/connection.js';
+import { inspect, isEarlierRelease } from '../client/connection.js';
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
@@ -37,6 +37,8 @@ export interface TaskFacts {
   readonly required: readonly string[];
   /** What its `{uses.…}` and `{after.…}` need. */
   readonly demands?: JobDemands | undefined;
+  /** Its jobs read their dependencies on standard input. */
+  readonly hasStdin?: boolean;
   /** Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];
   /** It is served, or declared in the configuration in force. */
@@ -100,7 +102,7 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders, demands } = servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const { required, placeholders, demands, hasStdin } = servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
@@ -110,6 +112,7 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
       return {
         ...facts,
         demands: readDemands(demands),
+        hasStdin: hasStdin === true,
         required: listOf(required).map(String),
         placeholders: listOf(placeholders).map(String),
       };
@@ -133,7 +136,7 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
       ...{ up, isNamed, isUnknown: !isLoading, required: [] },
       warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
       parts: isNamed ? own : absent.filter(({ name }) => name.startsWith('executor ')),
-      takesOrders: isNamed && !isOldBroker(client),
+      takesOrders: isNamed && !isEarlierRelease(client),
     };
   }
 }
@@ -147,11 +150,6 @@ async function adviceToReload(task: string, up: UpStatus | null): Promise<string
   if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not in force yet: reelhost reload`;
   const mayBringIt = config === undefined || config.executor.some(({ command }) => command !== undefined);
   return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
-}
-
-/** A release before 0.3.0 keeps no orders. */
-export function isOldBroker({ terms }: BrokerClient): boolean {
-  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
 }
 
 /** The nearest name, also for `stt` in place of `acme.stt.v1`; else what there is. */

@@ -16,6 +16,7 @@ const USES = /^uses\.([A-Za-z0-9][\w.-]{0,63})$/;
 const AFTER = /^after\.(?:(\d{1,4})\.)?(?:(id|state|stdout)|(result|error)(?:\.(.+))?)$/;
 
 export const STDIN_RULE = 'must be one placeholder of a dependency, such as "{after.stdout}" or "{after.result}"';
+export const TWO_INPUTS = 'its [[task]] has the key stdin, so the job cannot also have --stdin';
 
 /** Undefined for any other name. Releases up to 0.2.0 kept all names with a dot as text, and the others still are. */
 export function readJobPlaceholder(name: string): JobPlaceholder | undefined {

@@ -39,6 +39,7 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
       placeholders,
       required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)),
       ...demands,
+      ...(task.stdin !== undefined && { hasStdin: true }),
     },
     handler(args, job) {
       // Only a ReelBolt gateway has a say in task keys, and its work always arrives in a session.

@@ -2,7 +2,7 @@
 import { realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
-import type { AfterPlaceholder, OrderedCommand } from '@reelhost/daemon/internal';
+import { type AfterPlaceholder, type OrderedCommand, TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
@@ -43,6 +43,9 @@ type Program = Omit<Launch, 'env' | 'stdin'>;
 /** @throws TaskError `invalid_args`, `no_order`, `command_failed` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
+  // `submit` refuses this too, but a reload may have changed the task since.
+  if (order?.stdin !== undefined && task.stdin !== undefined)
+    throw new TaskError('invalid_args', TWO_INPUTS, { final: true });
   const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
   const { program, cwd } = start;
   if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
