@@ -1,6 +1,6 @@
 /** Units, results of dependencies and cleanup, against a real host with command tasks. */
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -75,6 +75,12 @@ describe('a pipeline', { timeout: 180_000 }, () => {
       .update(Buffer.from([255, 0]));
     expect(await stdoutOf('sum', '--after', long, '--after', binary)).toBe(`${hash.digest('hex')}  -\n`);
     expect(await user.run('submit', 'echo', '--after', long, '--wait')).toMatchObject(refusal('stdin', 1));
+    const both = await user.run('submit', 'sum', '--after', long, '--stdin', 'bin/reelhost');
+    expect(both).toMatchObject(refusal('cannot also have --stdin'));
+    // What a power cut can leave.
+    const folder = join(user.dir, 'home/state/output', long);
+    truncateSync(join(folder, readdirSync(folder)[0]), 1_000);
+    expect(await user.run('submit', 'sum', '--after', long, '--wait')).toMatchObject(refusal('not kept in full', 1));
   });
 
   it('runs a job after a failure, and skips it after a success', async () => {

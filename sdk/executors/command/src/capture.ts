@@ -22,6 +22,7 @@ export class Capture {
   readonly #log: StderrLog;
   readonly #warn: JobLog['warn'];
   readonly #files: OutputWriter | undefined;
+  #stdoutBytes = 0;
 
   constructor(maxStdoutBytes: number, job: TaskContext) {
     this.#stdout = new HeadBuffer(maxStdoutBytes);
@@ -46,6 +47,7 @@ export class Capture {
 
   stdout(chunk: Buffer): void {
     this.#keep('stdout', chunk);
+    this.#stdoutBytes += chunk.length;
     this.#stdout.feed(chunk);
     this.#stdoutTail.feed(chunk);
   }
@@ -60,15 +62,23 @@ export class Capture {
     this.#log.end();
   }
 
-  /** The fields of a result. */
+  /** The fields of a result. `stdoutBytes` lets a dependent job check the files, if it must read them. */
   result(): JsonObject {
     const { truncated } = this.#stdout;
-    return this.#fields(truncated ? alignEnd(this.#stdout.bytes()) : this.#stdout.bytes(), truncated);
+    const head = truncated ? alignEnd(this.#stdout.bytes()) : this.#stdout.bytes();
+    return {
+      ...this.#fields(head, truncated),
+      ...((truncated || !isUtf8(head)) && { stdoutBytes: this.#stdoutBytes }),
+    };
   }
 
   /** The fields of a failure. */
   tails(): JsonObject {
-    return this.#fields(tailOf(this.#stdoutTail), this.#stdoutTail.truncated);
+    const stdoutBytes = this.#stdoutBytes;
+    return {
+      ...this.#fields(tailOf(this.#stdoutTail), this.#stdoutTail.truncated),
+      ...(stdoutBytes > 0 && { stdoutBytes }),
+    };
   }
 
   #fields(stdout: Uint8Array, isCut: boolean): JsonObject {

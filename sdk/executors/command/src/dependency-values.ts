@@ -94,14 +94,20 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
   // The files of a silent run may be those of an earlier attempt.
   if (outcome.state !== 'completed' && stdout === '') return;
   const { sessionsDir } = job.terms;
-  let isKept = false;
+  let [isKept, hasGap, bytes] = [false, false, 0];
   for (const piece of sessionsDir === undefined ? [] : readOutput(outputDirOf(dirname(sessionsDir)), from.jobId)) {
-    if (piece.kind === 'gap') throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');
     isKept = true;
-    if (piece.kind === 'bytes' && piece.stream === 'stdout') yield piece.bytes;
+    hasGap ||= piece.kind === 'gap';
+    if (piece.kind !== 'bytes' || piece.stream !== 'stdout') continue;
+    bytes += piece.bytes.length;
+    yield piece.bytes;
   }
   // A job that was stopped before it printed anything has no files either.
   if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
+  // A power cut, or a removal during this read, cuts the files without a gap. And a gap may be in standard error only.
+  const printed = known?.['stdoutBytes'];
+  if (typeof printed === 'number' ? bytes !== printed : hasGap)
+    throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');
 }
 
 function invalid({ jobId }: Dependency, { field, path }: AfterPlaceholder, problem: string): TaskError {
