@@ -10,13 +10,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { guardEnvironment } from './own-process.js';
-import { SWEEP_SCRIPT } from './program-sweep.js';
+import { SWEEP_LOOKS, SWEEP_PAUSE_MS } from './program-sweep.js';
 
 const LINGER_MS = 1_000;
 
 /**
  * Reads lines: `+GROUP MARKER`, `-GROUP`, and `stop` before an orderly end.
- * It stands here as text, so that it also works in a bundle.
+ * It stands here as text, with its own copy of program-sweep.ts, so that it also works in a bundle.
  */
 const PROGRAM = `
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
@@ -33,8 +33,17 @@ process.stdin.on('error', () => {}).on('data', (chunk) => {
 }).on('close', async () => {
   const sweep = (await sweeper)?.sweep;
   if (sweep) return sweep(groups, ...args);
-  const script = ['-c', ${JSON.stringify(SWEEP_SCRIPT)}, 'sweep', process.env.REELHOST_OWNER + 'p'];
-  if (!isStopped) require('node:child_process').spawnSync('/bin/sh', script, { stdio: 'ignore' });
+  const fs = require('node:fs');
+  const read = (pid, file) => { try { return fs.readFileSync('/proc/' + pid + '/' + file, 'latin1'); } catch { return ''; } };
+  const needle = 'REELHOST_OWNER=' + process.env.REELHOST_OWNER + 'p';
+  const isProcOurs = parseInt(read('self', 'stat')) === process.pid;
+  for (let look = 0, dying = []; !isStopped && isProcOurs && look < ${SWEEP_LOOKS}; look += 1) {
+    const found = fs.readdirSync('/proc').filter((pid) => pid > 1 && read(pid, 'environ').includes(needle));
+    for (const pid of found) try { process.kill(+pid, 'SIGKILL'); } catch {}
+    dying = [...new Set([...dying, ...found])].filter((pid) => /^State:.[^ZX]/m.test(read(pid, 'status')));
+    if (found.length + dying.length === 0) break;
+    await new Promise((resolve) => setTimeout(resolve, ${SWEEP_PAUSE_MS}));
+  }
   for (const group of groups.keys()) try { process.kill(-group, 'SIGKILL'); } catch {}
 });`;
 

@@ -1,6 +1,6 @@
 /** Gives the processes that a program leaves behind time to finish, such as the `xz` of `> >(xz > out.xz)`. Linux only. */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { hasMarker, isProcOurs, listPids, nameOf, statusOf } from './proc-files.js';
 
 export const LEFTOVER_GRACE_MS = 5_000;
 const LOOK_EVERY_MS = 50;
@@ -19,22 +19,11 @@ export async function awaitLeftovers(marker: string, group: number, signal: Abor
 
 /** Those with the marker, and the members of the group: on a busy host one may be without an environment for long. */
 function namesOf(marker: string, group: number): string[] {
-  const pids = orElse(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
-  const read = (pid: string, file: string): string => orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
-  const isProcOurs = orElse(() => readlinkSync('/proc/self'), '') === String(process.pid);
+  const hasOurPids = isProcOurs();
   const isMember = (pid: string): boolean => {
-    const stat = read(pid, 'stat');
-    const [state, , ofGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return isProcOurs && state !== 'Z' && ofGroup === String(group);
+    const status = statusOf(pid);
+    return hasOurPids && status.isAlive && status.group === group;
   };
-  const left = pids.filter((pid) => isMember(pid) || read(pid, 'environ').includes(`REELHOST_OWNER=${marker}`));
-  return [...new Set(left.map((pid) => read(pid, 'comm').trim()))].slice(0, MAX_NAMES_SHOWN);
-}
-
-function orElse<T>(ask: () => T, otherwise: T): T {
-  try {
-    return ask();
-  } catch {
-    return otherwise;
-  }
+  const left = listPids().filter((pid) => isMember(pid) || hasMarker(pid, marker));
+  return [...new Set(left.map(nameOf))].slice(0, MAX_NAMES_SHOWN);
 }

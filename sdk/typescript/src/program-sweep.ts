@@ -1,30 +1,28 @@
 /** Ends the descendants of a program that have left its process group, as `setsid` does. Linux only. */
-import { spawn } from 'node:child_process';
+import { setTimeout as wait } from 'node:timers/promises';
+import { hasMarker, isProcOurs, listPids, statusOf } from './proc-files.js';
+
+export const SWEEP_LOOKS = 200;
+export const SWEEP_PAUSE_MS = 20;
 
 /**
- * A shell script, because a guard must run it when this process is dead; the Python and Go SDKs have the same. It kills
- * every process with the marker `$1` in its environment, and waits some seconds at most until they are gone. It does
- * nothing if /proc shows the pids of another namespace.
+ * Kills every process with this marker, and waits some seconds at most until they are gone. Never rejects. The guard does
+ * the same when this process is dead.
  */
-export const SWEEP_SCRIPT = `
-read -r pid _ </proc/self/stat && [ "$pid" = $$ ] && looks=200 || looks=0
-while [ $((looks -= 1)) -ge 0 ]; do
-  found=$(grep -lsF "REELHOST_OWNER=$1" /proc/[0-9]*/environ)
-  for file in $found; do pid=\${file#/proc/}; kill -s KILL "\${pid%/*}"; dying="$dying \${file%/*}/status"; done
-  dying=$(grep -ls '^State:.[^ZX]' /dev/null $dying)
-  [ -z "$found$dying" ] && break
-  sleep 0.02
-done`;
-
-/** Resolves when no process with this marker is left. Never rejects. */
-export function sweepProgram(marker: string): Promise<void> {
-  return new Promise((resolve) => {
-    if (process.platform !== 'linux') return resolve();
-    try {
-      const sweep = spawn('/bin/sh', ['-c', SWEEP_SCRIPT, 'sweep', marker], { cwd: '/', env: {}, stdio: 'ignore' });
-      sweep.once('error', () => resolve()).once('exit', () => resolve());
-    } catch {
-      resolve();
+export async function sweepProgram(marker: string): Promise<void> {
+  let dying: string[] = [];
+  for (let look = 0; look < SWEEP_LOOKS && isProcOurs(); look += 1) {
+    const found = listPids().filter((pid) => hasMarker(pid, marker));
+    for (const pid of found) {
+      try {
+        process.kill(Number(pid), 'SIGKILL');
+      } catch {
+        // It has ended.
+      }
     }
-  });
+    // A dying process has no environment any more, but may still hold a GPU.
+    dying = [...new Set([...dying, ...found])].filter((pid) => statusOf(pid).isAlive);
+    if (found.length === 0 && dying.length === 0) return;
+    await wait(SWEEP_PAUSE_MS);
+  }
 }
