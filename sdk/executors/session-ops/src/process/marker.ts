@@ -45,9 +45,13 @@ export interface MarkedProcess {
 
 /**
  * All living processes whose marker begins with `prefix` (`''`: any), without the calling process. Cost: about 4 ms per
- * 200 processes, so `among` may narrow the search.
+ * 200 processes, so `among` and `isUnrelated` may narrow the search.
  */
-export function markedProcesses(prefix: string, among?: readonly number[]): MarkedProcess[] {
+export function markedProcesses(
+  prefix: string,
+  among?: readonly number[],
+  isUnrelated?: (pid: number) => boolean,
+): MarkedProcess[] {
   const needle = `${MARKER_VARIABLE}=${prefix}`;
   const found: MarkedProcess[] = [];
   let names: readonly (string | number)[];
@@ -58,7 +62,7 @@ export function markedProcesses(prefix: string, among?: readonly number[]): Mark
   }
   for (const name of names) {
     const pid = Number(name);
-    if (!Number.isInteger(pid) || pid <= 1 || pid === process.pid) continue;
+    if (!Number.isInteger(pid) || pid <= 1 || pid === process.pid || isUnrelated?.(pid)) continue;
     let environment: string;
     try {
       environment = readFileSync(`/proc/${pid}/environ`, 'latin1');

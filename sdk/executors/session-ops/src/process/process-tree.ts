@@ -34,7 +34,7 @@ export { type ProcessFacts, processTable };
 export function treeMembers(
   tree: ProcessTree,
   table: ReadonlyMap<number, ProcessFacts> = processTable(),
-  marked = tree.marker === '' ? [] : markedProcesses(tree.marker),
+  marked = tree.marker === '' ? [] : markedProcesses(tree.marker, undefined, olderThanOwner(tree, table)),
 ): number[] {
   if (!isProcOurs()) return [];
   tree.seen ??= new Map();
@@ -56,6 +56,12 @@ export function treeMembers(
     if (start !== undefined) seen.set(pid, start);
   }
   return [...members];
+}
+
+/** A process that started before the marker's owner cannot descend from it. On a desktop, that is most of them. */
+function olderThanOwner({ marker }: ProcessTree, table: ReadonlyMap<number, ProcessFacts>): (pid: number) => boolean {
+  const ownerStart = Number(marker.split(':')[1]);
+  return (pid) => Number(table.get(pid)?.start) < ownerStart;
 }
 
 /** The processes of a tree that have not ended. */

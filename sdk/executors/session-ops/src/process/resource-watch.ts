@@ -3,7 +3,7 @@
  * process, or per user; this watch counts per op, with all processes that a program started, and over all ops of the
  * host. It also keeps every new process at the priority of the host. Threads are counted on Linux only.
  */
-import { hostMemoryBytes, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
+import { hostMemoryBytes, processMark, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { markedProcesses } from './marker.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
@@ -41,6 +41,7 @@ interface Watched {
 /** Watches all programs of one executor with a single look at the process table. */
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
+  readonly #ownStart = Number(processMark(process.pid));
   #looks = 0;
   readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
@@ -70,7 +71,9 @@ export class ResourceWatch {
     this.#looks += 1;
     if (this.#looks % FULL_LOOK_EVERY === 0) this.#unrelated.clear();
     const table = processTable(this.#unrelated);
-    const marked = markedProcesses('', [...table.keys()]);
+    // An older process cannot descend from this one.
+    const isOlder = (pid: number): boolean => Number(table.get(pid)?.start) < this.#ownStart;
+    const marked = markedProcesses('', [...table.keys()], isOlder);
     for (const pid of table.keys()) this.#unrelated.add(pid);
     const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
     let all = 0;
