@@ -17,8 +17,8 @@ export const digestOf = (bytes: Buffer, kind = 'sha256'): string => createHash(k
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => unknown;
 
-export async function openCacheKit(scope: Scope) {
-  const stateDir = await scope.tempDir('cache');
+export async function openCacheKit(scope: Scope, place?: string) {
+  const stateDir = place ?? (await scope.tempDir('cache'));
   const folder = new SourceCacheFolder(stateDir);
   const objects = new Map<string, { body: Buffer; headers: OutgoingHttpHeaders }>();
   const requests: { request: IncomingMessage; response: ServerResponse }[] = [];
