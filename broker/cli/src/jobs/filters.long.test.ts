@@ -85,21 +85,24 @@ describe('filters', { timeout: 180_000 }, () => {
     expect(records(await user.ok('cancel', '--task', 'chain', '--waiting', '--json'))).toHaveLength(1_101);
   });
 
-  it('wait for the jobs of a task, also for later ones, in an order that a restart keeps', async () => {
+  it('wait for the jobs of a task, also for later and retried ones, in an order that a restart keeps', async () => {
     const submit = (n, ...flags) => user.ok('submit', 'hold', JSON.stringify({ gate: 'order', n }), ...flags);
     const running = await submit(0);
     await began('order');
     const ids = [await submit(1, '--timeout', 'none'), await submit(2), await submit(3)];
     expect(await user.ok('priority', '-1', '--task', 'hold')).toBe('set priority -1 for 3 jobs');
     expect(await user.run('priority', '5', ids[2], running)).toMatchObject(refusal('it runs already'));
+    const retried = await enqueue('hold', { gate: 'order', n: 5 }, { priority: -2 });
+    await client.cancel(retried);
     await user.ok('restart', 'broker');
     const wait = user.start('wait', '--task', 'hold', '--task', 'remote');
     await wait.says('left out');
     await enqueue('hold', { gate: 'order', n: 4 });
+    await client.retry(retried);
     user.write('order');
     const { code, out } = await wait.ended;
-    expect([code, runs('order')]).toEqual([0, [0, 3, 4, 1, 2]]);
-    expect(records(out).map(({ state }) => state)).toEqual(Array(5).fill('done'));
+    expect([code, runs('order')]).toEqual([0, [0, 3, 4, 1, 2, 5]]);
+    expect(records(out).map(({ state }) => state)).toEqual(Array(6).fill('done'));
   });
 
   it('work without a host, and refuse in the words of the command line', async () => {

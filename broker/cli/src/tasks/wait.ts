@@ -45,22 +45,24 @@ export async function waitForJobs(words: readonly string[], options: WaitOptions
   return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal(), timeoutMs: options.timeout });
 }
 
-/** Without a state it goes on until no match is unfinished, so jobs that are submitted meanwhile count too. */
+/** Without a state it goes on until no match is unfinished, so jobs that are submitted or retried meanwhile count too. */
 async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<number> {
   const startedAt = Date.now();
   const isOpen = filter.states === undefined;
   const skipsEnded = isOpen && filter.since === undefined;
   const seen = new Set<string>();
-  const look = (wanted: JobFilter): Promise<Awaited & { readonly foreign: number }> =>
+  const unfinished = { ...filter, states: UNFINISHED };
+  const look = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
     withBroker(options, async (client, { runs }) => {
-      const { jobs, foreign } = await selectJobs(client, wanted, runs);
-      const oldestFirst = jobs
-        .filter(({ id }) => !seen.has(id))
+      const found = await Promise.all(wanted.map((each) => selectJobs(client, each, runs)));
+      const byId = new Map(found.flatMap(({ jobs }) => jobs.map((job) => [job.id, job] as const)));
+      const oldestFirst = [...byId.values()]
+        .filter(({ id, endedAt }) => endedAt === null || !seen.has(id))
         .sort(newestFirst)
         .reverse();
-      return { ...(await awaitedOf(client, oldestFirst)), foreign };
+      return { ...(await awaitedOf(client, oldestFirst)), foreign: found[0]?.foreign ?? 0 };
     });
-  let awaited = await look(skipsEnded ? { ...filter, states: UNFINISHED } : filter);
+  let awaited = await look(skipsEnded ? unfinished : filter);
   remarkOnForeign(awaited.foreign);
   if (awaited.ids.length === 0) remark('no job to wait for');
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
@@ -72,7 +74,8 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
     if (interrupt.aborted) return INTERRUPTED;
     if (!isOpen || awaited.ends !== undefined) break;
     for (const id of awaited.ids) seen.add(id);
-    awaited = await look({ ...filter, since: startedAt });
+    // A retried job keeps the time of its submission.
+    awaited = await look({ ...filter, since: startedAt }, unfinished);
     timeoutMs &&= Math.max(1, deadline - Date.now());
   }
   return code;
