@@ -7,6 +7,7 @@ import {
   type FilterFlags,
   type JobFilter,
   remarkOnForeign,
+  type Selection,
   selectJobs,
   UNFINISHED,
 } from '../client/job-filter.js';
@@ -22,6 +23,7 @@ import { endOf, type JobEnd, printEnd } from './job-end.js';
 
 /** A failure so shortly before the wait probably belongs to the same batch. */
 const JUST_FAILED_MS = 60_000;
+const FINISHED = ['done', 'failed', 'cancelled'] as const;
 
 /** The options of `wait`. */
 export interface WaitOptions extends PathOptions, FilterFlags {
@@ -54,7 +56,8 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   const unfinished = { ...filter, states: UNFINISHED };
   const look = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
     withBroker(options, async (client, { runs }) => {
-      const found = await Promise.all(wanted.map((each) => selectJobs(client, each, runs)));
+      const found: Selection[] = [];
+      for (const each of wanted) found.push(await selectJobs(client, each, runs));
       const byId = new Map(found.flatMap(({ jobs }) => jobs.map((job) => [job.id, job] as const)));
       const oldestFirst = [...byId.values()]
         .filter(({ id, endedAt }) => endedAt === null || !seen.has(id))
@@ -74,8 +77,9 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
     if (interrupt.aborted) return INTERRUPTED;
     if (!isOpen || awaited.ends !== undefined) break;
     for (const id of awaited.ids) seen.add(id);
-    // A retried job keeps the time of its submission.
-    awaited = await look({ ...filter, since: startedAt }, unfinished);
+    const recent = { ...filter, since: startedAt };
+    // A retried job keeps the time of its submission, so only its state finds it.
+    awaited = await (skipsEnded ? look(unfinished, { ...recent, states: FINISHED }) : look(recent));
     timeoutMs &&= Math.max(1, deadline - Date.now());
   }
   return code;
