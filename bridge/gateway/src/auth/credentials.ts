@@ -27,11 +27,13 @@ export interface Dialled {
   readonly pool: PoolCredentials;
 }
 
+type Devices = Pick<LinkTable, 'device' | 'useNonce'>;
+
 /** The DER bytes of an Ed25519 SubjectPublicKeyInfo before the key itself. */
 const SPKI_HEAD = Buffer.from('302a300506032b6570032100', 'hex');
 
 /** Checks `hello.auth`. @throws {DatabaseAway} */
-export async function checkCredential(auth: Auth, links: LinkTable, dialled: Dialled): Promise<Verdict> {
+export async function checkCredential(auth: Auth, links: Devices, dialled: Dialled): Promise<Verdict> {
   return auth.kind === 'pool' ? checkPool(auth, dialled) : await checkDevice(auth, links, dialled);
 }
 
@@ -46,7 +48,7 @@ function checkPool(auth: Auth & { kind: 'pool' }, { pool }: Dialled): Verdict {
   return { ok: true, identity: { key: `pool:${workerName}`, runnerId: workerName, kind: 'CloudPool', orgId: null } };
 }
 
-async function checkDevice(auth: Auth & { kind: 'device' }, links: LinkTable, dialled: Dialled): Promise<Verdict> {
+async function checkDevice(auth: Auth & { kind: 'device' }, links: Devices, dialled: Dialled): Promise<Verdict> {
   const { deviceId, ts, nonce, sig } = auth;
   const { now, host, publicHosts } = dialled;
   const device = await links.device(deviceId);

@@ -99,16 +99,7 @@ export class JobsInHand {
 
   /** A job goes on with its runner's new connection. An offer in a hello counts as accepted. */
   resume(connection: Connection, job: Resumed, link: number): void {
-    const held: Held = {
-      hold: { jobId: job.id, epoch: job.leaseEpoch, link },
-      sessionId: job.sessionId ?? undefined,
-      timeoutSec: job.timeoutSec,
-      token: undefined,
-      state: 'running',
-      leaseEndsAt: job.leaseExpiresAt ?? this.parts.clock.now(),
-      isCancelled: false,
-      progress: undefined,
-    };
+    const held = resumedHold(job, link, this.parts.clock.now());
     this.parts.runners.take(connection, held);
     if (job.cancelReason !== null) this.tellCancelled(job.id, job.cancelReason, job.cancelDeadline);
     else if (held.sessionId !== undefined) this.parts.ops.runnerIsReady(held.sessionId);
@@ -116,11 +107,11 @@ export class JobsInHand {
 
   /** A runner lists a job that is not his any more. A lease that is over ends in the same turn. */
   async refuse(connection: Connection, { jobId, leaseEpoch }: Listed): Promise<void> {
-    const { store, clock } = this.parts;
+    const { store, clock, availability } = this.parts;
     const job = await store.jobs.read(jobId);
     const reason = job?.leaseEpoch === leaseEpoch ? job.cancelReason : null;
     this.sendCancel(connection, jobId, reason ?? 'lease_lost');
-    if (isOverdue(job, clock.now())) this.left(await store.jobs.expire(jobId, clock.now()));
+    if (isOverdue(job, availability.leasesOverAt)) this.left(await store.jobs.expire(jobId, clock.now()));
   }
 
   /** Cancels a job, wherever its runner is connected. With `failure` it ends as Failed. */
@@ -209,6 +200,20 @@ export class JobsInHand {
   #atDeadline(at: number): void {
     this.parts.clock.at(at, () => this.passDeadlines());
   }
+}
+
+/** A job in the hands of the connection with the number `link`, whose hello listed it. */
+export function resumedHold(job: Resumed, link: number, now: number): Held {
+  return {
+    hold: { jobId: job.id, epoch: job.leaseEpoch, link },
+    sessionId: job.sessionId ?? undefined,
+    timeoutSec: job.timeoutSec,
+    token: undefined,
+    state: 'running',
+    leaseEndsAt: job.leaseExpiresAt ?? now,
+    isCancelled: false,
+    progress: undefined,
+  };
 }
 
 function failureClassOf({ failure }: Moved): EndReason | undefined {

@@ -18,8 +18,6 @@ import type { JobsInHand } from './jobs-in-hand.js';
 import type { Ops } from './ops.js';
 
 const LOOK_EVERY_MS = 1_000;
-/** A gap this long between two rounds means that the process was stalled or suspended. */
-const STALL_MS = 5_000;
 /** The removal of old jobs rests three times as long as it works, so that others have their turn. */
 const REST = 3;
 const SHORTEST_REST_MS = 5;
@@ -37,7 +35,7 @@ interface RoundsParts extends Context {
 
 export class Rounds {
   #isRemoving = false;
-  #lastRoundAt = Number.NEGATIVE_INFINITY;
+  #hasReaped = false;
   /** Since then this gateway could record keepalives without a break. */
   #reachableSince = 0;
 
@@ -50,7 +48,10 @@ export class Rounds {
 
   /** Does both kinds of rounds once, then regularly. */
   async start(): Promise<void> {
+    this.#reachableSince = this.parts.clock.now();
     await this.#reap();
+    // Only the gateway that takes the reaper's duty learns whether an outage has just ended.
+    if (!this.#hasReaped) this.parts.availability.keepCalm();
     await this.#look();
     this.#repeat(this.parts.limits.reaperEveryMs, () => this.#reap());
     // Gateways that start together do not ask together for ever.
@@ -67,9 +68,9 @@ export class Rounds {
   }
 
   #noteOutage(): void {
-    const now = this.parts.clock.now();
-    if (this.parts.availability.isCalm || now - this.#lastRoundAt > STALL_MS) this.#reachableSince = now;
-    this.#lastRoundAt = now;
+    const { availability, clock } = this.parts;
+    availability.noteRound();
+    if (availability.isCalm) this.#reachableSince = clock.now();
   }
 
   async #look(): Promise<void> {
@@ -109,6 +110,7 @@ export class Rounds {
         // The database was away, or all gateways were. Runners of others may not have renewed their leases yet.
         availability.keepCalm();
       } else if (unguardedMs !== undefined) {
+        this.#hasReaped = true;
         jobsInHand.left(await store.jobs.reap(now, limits.cancelGraceMs), 'lease_lost');
         jobsInHand.left(await store.jobs.passDeadlines(now));
         jobsInHand.left(await store.jobs.abandon(now, this.#reachableSince, limits.cancelGraceMs));

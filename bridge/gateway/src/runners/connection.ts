@@ -142,6 +142,7 @@ export class Connection implements ChannelListener, Speaker {
   /** What had come in when the latest frame was complete. */
   #receivedBytes = 0;
   #lastSeenAt: number;
+  readonly openedAt: number;
 
   constructor(
     readonly id: string,
@@ -150,7 +151,8 @@ export class Connection implements ChannelListener, Speaker {
     public stranger: Stranger | undefined,
     private readonly around: Surroundings,
   ) {
-    this.#lastSeenAt = around.clock.now();
+    this.openedAt = around.clock.now();
+    this.#lastSeenAt = this.openedAt;
     channel.listen(this);
   }
 

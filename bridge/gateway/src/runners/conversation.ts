@@ -267,11 +267,11 @@ export class Conversation {
   }
 
   async #fence(connection: Connection, message: Fenced, flaw: string | undefined): Promise<void> {
-    const { store, clock, log, jobsInHand } = this.parts;
+    const { store, clock, log, jobsInHand, availability } = this.parts;
     const { jobId, type, payload } = message;
     const job = await store.jobs.read(jobId);
     // The reaper may not have run yet. No message may settle a job whose lease is over.
-    const expired = isOverdue(job, clock.now()) ? await store.jobs.expire(jobId, clock.now()) : [];
+    const expired = isOverdue(job, availability.leasesOverAt) ? await store.jobs.expire(jobId, clock.now()) : [];
     jobsInHand.left(expired);
     log('info', 'message.fenced', { jobId, type, why: flaw ?? `the job is ${job?.state ?? 'unknown'}` });
     if (flaw === undefined) jobsInHand.lose(connection, jobId);

@@ -17,10 +17,11 @@ import { checkCredential, type Dialled } from '../auth/credentials.js';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
 import type { RunnerIdentity } from '../core/routing.js';
-import type { JobsInHand } from '../jobs/jobs-in-hand.js';
+import { type JobsInHand, resumedHold } from '../jobs/jobs-in-hand.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway, UNSTORABLE } from '../store/database.js';
 import type { Listed, Resumed } from '../store/links.js';
+import type { Job } from '../store/rows.js';
 import { TRY_LATER } from './backlog.js';
 import type { Connection, FromRunner } from './connection.js';
 import { SPARE_JOBS } from './conversation.js';
@@ -80,8 +81,10 @@ export class Greeter {
       await this.#admit(connection, hello);
     } catch (cause) {
       if (!(cause instanceof DatabaseAway)) throw cause;
-      void this.parts.availability.note(cause);
-      connection.close(TRY_LATER, 'try again later');
+      const back = this.parts.availability.note(cause);
+      const close = (): void => connection.close(TRY_LATER, 'try again later');
+      if (await this.#admitWhileLocked(connection, hello)) void back.then(close);
+      else close();
     }
   }
 
@@ -110,6 +113,11 @@ export class Greeter {
       log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
       await store.links.noteSharedKey(identity.key, clock.now());
     }
+    if (clock.now() - connection.openedAt > limits.helloWithinMs) {
+      // This process was stalled. The runner has gone on elsewhere, and this old hello would displace it there.
+      connection.close(TRY_LATER, 'try again later');
+      return;
+    }
     await this.beforeWelcome();
     if (connection.isOver) return;
     const offer = JSON.stringify(capabilities);
@@ -137,14 +145,60 @@ export class Greeter {
     await this.#resume(connection, identity, link, { running, resumed });
   }
 
+  /**
+   * A gateway that stalls within a write keeps SQLite locked, so its runners could not resume anywhere before their
+   * leases end. This welcome only reads. The connection gets no number, no job and no op: it serves for heartbeats until
+   * the lock is gone, and then the runner must dial again. Returns false if there is nothing to save.
+   */
+  async #admitWhileLocked(connection: Connection, { auth, capabilities, running = [] }: Hello): Promise<boolean> {
+    const { store, clock, limits, log, availability } = this.parts;
+    if (!availability.isLocked || !availability.isVouching || connection.welcomed !== undefined) return false;
+    const now = clock.now();
+    const verdict = await checkCredential(
+      auth,
+      { device: (id) => store.links.device(id), useNonce: (id, nonce) => store.links.isNewNonce(id, nonce) },
+      { ...this.dialled, now, host: connection.stranger?.host ?? '' },
+    );
+    if (!verdict.ok) return false;
+    const { identity } = verdict;
+    const jobs = await Promise.all(running.map(({ jobId }) => store.jobs.read(jobId)));
+    const kept = jobs
+      .filter((job, at): job is Job => job?.runnerKey === identity.key && job.leaseEpoch === running[at]?.leaseEpoch)
+      .filter((job) => job.finishedAt === null && job.cancelReason === null);
+    // The dial of a pool worker was counted before its first write.
+    if (kept.length === 0 || connection.isOver || (auth.kind !== 'pool' && this.#tooOften(identity.key))) return false;
+    connection.isPaused = true;
+    connection.welcome({ identity, capabilities, link: 0, since: now, poolCredential: undefined, isOutdated: false });
+    for (const job of kept) connection.take(resumedHold({ ...job, leaseExpiresAt: now + limits.leaseMs }, 0, now));
+    this.#sendWelcome(connection, identity, kept);
+    log('warn', 'runner.vouched', { runnerId: identity.runnerId, connection: connection.id, resumed: kept.length });
+    return true;
+  }
+
   async #resume(
     connection: Connection,
     identity: RunnerIdentity,
     link: number,
     { running, resumed }: { running: readonly Listed[]; resumed: readonly Resumed[] },
   ): Promise<void> {
-    const { clock, limits, log, jobsInHand } = this.parts;
+    const { log, jobsInHand } = this.parts;
     const kept = resumed.filter((job) => job.cancelReason === null);
+    this.#sendWelcome(connection, identity, kept);
+    for (const job of resumed) jobsInHand.resume(connection, job, link);
+    const isKnown = new Set(resumed.map((job) => job.id));
+    const refused = running.filter((job) => !isKnown.has(job.jobId));
+    for (const job of refused) await jobsInHand.refuse(connection, job);
+    const { runnerId } = identity;
+    log('info', 'runner.welcomed', {
+      runnerId,
+      connection: connection.id,
+      resumed: kept.length,
+      refused: refused.length,
+    });
+  }
+
+  #sendWelcome(connection: Connection, identity: RunnerIdentity, kept: readonly Resumed[]): void {
+    const { clock, limits } = this.parts;
     connection.send({
       type: 'welcome',
       payload: {
@@ -161,17 +215,6 @@ export class Greeter {
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),
       },
-    });
-    for (const job of resumed) jobsInHand.resume(connection, job, link);
-    const isKnown = new Set(resumed.map((job) => job.id));
-    const refused = running.filter((job) => !isKnown.has(job.jobId));
-    for (const job of refused) await jobsInHand.refuse(connection, job);
-    const { runnerId } = identity;
-    log('info', 'runner.welcomed', {
-      runnerId,
-      connection: connection.id,
-      resumed: kept.length,
-      refused: refused.length,
     });
   }
 

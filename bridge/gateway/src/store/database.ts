@@ -1,7 +1,7 @@
 /**
- * What the store needs of a database: run some statements as one transaction in one trip. No transaction ever waits for
- * this process, so a frozen replica holds no lock. SQLite and PostgreSQL run the same statements; {@link Dialect} has
- * the few words that differ.
+ * What the store needs of a database: run some statements as one transaction in one trip. So a frozen replica holds no
+ * lock in PostgreSQL. SQLite runs inside the process, which can be frozen within a write: see {@link DatabaseLocked}.
+ * Both run the same statements; {@link Dialect} has the few words that differ.
  */
 
 /** A value of a parameter. Lists travel as JSON text. */
@@ -44,6 +44,9 @@ export class DatabaseAway extends Error {
   override readonly name = 'DatabaseAway';
 }
 
+/** Another process holds SQLite's write lock. No gateway can write, but all can read. */
+export class DatabaseLocked extends DatabaseAway {}
+
 /** One database. */
 export interface Database {
   readonly dialect: Dialect;
@@ -52,6 +55,8 @@ export interface Database {
    * @throws {DatabaseAway}
    */
   run(...statements: Statement[]): Promise<Row[][]>;
+  /** For a database that can be read while it is locked. Does not wait for the lock. @throws {DatabaseAway} */
+  checkWritable?(): Promise<void>;
   /** The clock of the database, if it is not that of this computer. */
   now(): Promise<number | undefined>;
   close(): Promise<void>;

@@ -86,6 +86,15 @@ export class LinkTable {
     return rows?.[0] !== undefined;
   }
 
+  /** Like {@link useNonce}, but only reads. */
+  async isNewNonce(deviceId: string, nonce: string): Promise<boolean> {
+    const [rows] = await this.database.run([
+      'SELECT nonce FROM hello_nonces WHERE device_id = :deviceId AND nonce = :nonce',
+      { deviceId, nonce },
+    ]);
+    return rows?.[0] === undefined;
+  }
+
   /**
    * Gives a runner's new connection its number, and moves the listed jobs to it whose lease still runs. From then on no
    * earlier connection can change them. The first number is the time, because the runner may have had a row that was

@@ -3,6 +3,8 @@ import { type Database, DatabaseAway, type Dialect, type Row, type Statement } f
 
 export class SparedDatabase implements Database {
   isAway = false;
+  /** It is away only for writers. */
+  isLocked = false;
 
   constructor(private readonly database: Database) {}
 
@@ -11,13 +13,15 @@ export class SparedDatabase implements Database {
   }
 
   async run(...statements: Statement[]): Promise<Row[][]> {
-    if (this.isAway) throw new DatabaseAway('the database is still away');
+    const isRefused = this.isAway && !(this.isLocked && statements.every(([text]) => text.startsWith('SELECT')));
+    if (isRefused) throw new DatabaseAway('the database is still away');
     return await this.database.run(...statements);
   }
 
   /** Finds out whether it is back. @throws {DatabaseAway} */
   async probe(): Promise<void> {
     await this.database.run(['SELECT 1 AS one']);
+    await this.database.checkWritable?.();
   }
 
   now(): Promise<number | undefined> {

@@ -5,7 +5,7 @@
 import { chmodSync } from 'node:fs';
 import { setSqliteFlush } from '@reelhost/daemon/platform';
 import Sqlite from 'better-sqlite3';
-import { type Database, DatabaseAway, type Dialect, type Row, type Statement } from './database.js';
+import { type Database, DatabaseAway, DatabaseLocked, type Dialect, type Row, type Statement } from './database.js';
 
 const DIALECT: Dialect = {
   rows: (parameter) => `(SELECT value FROM json_each(${parameter}))`,
@@ -23,12 +23,23 @@ export const SQLITE_FILE = 'gateway.sqlite';
 /** Errors after which another try may succeed: locked for too long, disk full, input or output failed. */
 const PASSING = /^SQLITE_(?:BUSY|LOCKED|FULL|IOERR|CANTOPEN)/;
 
+/** Wraps a transient error in {@link DatabaseAway}. */
+function classify(cause: unknown): unknown {
+  if (!(cause instanceof Sqlite.SqliteError && PASSING.test(cause.code))) return cause;
+  const Away = cause.code.startsWith('SQLITE_BUSY') ? DatabaseLocked : DatabaseAway;
+  return new Away(`SQLite: ${cause.message} (${cause.code})`, { cause });
+}
+
+/** Long enough to get a turn between the writes of other gateways. */
+const CHECK_WAIT_MS = 50;
+
 /**
- * Opens a file of mode 0600, or a database in memory.
+ * Opens a file of mode 0600, or a database in memory. A write blocks the process for up to `lockWaitMs` while another
+ * process has the lock.
  * @throws if the file cannot be opened or is not a database
  */
-export function openSqlite(file: string | undefined): Database {
-  const sqlite = new Sqlite(file ?? ':memory:', { timeout: 5_000 });
+export function openSqlite(file: string | undefined, lockWaitMs: number = 5_000): Database {
+  const sqlite = new Sqlite(file ?? ':memory:', { timeout: lockWaitMs });
   if (file !== undefined) chmodSync(file, 0o600);
   sqlite.pragma('journal_mode = WAL');
   setSqliteFlush(sqlite, 'FULL');
@@ -57,12 +68,19 @@ export function openSqlite(file: string | undefined): Database {
         const isReadOnly = statements.every(([text]) => prepare(text).readonly);
         return isReadOnly ? runAll.deferred(statements) : runAll.immediate(statements);
       } catch (cause) {
-        if (cause instanceof Sqlite.SqliteError && PASSING.test(cause.code)) {
-          throw new DatabaseAway(`SQLite: ${cause.message} (${cause.code})`, { cause });
-        }
-        throw cause;
+        throw classify(cause);
       } finally {
         if (isUnflushed) sqlite.pragma('synchronous = FULL');
+      }
+    },
+    checkWritable: async () => {
+      sqlite.pragma(`busy_timeout = ${Math.min(lockWaitMs, CHECK_WAIT_MS)}`);
+      try {
+        runAll.immediate([]);
+      } catch (cause) {
+        throw classify(cause);
+      } finally {
+        sqlite.pragma(`busy_timeout = ${lockWaitMs}`);
       }
     },
     now: async () => undefined,
