@@ -63,6 +63,14 @@ describe('silence', () => {
     expect(rig.state.jobs.get(JOB)?.leaseUntil).toBeGreaterThan(rig.now + 10_000);
   });
 
+  it('an op just before the gateway falls silent does not use up the time for that move', () => {
+    const rig = new Rig().connected().held().advance(14_900).running('op-1').mark().advance(15_000);
+    expect(rig.did('destroyLink')).toEqual([]);
+    rig.advance(200);
+    expect(rig.did('dial')).toMatchObject([{ generation: 2 }]);
+    expect(rig.state.jobs.get(JOB)?.leaseUntil).toBeGreaterThan(rig.now + 10_000);
+  });
+
   it('any well-formed message counts, even of an unknown type [RB-LIV-02] [RB-LIV-03]', () => {
     const rig = new Rig().connected();
     rig.advance(40_000).text('{"v":1,"type":"hint"}').advance(40_000);

@@ -38,6 +38,8 @@ const MAX_HEARTBEAT_MS = 30_000;
 
 /** A gateway cannot make us give up a silent connection sooner than this, and so dial without pause. */
 const MIN_SILENCE_MS = 15_000;
+/** What must be left of a lease for the move to another gateway. */
+const MOVE_MS = 15_000;
 
 export function dialWhenDue(turn: Turn): void {
   const { state, now } = turn;
@@ -154,12 +156,18 @@ function brake(turn: Turn, firstPauseMs: number): void {
 
 /**
  * When a silent connection is given up. A bridge with jobs does not wait until its leases are over too: after two
- * heartbeat intervals it still has the time to go on at another gateway.
+ * heartbeat intervals it still has the time to go on at another gateway. Other messages renew no lease, so with an
+ * unanswered heartbeat it also leaves when the first lease is about to end.
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
-  const withJobs = Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
-  return lastHeardAt + (holdsLease(state, state.lastStepAt) ? withJobs : deadAfterMs);
+  if (!holdsLease(state, state.lastStepAt)) return lastHeardAt + deadAfterMs;
+  const withJobs = lastHeardAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
+  const [unanswered] = link.asks;
+  if (unanswered === undefined) return withJobs;
+  const firstLeaseEnd = Math.min(...[...state.jobs.values()].map(({ leaseUntil }) => leaseUntil));
+  const patientUntil = Math.max(lastHeardAt, unanswered.at) + MIN_SILENCE_MS;
+  return Math.min(withJobs, Math.max(patientUntil, firstLeaseEnd - MOVE_MS));
 }
 
 /** Gives up a connection that does not open, or is silent. `napped`: this process has not run for a while. */
