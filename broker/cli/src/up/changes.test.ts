@@ -1,7 +1,8 @@
-import { expect, it } from 'vitest';
+import { EventEmitter, once } from 'node:events';
+import { expect, it, vi } from 'vitest';
 import { checkConfig } from '../config/config.js';
 import { partsNamed } from './changes.js';
-import { changesBetween } from './host-parts.js';
+import { changesBetween, HostParts } from './host-parts.js';
 import { planParts } from './plan.js';
 
 const places = { mode: 'user' as const, config: '/e/config.toml', stateDir: '/s', socket: '/run/t.sock' };
@@ -20,6 +21,32 @@ it('restarts nothing for a new order of blocks, or for rules that the broker enf
     restarted: [],
     stopped: [],
   });
+});
+
+it('restarts an executor only after a removed bridge has drained', async () => {
+  const ffmpeg = '[[executor]]\nname = "ffmpeg"\n';
+  const before = planOf(
+    `[bridge]\ngateway = "wss://g.invalid/v1/connect"\ndevice_id = "d"\ndevice_key = "/k"\n${ffmpeg}`,
+  );
+  const steps = [];
+  const bridge = new EventEmitter();
+  const supervisor = {
+    parts: before.parts.map((part) => ({ ...part, state: { phase: 'starting' } })),
+    stop(name) {
+      steps.push(`stop ${name}`);
+      return name === 'bridge' && once(bridge, 'drained');
+    },
+    start: ({ name }) => steps.push(`start ${name}`),
+    forget: (name) => steps.push(`forget ${name}`),
+  };
+  const broker = { apply: vi.fn().mockResolvedValue(true) };
+  const host = new HostParts(before, { supervisor, broker, log() {}, onChange() {} });
+  await host.change(planOf(ffmpeg));
+  await new Promise(setImmediate);
+  const [policy] = broker.apply.mock.lastCall;
+  expect([steps, policy.executors.ffmpeg.draining]).toEqual([['stop bridge'], false]);
+  bridge.emit('drained');
+  await expect.poll(() => steps.slice(1)).toEqual(['forget bridge', 'stop executor ffmpeg', 'start executor ffmpeg']);
 });
 
 it('finds the parts that a name stands for', () => {

@@ -1,7 +1,7 @@
 /**
  * Makes the running parts match a configuration, and stops them at the end. A part whose process would be the same is
  * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
- * SIGTERM, it exits. Only then does its successor start.
+ * SIGTERM, it exits. Only then does its successor start. If a bridge is removed, its jobs end before all that.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -41,6 +41,8 @@ export interface HostSurroundings {
 interface Departure {
   patience: Patience;
   waitsFor: readonly string[];
+  /** Removed bridges. Until they have drained, their jobs need this executor with its old stores and sandbox. */
+  serves: readonly string[];
   done?: Promise<void>;
 }
 
@@ -103,7 +105,14 @@ export class HostParts {
     }
     if (this.isStopping) return;
     const { restarted, stopped } = changesBetween(before, next);
-    for (const name of [...stopped, ...restarted]) if (!this.#leaving.has(name)) void this.replace(name, 'all');
+    const leaving = before.parts.filter(({ name }) => [...stopped, ...restarted].includes(name));
+    const bridges = leaving
+      .filter(({ kind, name }) => kind === 'bridge' && stopped.includes(name))
+      .map(({ name }) => name);
+    for (const name of bridges) if (!this.#leaving.has(name)) void this.replace(name, 'all');
+    for (const { name, kind, isShared } of leaving) {
+      if (!this.#leaving.has(name)) void this.replace(name, 'all', kind === 'executor' && !isShared ? bridges : []);
+    }
     const { supervisor } = this.#around;
     const present = new Set(supervisor.parts.map(({ name }) => name));
     for (const part of next.parts) if (!present.has(part.name)) supervisor.start(part);
@@ -111,10 +120,11 @@ export class HostParts {
   }
 
   /** Stops a part, then starts what the plan has under its name. A second call changes the patience. */
-  replace(name: string, patience: Patience): Promise<void> {
-    const departure = this.#leaving.get(name) ?? { patience, waitsFor: [] };
+  replace(name: string, patience: Patience, serves: readonly string[] = []): Promise<void> {
+    const departure = this.#leaving.get(name) ?? { patience, waitsFor: [], serves };
     departure.patience = patience;
-    departure.waitsFor = [];
+    departure.serves = serves;
+    departure.waitsFor = serves.map((bridge) => `the jobs of the ${bridge}`);
     this.#leaving.set(name, departure);
     departure.done ??= this.#leave(name, departure);
     this.#around.onChange();
@@ -135,6 +145,7 @@ export class HostParts {
 
   async #leave(name: string, departure: Departure): Promise<void> {
     const { supervisor, onChange } = this.#around;
+    while (this.#isServing(name)) await wait(LOOK_EVERY_MS);
     await this.#untilDrained(name, departure);
     departure.waitsFor = [];
     await supervisor.stop(name);
@@ -145,6 +156,10 @@ export class HostParts {
     else supervisor.start(next);
     onChange();
     await this.#applyPolicy();
+  }
+
+  #isServing(name: string): boolean {
+    return !this.isStopping && this.#leaving.get(name)?.serves.some((bridge) => this.#leaving.has(bridge)) === true;
   }
 
   async #untilDrained(name: string, departure: Departure): Promise<void> {
@@ -182,12 +197,21 @@ export class HostParts {
       .filter(({ name }) => !parts.some((part) => part.name === name))
       .map((part) => ({
         ...part,
-        rules: { socket: part.rules?.socket, max_silence_ms: part.rules?.max_silence_ms, draining: true },
+        rules: {
+          socket: part.rules?.socket,
+          max_silence_ms: part.rules?.max_silence_ms,
+          draining: !this.#isServing(part.name),
+        },
       }));
     const executors = [...parts, ...removed].flatMap(({ name, executor, rules }) =>
       executor === undefined
         ? []
-        : [[executor, { draining: this.isStopping || this.#leaving.has(name), ...rules }] as const],
+        : [
+            [
+              executor,
+              { draining: this.isStopping || (this.#leaving.has(name) && !this.#isServing(name)), ...rules },
+            ] as const,
+          ],
     );
     return {
       ...resourcePolicy(config.resources),
