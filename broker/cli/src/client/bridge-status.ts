@@ -141,6 +141,7 @@ function readModel(model: Unread<ModelRelayView>): ModelRelayView {
     served: numberOf(model.served) ?? 0,
     failed: numberOf(model.failed) ?? 0,
     refused: numberOf(model.refused) ?? 0,
+    ...(model.isUnused === true && { isUnused: true }),
   };
 }
 

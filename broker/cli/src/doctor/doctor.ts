@@ -11,6 +11,7 @@ import { hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
+import { sourceCacheWarnings } from '../status/source-cache.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
 import { ownArgs } from '../up/executor-plan.js';
@@ -43,11 +44,12 @@ export async function doctor(
     await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
     ...(await checkBroker(actual)),
+    ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
     ...(bencher.length > 0 && ffmpeg === undefined ? executors.map(withOptionalFfmpeg) : executors),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
-    ...(await checkModel(config)),
+    ...(await checkModel(config, host.bridge)),
     ...bencher,
     checkService(places.mode),
     ...checkHost(host),

@@ -1,17 +1,21 @@
 import { type CheckResult, warn } from '@reelhost/daemon/host-check';
+import type { BridgeStatus } from '../client/bridge-status.js';
 import type { UpConfig } from '../config/config.js';
 import { flagsOfPart } from './network-checks.js';
 
 /** Asks the server of `[model]` for its models; empty without that table. */
-export async function checkModel(config: UpConfig | undefined): Promise<CheckResult[]> {
+export async function checkModel(config: UpConfig | undefined, bridge?: BridgeStatus): Promise<CheckResult[]> {
   if (config?.model?.enabled !== true) return [];
   if (config.bridge?.enabled !== true) {
     return [
       warn('model', '[model] is not shared, because this host has no gateway', 'pair it: reelhost join https://…'),
     ];
   }
+  if (bridge?.alive === true && bridge.model?.isUnused === true) {
+    return [warn('model', '[model] is not shared, because a reelhost gateway relays no requests', 'remove [model]')];
+  }
   // Other checks report a missing native module and wrong settings.
   return await import('@reelhost/bridge/main')
-    .then((bridge) => bridge.checkModel(flagsOfPart(config, 'bridge')))
+    .then((main) => main.checkModel(flagsOfPart(config, 'bridge')))
     .catch(() => []);
 }

@@ -17,7 +17,7 @@ import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { modelWarnings } from './model-relay.js';
 import { readSharing, type Sharing } from './sharing.js';
-import { readSourceCache, type SourceCacheStatus } from './source-cache.js';
+import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
 
 /** The whole picture; printed as it is by `status --json`. */
 export interface HostStatus extends Sharing {
@@ -69,12 +69,14 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));
   const state = !runs ? 'not_running' : troubles.length === 0 ? 'healthy' : 'unhealthy';
   const at = new Date().toISOString();
+  const sourceCache = readSourceCache(stateDir, broker);
   const warnings = [
     ...(up?.alive === true ? upWarnings(up, broker) : []),
     ...journalWarnings(broker),
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),
     ...modelWarnings(bridge),
+    ...sourceCacheWarnings(sourceCache),
   ];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake, awakeRefusal: rules.awakeRefusal ?? null };
@@ -89,7 +91,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     stateDir,
     work,
     guest,
-    sourceCache: readSourceCache(stateDir, broker),
+    sourceCache,
     broker,
     bridge,
     bencher,

@@ -8,6 +8,9 @@ const SHOWN_MODELS = 3;
 export function modelLines({ alive, model }: BridgeStatus, colors: Colors): string[] {
   if (!alive || model === undefined) return [];
   const { url, serverKind, models, concurrency, active, served, failed, refused } = model;
+  if (model.isUnused === true) {
+    return ['', `${colors.bold('model')}     ${url}, not shared: a reelhost gateway relays no requests`];
+  }
   const more = models.length > SHOWN_MODELS ? ` and ${models.length - SHOWN_MODELS} more` : '';
   return [
     '',
@@ -19,7 +22,7 @@ export function modelLines({ alive, model }: BridgeStatus, colors: Colors): stri
 
 /** Jobs run without the server, so the host stays healthy. */
 export function modelWarnings({ alive, model }: BridgeStatus): Trouble[] {
-  if (!alive || model?.problem == null) return [];
+  if (!alive || model?.problem == null || model.isUnused === true) return [];
   const message = `the model server at ${model.url}: ${model.problem}`;
   return [
     { code: 'model_unreachable', message, fix: 'start the server, or correct [model]; then it is offered by itself' },

@@ -2,6 +2,7 @@
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { numberOf } from '../client/json-fields.js';
+import type { Trouble } from '../client/trouble.js';
 import { count, formatBytes } from '../terminal/amounts.js';
 import type { Colors } from '../terminal/terminal.js';
 
@@ -11,6 +12,8 @@ export interface SourceCacheStatus {
   readonly bytes: number;
   /** 0: off. Null while no connected executor has a cache. */
   readonly limitBytes: number | null;
+  /** Why the folder can keep nothing. */
+  readonly problem: string | null;
 }
 
 export function readSourceCache(stateDir: string, { executors }: BrokerStatus): SourceCacheStatus {
@@ -20,7 +23,15 @@ export function readSourceCache(stateDir: string, { executors }: BrokerStatus): 
     .flatMap(({ attributes: { sourceCache } }) =>
       sourceCache === 'default' ? cache.defaultLimitBytes() : (numberOf(sourceCache) ?? []),
     );
-  return { folder: cache.path, ...cache.usage(), limitBytes: limits.length === 0 ? null : Math.max(...limits) };
+  const limitBytes = limits.length === 0 ? null : Math.max(...limits);
+  return { folder: cache.path, ...cache.usage(), limitBytes, problem: cache.problem() };
+}
+
+/** Jobs run without the cache, so the host stays healthy. */
+export function sourceCacheWarnings({ folder, limitBytes, problem }: SourceCacheStatus): (Trouble & { fix: string })[] {
+  if (problem === null || limitBytes === 0) return [];
+  const message = `${folder} ${problem}, so every job downloads its sources again`;
+  return [{ code: 'cache_unusable', message, fix: "remove it, or make it a folder that the host's user can write" }];
 }
 
 /** A host without a gateway stages nothing, so it shows the cache only if that holds something. */

@@ -1,7 +1,7 @@
 /** `status` and `health` of hosts that really run. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
@@ -140,6 +140,13 @@ describe('what the bridge has written', () => {
     expect(look('--state-dir', dir).bridge.nextAttemptAt).toBe(nextAttemptAt);
   });
 
+  it('offers no model to a gateway that relays nothing', () => {
+    bridge({ model: { url: 'http://127.0.0.1:1', models: ['m'], problem: 'down', isUnused: true } });
+    const { out } = reelhost('status', '--state-dir', dir);
+    expect(out).toContain('not shared: a reelhost gateway relays no requests');
+    expect(out).not.toMatch(/offers m|the model server/);
+  });
+
   it('cannot control the terminal', () => {
     const evil = 'x\u001b]0;title\u0007\u009b2J\u202e\u2028reelhost is healthy';
     const texts = Object.fromEntries(['state', 'reason', 'gateway', 'runnerId', 'pauseNote'].map((key) => [key, evil]));
@@ -156,6 +163,15 @@ describe('what the bridge has written', () => {
       expect(out).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e\u2028]/);
     }
   });
+});
+
+it('warns of a source cache that can keep nothing', () => {
+  const folder = join(dir, 'source-cache');
+  const warnings = () => look('--state-dir', dir).warnings;
+  symlinkSync(join(dir, 'unmounted'), folder);
+  expect(warnings()).toMatchObject([{ code: 'cache_unusable', message: expect.stringContaining('missing folder') }]);
+  writeFileSync(join(dir, 'unmounted'), '');
+  expect(warnings()).toMatchObject([{ message: expect.stringContaining(`${folder} is not a folder`) }]);
 });
 
 describe('pause where no host has run', () => {

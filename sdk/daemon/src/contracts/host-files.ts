@@ -73,6 +73,8 @@ export interface ModelRelayView {
   readonly served: number;
   readonly failed: number;
   readonly refused: number;
+  /** The host is connected to a reelhost gateway, which relays nothing. */
+  readonly isUnused?: boolean;
 }
 
 export interface BridgeJob {

@@ -55,6 +55,23 @@ export class SourceCacheFolder {
     return usageOf(this.#entries());
   }
 
+  /** Why nothing can be kept in the folder, or null. A missing folder is made with the first entry. */
+  problem(): string | null {
+    try {
+      lstatSync(this.path);
+    } catch {
+      return null;
+    }
+    try {
+      if (!statSync(this.path).isDirectory()) return 'is not a folder';
+      accessSync(this.path, constants.R_OK | constants.W_OK | constants.X_OK);
+      return null;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      return code === 'ENOENT' ? 'is a link to a missing folder' : `cannot be used by this user (${code})`;
+    }
+  }
+
   /** The space that it can give back on the disk of `folder`. */
   bytesOnDiskOf(folder: string): number {
     try {

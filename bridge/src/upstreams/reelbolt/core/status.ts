@@ -1,6 +1,7 @@
 /** Translates the state for `bridge.status.json`, without a secret in it. */
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
+import { isOwnGateway } from './gateway-kind.js';
 import { relayView } from './relay/relay-state.js';
 import type { BridgeState, Trouble } from './state.js';
 import { freeSlots, lowSpaceText } from './turn.js';
@@ -36,7 +37,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
     jobTypes: state.capabilities.jobTypes,
     notOffered: state.notOffered,
     skewMs: state.skewMs,
-    ...(state.relay !== null && { model: relayView(state.relay) }),
+    ...(state.relay !== null && { model: relayView(state.relay, isOwnGateway(state)) }),
     jobs: [...state.jobs.values()].map((job) => ({
       jobId: job.jobId,
       jobType: job.jobType,

@@ -303,6 +303,14 @@ describe('two jobs that stage one object at once', () => {
     expect(kit.folder.usage().objects).toBe(1);
   });
 
+  it('the second asks for a new URL if its own has expired by then', async () => {
+    const { staging } = await follow();
+    const body = '<Error><Code>AccessDenied</Code><Message>Request has expired</Message></Error>';
+    kit.scripted.push((_request, response) => response.writeHead(403).end(body));
+    cancelFirst.abort();
+    await expect(staging).rejects.toMatchObject({ code: 'stage_failed', retryable: true });
+  });
+
   it('the first goes on if the second is cancelled', async () => {
     const cancel = new AbortController();
     const { staging } = await follow(cancel);

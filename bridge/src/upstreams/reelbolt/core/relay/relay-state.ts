@@ -67,8 +67,17 @@ export function needsHold({ route, phase }: Call): boolean {
   return route.method === 'POST' && phase !== 'flushing';
 }
 
-export function relayView({ settings, list, problem, calls, counts }: Relay): ModelRelayView {
+export function relayView({ settings, list, problem, calls, counts }: Relay, isUnused: boolean): ModelRelayView {
   const { url, concurrency } = settings;
   const { serverKind = null, models = [] } = list ?? {};
-  return { url, serverKind, models, problem, concurrency, active: calls.size, ...counts };
+  return {
+    url,
+    serverKind,
+    models,
+    problem,
+    concurrency,
+    active: calls.size,
+    ...counts,
+    ...(isUnused && { isUnused }),
+  };
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Rig } from '../rig.test-kit.js';
+import { statusOf } from '../status.js';
 
 function relaying(uses = { gpu: 1 }, welcome = {}) {
   const rig = new Rig({ relay: { url: 'http://127.0.0.1:1', concurrency: 4, uses, units: {} } });
@@ -100,6 +101,14 @@ test('new models renew the connection between requests, and overlapping ones can
   expect([errors(), rig.of('bye')]).toEqual([['a server_unreachable', 'c busy'], []]);
   rig.input({ kind: 'callFailed', call: second, reason: 'gone' });
   expect(rig.of('bye')).toHaveLength(1);
+});
+
+test('the status says so if the gateway is one that relays nothing', () => {
+  const { rig } = relaying();
+  expect(statusOf(rig.state, rig.now).model).not.toHaveProperty('isUnused');
+  rig.gatewayKind = 'reelhost';
+  rig.closed().advance(1_000).welcome();
+  expect(statusOf(rig.state, rig.now).model).toMatchObject({ isUnused: true });
 });
 
 test('a drain waits for a request until its limit', () => {
