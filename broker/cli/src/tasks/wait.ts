@@ -79,7 +79,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
     for (const id of awaited.ids) seen.add(id);
     const recent = { ...filter, since: startedAt };
     // A retried job keeps the time of its submission, so only its state finds it.
-    awaited = await (skipsEnded ? look(unfinished, { ...recent, states: FINISHED }) : look(recent));
+    awaited = await look(recent, ...(skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : []));
     timeoutMs &&= Math.max(1, deadline - Date.now());
   }
   return code;
