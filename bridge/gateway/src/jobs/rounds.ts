@@ -69,8 +69,8 @@ export class Rounds {
 
   #noteOutage(): void {
     const { availability, clock } = this.parts;
-    availability.noteRound();
     if (availability.isCalm) this.#reachableSince = clock.now();
+    availability.noteRound();
   }
 
   async #look(): Promise<void> {
