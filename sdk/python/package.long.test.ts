@@ -13,10 +13,14 @@ const { version } = JSON.parse(readFileSync(join(HERE, '../../package.json'), 'u
 
 describe.runIf(requires('python'))('the Python package', () => {
   let folder = '';
+  let pip = '';
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'rh-python-'));
     const build = `import sys; sys.path[:0] = [${JSON.stringify(HERE)}]; import build_package as b; b.build_wheel('.'); b.build_sdist('.')`;
     run('python3', '-B', '-c', build);
+    // Installing pip takes most of the time of a new environment, so all share this one.
+    run('python3', '-m', 'venv', 'tools');
+    pip = run(join(folder, 'tools/bin/python'), '-c', 'import pip; print(pip.__path__[0])').trim();
   });
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -30,8 +34,8 @@ describe.runIf(requires('python'))('the Python package', () => {
 
   it('installs as editable, and imports the sources of the checkout', () => {
     const python = join(folder, 'editable/bin/python');
-    run('python3', '-m', 'venv', 'editable');
-    run(python, '-m', 'pip', 'install', '--quiet', '-e', HERE);
+    run('python3', '-m', 'venv', '--without-pip', 'editable');
+    run(python, pip, 'install', '--quiet', '-e', HERE);
     const file = run(python, '-B', '-c', 'import reelhost; print(reelhost.__file__)');
     expect(file.trim()).toBe(join(HERE, 'src/reelhost/__init__.py'));
   });
@@ -41,11 +45,11 @@ describe.runIf(requires('python'))('the Python package', () => {
     ['source archive', `reelhost-${version}.tar.gz`],
   ])('installs from the %s, with its types, and passes its tests', (name, file) => {
     const python = join(folder, name, 'bin/python');
-    run('python3', '-m', 'venv', name);
-    run(python, '-m', 'pip', 'install', '--quiet', file);
+    run('python3', '-m', 'venv', '--without-pip', name);
+    run(python, pip, 'install', '--quiet', file);
     const facts = 'import reelhost, importlib.metadata as m, pathlib; print(m.version("reelhost"), reelhost.__file__)';
     expect(run(python, '-c', facts)).toContain(`${version} ${join(folder, name)}`);
-    expect(run(python, '-m', 'pip', 'show', '--files', 'reelhost')).toContain('reelhost/py.typed');
+    expect(run(python, pip, 'show', '--files', 'reelhost')).toContain('reelhost/py.typed');
     run('tar', 'xzf', `reelhost-${version}.tar.gz`);
     for (const test of ['handlers', 'executor_core', 'client_core', 'corpus', 'transcripts', 'examples']) {
       const output = run(python, `reelhost-${version}/tests/test_${test}.py`);
