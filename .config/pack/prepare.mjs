@@ -9,6 +9,11 @@ import { HOST, manifestIn, ROOT, stage, WORKSPACES, withOurDependencies } from '
 
 /** Below a node_modules, so that git, the linter and the tests ignore it. */
 const RELEASE = join(ROOT, '.release/node_modules', HOST);
+/**
+ * What a host never loads from a third-party package: tests, types, source maps, and all of a compiled module's build but
+ * the binary. npm takes about 5 ms to pack each file.
+ */
+const UNUSED = /^(?:node_modules|tests?|benchmarks?|examples?)$|^build\/Release\/(?![^/]*\.node$)|\.(?:[cm]?ts|map)$/;
 const { env } = process;
 const isOwnProject = isRoot(env['npm_config_local_prefix']);
 // Nothing to do for `npx reelhost` in a checkout, or in the install that npm runs in its clone before it packs.
@@ -58,9 +63,7 @@ function copyDependencies() {
       const target = join(places.get(parent) ?? RELEASE, 'node_modules', name);
       places.set(source, target);
       const real = realpathSync(source);
-      // Of a compiled module, only the binary is needed.
-      const unwanted = /^(?:node_modules$|build\/Release\/(?![^/]*\.node$))/;
-      cpSync(real, target, { recursive: true, filter: (path) => !unwanted.test(relative(real, path)) });
+      cpSync(real, target, { recursive: true, filter: (path) => !UNUSED.test(relative(real, path)) });
     }
   }
 }
