@@ -13,7 +13,9 @@ import {
   embeddedPrograms,
   fieldCodedVideo,
   numberedFrames,
+  type Playback,
   playback,
+  preloadFfmpeg,
 } from '@reelhost/fixtures/media';
 import { inputFault, planPreset, probeMedia, probeOutput, verifyOutput } from '@reelhost/media';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -58,6 +60,8 @@ const SOURCES = {
 const ENCODERS = ['libx264 -preset veryfast', 'libx265 -preset ultrafast', 'libsvtav1 -preset 12'];
 
 const scope = new Scope();
+await preloadFfmpeg(scope);
+const current = await preloadFfmpeg(scope, process.env.REELHOST_CURRENT_FFMPEG);
 let dir: string;
 beforeAll(async () => {
   dir = await scope.tempDir('chunks');
@@ -122,11 +126,12 @@ function build(ffmpeg: string, ffprobe = join(dirname(ffmpeg), 'ffprobe')) {
   return { version, probe, encode };
 }
 
+const sourcePlaybacks: Record<string, Playback> = {};
+
 async function expectSamePlayback(input: string, output: string) {
   const upright = input === 'rotated.mp4' ? 'transpose=clock' : 'null';
-  const [wanted, found] = await Promise.all(
-    [input, output].map((file) => playback('ffmpeg', join(dir, file), upright)),
-  );
+  sourcePlaybacks[input] ??= await playback('ffmpeg', join(dir, input), upright);
+  const [wanted, found] = [sourcePlaybacks[input], await playback('ffmpeg', join(dir, output), upright)];
   expect(new Set(wanted.numbers).size).toBe(wanted.numbers.length);
   expect([wanted.numbers.length > 70, wanted.beeps.length]).toEqual([true, 6]);
   expect(differences(wanted, found)).toEqual([]);
@@ -151,7 +156,7 @@ function description(file: string) {
 
 describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
   ['system', 'ffmpeg', 0],
-  ['current', process.env.REELHOST_CURRENT_FFMPEG ?? 'ffmpeg', 1],
+  ['current', current.REELHOST_FFMPEG, 1],
 ])('the %s ffmpeg', (_name, ffmpeg, turn) => {
   const { encode, probe, version } = build(ffmpeg);
   const cases = Object.keys(EXACT).flatMap((input, at) => {

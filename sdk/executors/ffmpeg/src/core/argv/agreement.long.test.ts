@@ -3,11 +3,15 @@
  * says in its error message which filter name or which option it read. Ours must have read the same.
  */
 import { spawnSync } from 'node:child_process';
+import { Scope } from '@reelhost/fixtures/harness';
+import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { parseGraph } from '@reelhost/media/filtergraph';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 
-const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
+const scope = new Scope();
+afterAll(() => scope.close());
+const { REELHOST_FFMPEG: FFMPEG } = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const RUNS = Number(process.env['REELHOST_FUZZ_RUNS'] ?? 150);
 
 function complaint(graph: string): string {
