@@ -5,12 +5,16 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { until } from '@reelhost/fixtures/harness';
-import { beeps, differences, numberedFrames, playback } from '@reelhost/fixtures/media';
+import { Scope, until } from '@reelhost/fixtures/harness';
+import { beeps, differences, numberedFrames, playback, preloadFfmpeg } from '@reelhost/fixtures/media';
+import { afterAll } from 'vitest';
 import { endLocalHost } from '../src/client/local-host.js';
 
 const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
-const FFMPEG = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
+const scope = new Scope();
+afterAll(() => scope.close());
+const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
+const FFMPEG = PRELOADED.REELHOST_FFMPEG;
 export const PATIENT = { timeoutMs: 120_000 };
 
 export class ChunkHost {
@@ -47,7 +51,7 @@ fi
 exec '${FFMPEG}' "$@"
 `;
     writeFileSync(this.path('ffmpeg'), script, { mode: 0o755 });
-    Object.assign(this.env, { REELHOST_FFMPEG: this.path('ffmpeg'), REELHOST_SANDBOX: 'off' });
+    Object.assign(this.env, { ...PRELOADED, REELHOST_FFMPEG: this.path('ffmpeg'), REELHOST_SANDBOX: 'off' });
   }
 
   holdFrom(chunk: number): void {

@@ -16,10 +16,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '@reelhost/fixtures/harness';
+import { corpusFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
 import { endLocalHost } from '../client/local-host.js';
 
+const { ffmpeg, ffprobe } = await corpusFfmpeg();
 let home: string;
 let ledger: string;
 let whole: Buffer;
@@ -28,6 +30,7 @@ const environment = (): NodeJS.ProcessEnv => ({
   ...process.env,
   REELHOST_HOME: join(home, 'h'),
   REELHOST_FFMPEG: join(home, 'ffmpeg'),
+  REELHOST_FFPROBE: ffprobe,
   REELHOST_SANDBOX: 'off',
 });
 
@@ -57,7 +60,6 @@ beforeAll(() => {
   home = mkdtempSync(join(tmpdir(), 'rh-deaths-'));
   ledger = join(home, 'ledger');
   writeFileSync(ledger, '');
-  const ffmpeg = process.env['REELHOST_FFMPEG'] ?? 'ffmpeg';
   // The film's link in the working folder leads to its name.
   const script = `#!/bin/sh
 film=$(find . -maxdepth 1 -type l -name "*.mov" -exec readlink {} +)

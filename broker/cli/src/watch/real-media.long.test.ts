@@ -4,7 +4,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { requires } from '@reelhost/fixtures/harness';
+import { requires, Scope } from '@reelhost/fixtures/harness';
+import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
 import { CASES, SOURCES } from '../../tests/media-cases.js';
@@ -14,8 +15,11 @@ import { PRESETS } from '../config/presets.js';
 
 const cases = Object.entries(CASES).filter(([name]) => name.match(process.env['REELHOST_MEDIA_CASES'] ?? ''));
 const current = process.env['REELHOST_CURRENT_FFMPEG'] ?? '';
+const scope = new Scope();
+afterAll(() => scope.close());
+/** Each file passes through the sandbox once, with the current build. The system's is preloaded, so it can have none. */
 const BUILDS = {
-  'system-ffmpeg': { REELHOST_FFMPEG: 'ffmpeg', REELHOST_FFPROBE: 'ffprobe' },
+  'system-ffmpeg': { ...(await preloadFfmpeg(scope)), REELHOST_SANDBOX: 'off' },
   'current-ffmpeg': { REELHOST_FFMPEG: current, REELHOST_FFPROBE: join(dirname(current), 'ffprobe') },
 };
 const TIMEOUT_MS = 900_000;
