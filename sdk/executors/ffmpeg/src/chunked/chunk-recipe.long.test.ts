@@ -1,12 +1,12 @@
 /**
  * The commands of @reelhost/chunked on real ffmpeg builds. Frames and beeps are compared with the source, everything else
- * with one pass. Each input runs with one encoder per build; REELHOST_CHUNK_MATRIX=all runs every combination.
+ * with one pass. Each input runs with one encoder per build; REELHOST_TEST_MATRIX=all runs every combination.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as chunked from '@reelhost/chunked';
-import { requires, Scope } from '@reelhost/fixtures/harness';
+import { IS_WHOLE_MATRIX, requires, Scope, shareOf } from '@reelhost/fixtures/harness';
 import {
   beeps,
   differences,
@@ -159,6 +159,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
   ['current', current.REELHOST_FFMPEG, 1],
 ])('the %s ffmpeg', (_name, ffmpeg, turn) => {
   const { encode, probe, version } = build(ffmpeg);
+  const each = (all) => test.each(shareOf(all, turn));
   const cases = Object.keys(EXACT).flatMap((input, at) => {
     const all = Array.from({ length: 6 }, (_, n) => [
       input,
@@ -166,7 +167,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
       n % 2 ? 'parts' : 'the input',
       (at + n) % 4 ? 'mp4' : 'mkv',
     ]);
-    return process.env.REELHOST_CHUNK_MATRIX === 'all' ? all : [all[(at + turn) % 6]];
+    return IS_WHOLE_MATRIX ? all : [all[(at + turn) % 6]];
   });
 
   test.each(cases)('%s by %s from %s to %s', async (input, encoder, from, container) => {
@@ -174,7 +175,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     await expectSamePlayback(input, `out.${container}`);
   });
 
-  test.each([
+  each([
     ['rich.mkv', '-map 0 -c copy -c:v libx264 -c:a:1 libopus -metadata:s:s:0 title=Mine', 'mkv'],
     // ffmpeg 5 moves Opus in WebM by 7 ms, also in one pass.
     ['rich.mkv', `-crf 30 -deadline realtime -b:v 0${turn === 0 ? ' -c:a libvorbis' : ''}`, 'webm'],
@@ -212,7 +213,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     await expectSamePlayback(input, `out.${container}`);
   });
 
-  test.each([
+  each([
     ['open.mp4', 'yadif,tmix,fade=in:st=1:d=2.5,subtitles=text.srt'],
     ['interlaced.mov', "bwdif,hue=h=40*t,drawbox=enable='between(t,1.5,2.5)'"],
     ['open.mp4', 'rotate=t/9,perspective=x0=5,lenscorrection=k1=0.1,delogo=9:9:20:20,drawgrid=w=20,nlmeans=p=3:r=3'],
@@ -227,7 +228,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
     expect(checksums('out.mp4')).toEqual(checksums('one.mp4'));
   });
 
-  test.each([
+  each([
     ['web-1080p', 'late.ts', 'mp4'],
     ['small-720p', 'hdr.mkv', 'mp4'],
     ['archive-h265', 'hdr.mkv', 'mkv'],
