@@ -8,7 +8,8 @@
  * passed. A process in an uninterruptible wait cannot be helped.
  */
 import { type ProcessFacts, processTable } from '@reelhost/daemon/platform';
-import { isProcOurs, kill, markedProcesses } from './marker.js';
+import { isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
+import { startedBefore } from './older-processes.js';
 
 /**
  * Time between SIGTERM and SIGKILL; leaves three seconds to clean up within the ten seconds of the remote protocol's
@@ -34,7 +35,7 @@ export { type ProcessFacts, processTable };
 export function treeMembers(
   tree: ProcessTree,
   table: ReadonlyMap<number, ProcessFacts> = processTable(),
-  marked = tree.marker === '' ? [] : markedProcesses(tree.marker, undefined, olderThanOwner(tree, table)),
+  marked = markedMembers(tree, table),
 ): number[] {
   if (!isProcOurs()) return [];
   tree.seen ??= new Map();
@@ -58,10 +59,9 @@ export function treeMembers(
   return [...members];
 }
 
-/** A process that started before the marker's owner cannot descend from it. On a desktop, that is most of them. */
-function olderThanOwner({ marker }: ProcessTree, table: ReadonlyMap<number, ProcessFacts>): (pid: number) => boolean {
-  const ownerStart = Number(marker.split(':')[1]);
-  return (pid) => Number(table.get(pid)?.start) < ownerStart;
+/** The second field of a marker is its owner's start time. */
+function markedMembers({ marker }: ProcessTree, table: ReadonlyMap<number, ProcessFacts>): MarkedProcess[] {
+  return marker === '' ? [] : markedProcesses(marker, undefined, startedBefore(marker.split(':')[1], table));
 }
 
 /** The processes of a tree that have not ended. */

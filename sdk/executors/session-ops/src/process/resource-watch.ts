@@ -6,6 +6,7 @@
 import { hostMemoryBytes, processMark, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { markedProcesses } from './marker.js';
+import { startedBefore } from './older-processes.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
 
 /** Bounds of one op, and of all ops of this executor together. */
@@ -41,7 +42,7 @@ interface Watched {
 /** Watches all programs of one executor with a single look at the process table. */
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
-  readonly #ownStart = Number(processMark(process.pid));
+  readonly #ownStart = processMark(process.pid);
   #looks = 0;
   readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
@@ -71,9 +72,7 @@ export class ResourceWatch {
     this.#looks += 1;
     if (this.#looks % FULL_LOOK_EVERY === 0) this.#unrelated.clear();
     const table = processTable(this.#unrelated);
-    // An older process cannot descend from this one.
-    const isOlder = (pid: number): boolean => Number(table.get(pid)?.start) < this.#ownStart;
-    const marked = markedProcesses('', [...table.keys()], isOlder);
+    const marked = markedProcesses('', [...table.keys()], startedBefore(this.#ownStart, table));
     for (const pid of table.keys()) this.#unrelated.add(pid);
     const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
     let all = 0;
