@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
@@ -64,6 +64,8 @@ it('a workspace of another user waits for its next executor, though its folder c
     expect(isUseless(found, LATER)).toBe(true);
   } finally {
     if (isRoot) process.seteuid?.(0);
+    // Newer versions of Node cannot remove a folder that they cannot read.
+    rmdirSync(hidden);
   }
 });
 
