@@ -1,6 +1,5 @@
 /** Blocked jobs cost other jobs nothing. They have higher priorities, so the dispatcher meets them first. */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { retainedBytes } from '@reelhost/fixtures/harness';
 import { expect, test } from 'vitest';
 import { SharedHost } from '../../tests/shared-host.js';
 
@@ -8,13 +7,6 @@ const BLOCKED = 20_000;
 const OTHERS = 100;
 const MAX_BYTES_PER_JOB = 2_048;
 const idOf = (n) => `b${n.toString(16).padStart(31, '0')}`;
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc');
-function heapBytes() {
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
-}
 
 test.each([
   ['a resource', () => ({ uses: ['gpu'] })],
@@ -33,7 +25,7 @@ test.each([
       for (const job of records.jobs) if (job.id.startsWith('b') && job.id !== holder) blocked.add(job);
       return commit(records);
     };
-    const before = heapBytes();
+    const before = retainedBytes();
     for (let n = 1; n <= BLOCKED; n++) {
       const options = { id: idOf(n), priority: n, ...blocking(n) };
       host.send(host.producer, 'enqueue', { task: 't', args: { text: 'x'.repeat(170) }, options });
@@ -41,7 +33,7 @@ test.each([
     }
     host.sent.set(host.producer, []);
     expect(blocked.size).toBe(BLOCKED);
-    expect((heapBytes() - before) / BLOCKED).toBeLessThan(MAX_BYTES_PER_JOB);
+    expect((retainedBytes() - before) / BLOCKED).toBeLessThan(MAX_BYTES_PER_JOB);
 
     const read = new Set();
     for (const job of blocked) {

@@ -2,9 +2,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { Scope } from '@reelhost/fixtures/harness';
+import { collectGarbage, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test, vi } from 'vitest';
 import { BucketMisconfigured, bucketOptions, openBucket } from './bucket.js';
 
@@ -111,7 +109,6 @@ test('a key is sent as SigV4 signs it: only unreserved characters stay unescaped
 
 test('a silent store times out, also after a garbage collection', async () => {
   const { url, server } = await store();
-  setFlagsFromString('--expose-gc');
-  server.on('request', () => runInNewContext('gc()'));
+  server.on('request', collectGarbage);
   await expect(openBucket({ ...bucketOptions(url, KEYS), timeoutMs: 500 }).list('')).rejects.toThrow('does not answer');
 });

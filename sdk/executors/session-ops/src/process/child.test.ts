@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { retainedBytes } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HeadBuffer, TailBuffer } from '../core/output-tail.js';
 import { type ChildOutcome, type ChildRequest, runChild } from './child.js';
@@ -119,12 +120,17 @@ describe('a child process', () => {
 
   it('keeps memory bounded whatever is printed', async () => {
     const tail = new TailBuffer(16 * 1024);
-    const before = process.memoryUsage().rss;
+    const before = retainedBytes();
     const script = `const b = Buffer.alloc(1 << 20, 'z'); let n = 0; const more = () => { while (n++ < 128) if (!process.stderr.write(b)) return process.stderr.once('drain', more); }; more();`;
-    expect(await node(script, { onStderr: (chunk) => tail.feed(chunk) })).toMatchObject({ exitCode: 0 });
+    let late: number | undefined;
+    const onStderr = (chunk: Buffer): void => {
+      tail.feed(chunk);
+      if (tail.total > 100 << 20) late ??= retainedBytes();
+    };
+    expect(await node(script, { onStderr })).toMatchObject({ exitCode: 0 });
     expect(tail.total).toBeGreaterThan(100 << 20);
     expect(tail.bytes().length).toBe(16 * 1024);
-    expect(process.memoryUsage().rss - before).toBeLessThan(80 << 20);
+    expect(Number(late) - before).toBeLessThan(20 << 20);
   });
 
   it('names what is wrong with a program that cannot run', async () => {

@@ -2,21 +2,19 @@
  * Stores that break HTTP on purpose. A transfer ends soon and by itself, and nobody else in the process waits for it.
  */
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { IncomingMessage } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { Readable } from 'node:stream';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { retainedBytes } from '@reelhost/fixtures/harness';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';
 import { download, type TransferResult } from './download.js';
 import { TransferError } from './transfer-error.js';
 import { createTransport, type Transport } from './transport.js';
 import { upload } from './upload.js';
-
-setFlagsFromString('--expose-gc');
-const collect = runInNewContext('gc') as () => void;
 
 type Reply = (socket: Socket, head: string) => void;
 
@@ -117,27 +115,23 @@ it('chunks of one byte hold nobody up and stay small in memory', async () => {
     flood(socket, '1\r\nx\r\n');
   };
   const abort = new AbortController();
-  // Memory in use, after a collection. The resident memory also holds the garbage of both sides.
-  const inUse = (): number => {
-    collect();
-    const { heapUsed, external } = process.memoryUsage();
-    return heapUsed + external;
-  };
-  const before = inUse();
+  const before = retainedBytes();
   const uses: number[] = [];
-  // Processor time, because other programs may keep this one waiting.
-  let longestTurnMs = 0;
-  let turn = process.cpuUsage();
-  const watch = setInterval(() => {
-    const { user, system } = process.cpuUsage(turn);
-    turn = process.cpuUsage();
-    longestTurnMs = Math.max(longestTurnMs, (user + system) / 1000);
-  }, 1);
-  const measure = setInterval(() => uses.push(inUse()) === 8 && abort.abort(), 250);
+  // The HTTP parser pushes each chunk. A spy would keep them all.
+  let inThisTurn = 0;
+  let mostInOneTurn = 0;
+  IncomingMessage.prototype.push = function (...chunk) {
+    if (inThisTurn === 0) setImmediate(() => (inThisTurn = 0));
+    mostInOneTurn = Math.max(mostInOneTurn, ++inThisTurn);
+    return Readable.prototype.push.apply(this, chunk);
+  };
+  onTestFinished(() => void Reflect.deleteProperty(IncomingMessage.prototype, 'push'));
+  const measure = setInterval(() => uses.push(retainedBytes()) === 8 && abort.abort(), 250);
   expect(await failure(ways.GET(abort.signal))).toMatchObject({ code: 'aborted' });
-  clearInterval(watch);
   clearInterval(measure);
-  expect(longestTurnMs).toBeLessThan(500);
+  // A read of 64 KiB has 10,923 of them.
+  expect(mostInOneTurn).toBeGreaterThan(0);
+  expect(mostInOneTurn).toBeLessThan(40_000);
   expect(Math.max(...uses) - before).toBeLessThan(50 << 20);
 });
 

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
-import { refusingPort } from '@reelhost/fixtures/harness';
+import { refusingPort, retainedBytes } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';
 import { download } from './download.js';
@@ -250,16 +250,17 @@ describe('sending a file', () => {
     const sparse = await open(file('out.bin'), 'w');
     await sparse.truncate(300 << 20);
     await sparse.close();
-    const before = process.memoryUsage().rss;
-    let peak = 0;
+    const before = retainedBytes();
+    const uses: number[] = [];
     const result = await put({
-      onBytes: () => {
-        peak = Math.max(peak, process.memoryUsage().rss);
+      onBytes: (done) => {
+        if (done >= uses.length * (100 << 20)) uses.push(retainedBytes());
       },
     });
     expect(result.bytes).toBe(300 << 20);
     expect(seen[0]?.sha256).toBe(result.sha256);
-    expect(peak - before).toBeLessThan(100 << 20);
+    expect(uses).toHaveLength(4);
+    expect(Math.max(...uses) - before).toBeLessThan(50 << 20);
   });
 });
 
