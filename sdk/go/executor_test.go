@@ -181,7 +181,9 @@ func TestProgramsEndWithAKilledExecutor(t *testing.T) {
 	b := sharedBroker(t)
 	executor := subject(t, b.socket, nil)
 	file := filepath.Join(t.TempDir(), "pids")
-	script := `trap "" TERM; sleep 60 & echo $$ $! > "$0.new"; mv "$0.new" "$0"; wait`
+	// The program signals its own group. Only that group gives its first child away, and only the environment the second.
+	script := `trap "" TERM; kill 0; env -i sleep 60 & one=$!; setsid sleep 60 &
+		echo $$ $one $! > "$0.new"; mv "$0.new" "$0"; wait`
 	args := map[string][]string{"argv": {"sh", "-c", script, file}}
 	enqueue(t, b.client(), "subject.child.v1", args, minute)
 	var text []byte

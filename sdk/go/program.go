@@ -3,33 +3,18 @@ package reelhost
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"os/exec"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"reelhost/internal/guard"
 )
 
 // killAfter is how long a program may take to end after SIGTERM.
 const killAfter = 5 * time.Second
-
-// leader is the script of the shell that leads a process group. Its input is a pipe from this process. When the pipe
-// ends, also because this process was killed, the shell sweeps, and then kills the group and itself.
-const leader = `trap "" HUP INT TERM; read -r _` + sweep + `; kill -s KILL 0`
-
-// sweep kills every process with the marker $1 in its environment, which also finds those that left the group. It waits
-// some seconds at most until they are gone. It does nothing if /proc shows the pids of another namespace.
-const sweep = `
-read -r pid _ </proc/self/stat && [ "$pid" = $$ ] && looks=200 || looks=0
-while [ $((looks -= 1)) -ge 0 ]; do
-  found=$(grep -lsF "REELHOST_OWNER=$1" /proc/[0-9]*/environ)
-  for file in $found; do pid=${file#/proc/}; kill -s KILL "${pid%/*}"; dying="$dying ${file%/*}/status"; done
-  dying=$(grep -ls '^State:.[^ZX]' /dev/null $dying)
-  [ -z "$found$dying" ] && break
-  sleep 0.02
-done`
 
 // lastMarker numbers the groups of this process.
 var lastMarker atomic.Uint64
@@ -48,11 +33,25 @@ type owner struct {
 
 // group has the programs of one owner. The lock of programs guards it.
 type group struct {
-	leader         *exec.Cmd
-	input          io.Closer
-	marker         string
-	isTold, isGone bool
-	ended          sync.Once
+	// Both are guards. The leader holds the group, so a signal to the group ends it. The watcher is outside.
+	leader, watcher *exec.Cmd
+	marker          string
+	isTold, isGone  bool
+	ended           sync.Once
+}
+
+func startGroup() (*group, error) {
+	marker := fmt.Sprintf("%s:%d:", instanceID, lastMarker.Add(1))
+	leader, err := startGuard(marker, 0)
+	if err != nil {
+		return nil, err
+	}
+	watcher, err := startGuard(marker, leader.Process.Pid)
+	if err != nil {
+		stopGuard(leader)
+		return nil, err
+	}
+	return &group{leader: leader, watcher: watcher, marker: marker}, nil
 }
 
 // add puts a program that has not started into the group of its owner.
@@ -62,16 +61,8 @@ func (p *programs) add(ctx context.Context, job *Job, command *exec.Cmd) error {
 	owner := owner{job, ctx.Done()}
 	g := p.groups[owner]
 	if g == nil || g.isGone {
-		marker := fmt.Sprintf("%s:%d:", instanceID, lastMarker.Add(1))
-		g = &group{leader: exec.Command("/bin/sh", "-c", leader, "guard", marker), marker: marker}
-		// With this, the broker keeps the resources of a killed executor until the shell has ended.
-		g.leader.Dir, g.leader.Env = "/", []string{"REELHOST_OWNER=" + instanceID + ":"}
-		g.leader.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		var err error
-		if g.input, err = g.leader.StdinPipe(); err == nil {
-			err = g.leader.Start()
-		}
-		if err != nil {
+		if g, err = startGroup(); err != nil {
 			return err
 		}
 		p.groups[owner] = g
@@ -118,12 +109,9 @@ func (p *programs) end(owner owner, g *group) {
 		if !isTold {
 			awaitLeftovers(owner.job, g.marker, g.leader.Process.Pid)
 		}
-		// Not left to the leader, which a program may have stopped or killed with its group.
-		sweeper := exec.Command("/bin/sh", "-c", sweep, "sweep", g.marker)
-		sweeper.Dir, sweeper.Env = "/", []string{}
-		sweeper.Run()
-		syscall.Kill(-g.leader.Process.Pid, syscall.SIGKILL)
-		g.leader.Wait()
+		guard.Sweep(g.marker)
+		stopGuard(g.leader)
+		stopGuard(g.watcher)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.groups[owner] == g {
