@@ -77,13 +77,24 @@ class Cancels(BrokerCase):
         self.assertFalse(is_running(child))
 
     def test_a_killed_executor_takes_its_programs_with_it(self) -> None:
-        executor = self.start_executor("""
-@executor.task("tree", idempotent=True)
+        self.check_programs_end_with("tree", "")
+
+    def test_a_killed_frozen_executor_takes_its_programs_with_it(self) -> None:
+        self.check_programs_end_with("frozen-tree", "sys.frozen = True")
+
+    def check_programs_end_with(self, task: str, setup: str) -> None:
+        # Only its group gives the first child away, and only its environment the second.
+        children = "env -i sleep 60 & one=$!; setsid sleep 60 &"
+        script = f'trap "" TERM; {children} echo $$ $one $! >"$0.new"; mv "$0.new" "$0"; wait'
+        executor = self.start_executor(f"""
+{setup}
+@executor.task("{task}", idempotent=True)
 def tree(args, job):
-    job.run(["sh", "-c", 'trap "" TERM; sleep 60 & echo $$ $! >"$0.new"; mv "$0.new" "$0"; wait', args["file"]])
+    job.run(["true"])
+    job.run(["sh", "-c", {script!r}, args["file"]])
 """)
-        file = self.folder / "pids"
-        self.client().enqueue("tree", {"file": str(file)}, timeout=60)
+        file = self.folder / task
+        self.client().enqueue(task, {"file": str(file)}, timeout=60)
         until(file.exists)
         self.end(executor, signal.SIGKILL)
         programs = [int(pid) for pid in file.read_text().split()]

@@ -1,8 +1,8 @@
 """Runs a program for a job. It ends with the job, and so does everything that it has started.
 
 The program leads a process group of its own. At a cancel the group gets SIGTERM, and SIGKILL 5 s later. When the
-program has ended, and after a grace for what it has left behind, a small shell kills the rest of its group, and on
-Linux all that carries its marker in the environment. The shell does the same when this process is killed.
+program has ended, and after a grace for what it has left behind, the rest of its group is killed, and on Linux all
+that carries its marker in the environment. A guard process does the same when this process is killed.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ from typing import IO, ClassVar, Protocol
 
 from . import leftovers
 from .errors import TaskError
+from .guard import sweep
+from .guard_process import GuardProcess
 from .job_output import Sink
 from .own_process import instance_id
 
@@ -31,23 +33,6 @@ MAX_OUTPUT_BYTES = 64 * 1024**2
 """Bytes of standard output, where the caller names no limit."""
 _MAX_STDERR_BYTES = 256 * 1024
 _DRAIN_WITHIN = 1.0
-_GUARD = """
-trap "" HUP INT TERM; read -r group; read -r end
-read -r pid _ </proc/self/stat && [ "$pid" = $$ ] && looks=200 || looks=0
-while [ $((looks -= 1)) -ge 0 ]; do
-  found=$(grep -lsF "REELHOST_OWNER=$1" /proc/[0-9]*/environ)
-  for file in $found; do pid=${file#/proc/}; kill -s KILL "${pid%/*}"; dying="$dying ${file%/*}/status"; done
-  dying=$(grep -ls '^State:.[^ZX]' /dev/null $dying)
-  [ -z "$found$dying" ] && break
-  sleep 0.02
-done
-[ -z "$end" ] && [ -n "$group" ] && kill -s KILL -- "-$group"
-"""
-"""A shell script. It reads the number of the group, and waits for a second line or the end of its input.
-
-Then it kills every process with the marker `$1`, and waits some seconds at most until they are gone. It skips that if
-/proc shows the pids of another namespace. Without the second line, this process is dead, so it kills the group too.
-"""
 
 
 class _Cancellable(Protocol):
@@ -76,27 +61,15 @@ class Completed:
     stderr: str
 
 
-def _start_guard(marker: str) -> subprocess.Popen[bytes]:
-    quiet = subprocess.DEVNULL
-    script = ["/bin/sh", "-c", _GUARD, "guard", marker]
-    # With this, the broker keeps the resources of a killed executor until the shell has ended.
-    env = {"REELHOST_OWNER": f"{instance_id()}:"}
-    return subprocess.Popen(
-        script, bufsize=0, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, cwd="/", env=env, start_new_session=True
-    )
-
-
 class _Group:
     """The process group of a program."""
 
     running: ClassVar[set[_Group]] = set()
 
-    def __init__(self, process: subprocess.Popen[bytes], guard: subprocess.Popen[bytes]) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], guard: GuardProcess) -> None:
         self._process = process
         self._guard = guard
-        assert guard.stdin is not None
-        with contextlib.suppress(OSError):
-            guard.stdin.write(b"%d\n" % process.pid)
+        guard.add_group(process.pid)
         self._lock = threading.Lock()
         self._timer: threading.Timer | None = None
         self.running.add(self)
@@ -120,16 +93,18 @@ class _Group:
             # The program stays a zombie, so its number still means this group.
             os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
             killed = grace()
-            # The guard comes first, because it cannot find and await a process that is already dying.
-            self._guard.communicate(b"end\n")
+            # The sweep comes first, because it cannot find and await a process that is already dying.
+            sweep(self._guard.marker)
             self.signal(signal.SIGKILL)
+            self._guard.stop()
             with self._lock:
                 code = self._process.wait()
         else:
             code = self._process.wait()
             with contextlib.suppress(OSError):
                 os.killpg(self._process.pid, signal.SIGKILL)
-            self._guard.communicate(b"end\n")
+            sweep(self._guard.marker)
+            self._guard.stop()
         if self._timer is not None:
             self._timer.cancel()
         self.running.discard(self)
@@ -157,7 +132,7 @@ def run(
     job.check()
     name = os.path.basename(argv[0])
     marker = f"{instance_id()}:{uuid.uuid4().hex}:"
-    guard = _start_guard(marker)
+    guard = GuardProcess(marker)
     try:
         process = subprocess.Popen(
             argv,
@@ -168,9 +143,11 @@ def run(
             env={**(os.environ if env is None else env), "REELHOST_OWNER": marker},
             start_new_session=True,
         )
-    except OSError as error:
-        guard.communicate()
-        raise TaskError("command_failed", f"{name} cannot be started: {error.strerror}") from error
+    except BaseException as error:
+        guard.stop()
+        if isinstance(error, OSError):
+            raise TaskError("command_failed", f"{name} cannot be started: {error.strerror}") from error
+        raise
     group = _Group(process, guard)
     stdout, stderr = bytearray(), bytearray()
     too_much = threading.Event()
