@@ -2,11 +2,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { runInThisContext } from 'node:vm';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { finishedJob, recordsOf } from '../../tests/journal-rows.js';
 import type { Job } from '../core/index.js';
 import { Maintenance } from './maintenance.js';
 import { openJournal } from './opening.js';
+import { unfinishedRow } from './rows.js';
 import { DamagedJournalError } from './schema.js';
 
 let directory: string;
@@ -91,15 +94,14 @@ test('a journal without a frontier counts as damaged, not as empty', () => {
   expect(new DamagedJournalError('x').name).toBe('DamagedJournalError');
 });
 
-test('reads 50,000 unfinished jobs in about half a second', () => {
+test('reads 50,000 unfinished jobs, from rows that V8 does not keep as slow dictionaries', () => {
   const { journal } = openJournal(directory, 'normal', 'x');
   journal.commit(recordsOf(Array.from({ length: 50_000 }, (_, at) => unfinished(at + 1))));
   journal.close();
-  const before = process.cpuUsage();
   const opened = openJournal(directory, 'normal', 'x');
-  const { user, system } = process.cpuUsage(before);
   opened.journal.close();
   expect(opened.state.jobs).toHaveLength(50_000);
-  // With rows that V8 keeps as dictionaries it takes more than two seconds.
-  expect((user + system) / 1000).toBeLessThan(1500);
+  setFlagsFromString('--allow-natives-syntax');
+  const isFast = runInThisContext('(object) => %HasFastProperties(object)');
+  expect([isFast(unfinishedRow([])), isFast(Object.create(null))]).toEqual([true, false]);
 });
