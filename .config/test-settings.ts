@@ -26,9 +26,13 @@ export const TEST_SETTINGS = {
   setupFiles: [beside('no-leaks.ts')],
 } satisfies TestUserConfig;
 
-/** Vitest starts with the largest files. This starts with the slow ones, so that none is left to run alone at the end. */
-export function slowFirst(slow: RegExp): typeof BaseSequencer {
-  const rank = ({ moduleId }: TestSpecification): number => (slow.test(moduleId) ? 0 : 1);
+/**
+ * Vitest starts with the largest files. This starts with the slow ones, so that none is left to run alone at the end.
+ * The files of `last` follow all others, in their order.
+ */
+export function slowFirst(slow: RegExp, last: readonly string[] = []): typeof BaseSequencer {
+  const rank = ({ moduleId }: TestSpecification): number =>
+    slow.test(moduleId) ? -2 : last.findIndex((file) => moduleId.endsWith(`/${file}`));
   return class extends BaseSequencer {
     override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
       return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));

@@ -1,12 +1,11 @@
 import { defineConfig } from 'vitest/config';
+import { HEAVY_FILES } from './heavy-files.ts';
 import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
 
-/** Files that take about a minute or more in CI. The others fill the end of the run. */
+/** Files that take about a minute or more in CI, except the heavy ones. */
 const SLOW = `
-  agreement chunk-recipe chunks-resume crash-matrix deaths demo demo/fleet demo/inputs deploy-compose engine-encode
-  engine-fleet engine-preset engine-restart escape fleet-day grammar host-deaths host-faults large-transfers
-  packed-install parity pid-namespaces power-cuts race real-ffmpeg real-media remotion replica-deaths run/chunks
-  sandbox-corpus slow-upload soak workflow workspace-session`
+  chunks-resume crash-matrix deaths deploy-compose engine-encode engine-fleet engine-restart escape host-deaths
+  host-faults pid-namespaces power-cuts race replica-deaths run/chunks sandbox-corpus slow-upload soak`
   .trim()
   .split(/\s+/);
 
@@ -17,7 +16,8 @@ export default defineConfig({
     include: ['**/*.long.test.ts'],
     exclude: NOT_TESTS,
     maxWorkers: 3,
-    sequence: { sequencer: slowFirst(new RegExp(`/(?:${SLOW.join('|')})\\.long\\.`)) },
+    sequence: { sequencer: slowFirst(new RegExp(`/(?:${SLOW.join('|')})\\.long\\.`), HEAVY_FILES) },
+    runner: '.config/deadline-runner.ts',
     testTimeout: 900_000,
     hookTimeout: 300_000,
   },
