@@ -1,10 +1,18 @@
 /**
- * The long suite's broad matrices, fuzzers, demos and installs. They run last, in this order. Hosts with two cores differ by
- * a factor of two in speed, so on a slow one CI skips those that would not end before its deadline.
+ * The long suite's costly files, except the crash matrices and the tests of power cuts and sandboxes. They run last, in
+ * this order. Hosts with two cores differ much in speed, so on a slow one CI skips those that would not end in time.
  */
 
 /** Each with its seconds on a slow host, beside two other files. */
 const HEAVY: Readonly<Record<string, number>> = {
+  'sdk/go/race.long.test.ts': 150,
+  'fixtures/e2e/engine-encode.long.test.ts': 130,
+  'broker/cli/src/run/chunks.long.test.ts': 130,
+  'fixtures/e2e/engine-fleet.long.test.ts': 120,
+  'fixtures/reelbolt-media/corpus.long.test.ts': 110,
+  'fixtures/e2e/soak.long.test.ts': 100,
+  'fixtures/e2e/deploy-compose.long.test.ts': 90,
+  'fixtures/e2e/hosted-postgres.long.test.ts': 90,
   'fixtures/e2e/packed-install.long.test.ts': 650,
   'sdk/executors/ffmpeg/src/chunked/chunk-recipe.long.test.ts': 380,
   'broker/cli/src/watch/real-media.long.test.ts': 370,

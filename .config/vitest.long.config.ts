@@ -4,8 +4,8 @@ import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
 
 /** Files that take about a minute or more in CI, except the heavy ones. */
 const SLOW = `
-  chunks-resume crash-matrix deaths deploy-compose engine-encode engine-fleet engine-restart escape host-deaths
-  host-faults pid-namespaces power-cuts race replica-deaths run/chunks sandbox-corpus slow-upload soak`
+  chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces power-cuts
+  replica-deaths sandbox-corpus slow-upload`
   .trim()
   .split(/\s+/);
 
