@@ -96,9 +96,12 @@ export async function findBreach(
   return undefined;
 }
 
-/** The disk, not the session, is full. It may have room later. */
+/** The disk, not the session, is full. It may have room later. A local run keeps no reserve, and has no session. */
 export function hostDiskFull(reserveBytes: number): TaskError {
-  const message = `less than ${reserveBytes} bytes are free on the disk of the host's sessions; free some space there`;
+  const message =
+    reserveBytes === 0
+      ? 'the disk of the output is full; free some space there'
+      : `less than ${reserveBytes} bytes are free on the disk of the host's sessions; free some space there`;
   return new TaskError('disk_full', message, { retryable: true, details: { reason: 'host_reserve' } });
 }
 
