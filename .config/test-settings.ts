@@ -31,6 +31,7 @@ export const TEST_SETTINGS = {
  * The files of `last` follow all others, in their order.
  */
 export function slowFirst(slow: RegExp, last: readonly string[] = []): typeof BaseSequencer {
+  // A file that is neither slow nor last gets -1.
   const rank = ({ moduleId }: TestSpecification): number =>
     slow.test(moduleId) ? -2 : last.findIndex((file) => moduleId.endsWith(`/${file}`));
   return class extends BaseSequencer {
