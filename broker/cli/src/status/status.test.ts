@@ -1,7 +1,7 @@
 /** `status` and `health` of hosts that really run. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
@@ -93,6 +93,8 @@ describe('a socket that does not lead to a broker of ours', () => {
   it.runIf(requires('root'))('belongs to another user, and is named with owner and mode', async () => {
     await startHost();
     chownSync(join(dir, 'run', 'b.sock'), 4_321, 4_321);
+    // As in /tmp. Below folders that only root may write in, it would count as a shared socket.
+    chmodSync(dir, 0o1777);
     const { troubles } = look();
     expect(troubles[0]).toMatchObject({ code: 'socket_forbidden', message: expect.stringMatching(/user 4321 .*0600/) });
   });
