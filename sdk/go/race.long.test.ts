@@ -1,4 +1,4 @@
-/** The race detector needs its own build of Go's standard library, which is too slow for the quick suite. */
+/** Runs the tests of the Go SDK against the built broker. `.ci/lint` runs `go vet`. */
 
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, it, vi } from 'vitest';
@@ -10,7 +10,7 @@ describe.runIf(hasGo && requires('program:cc'))('the Go SDK', () => {
     () => {
       // As a variable, it also reaches the programs that the tests build.
       vi.stubEnv('GOFLAGS', '-race');
-      const { status, output } = go('test', '-count=1', '-v', './...');
+      const { status, output } = go('test', '-count=1', '-vet=off', '-v', './...');
       expect(status, output).toBe(0);
       expect(output.match(/--- SKIP.*/g)).toBeNull();
     },
