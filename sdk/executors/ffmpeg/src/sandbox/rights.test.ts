@@ -1,5 +1,5 @@
 /** The rights that depend on the job or on the kernel. Perl makes the system calls that ffmpeg has no option for. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -45,6 +45,25 @@ describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
     expect(await allows(sandbox, 'open(F, ">>", $ARGV[0])', { reads })).toBe(false);
     expect(await allows(sandbox, 'open(F, "<", $ARGV[0])')).toBe(false);
   });
+});
+
+it.runIf(requires('landlock', 'program:perl'))('no ACL changes the mode of a file outside the session', async () => {
+  const sandbox = await makeSandbox('landlock with a call filter', parts);
+  const first = process.arch === 'x64' ? 188 : 5;
+  // Version 2, then rw- for the owner, the group and others.
+  const acl = 'my $n = "system.posix_acl_access", my $v = pack("V(vvV)3", 2, map { $_, 6, -1 } 1, 4, 32), 28, 0';
+  for (const call of [
+    `syscall(${first}, $ARGV[0], ${acl}) == 0`,
+    `syscall(${first + 1}, $ARGV[0], ${acl}) == 0`,
+    `open(F, "<", $ARGV[0]) && syscall(${first + 2}, fileno(F), ${acl}) == 0`,
+  ]) {
+    writeFileSync(outside, 'kept');
+    chmodSync(outside, 0o600);
+    await allows(sandbox, call, { reads: [outside] });
+    expect(statSync(outside).mode & 0o777, call).toBe(0o600);
+    await allows(noSandbox, call);
+    expect(statSync(outside).mode & 0o777, call).toBe(0o666);
+  }
 });
 
 it.runIf(requires('landlock', 'program:perl')).each([

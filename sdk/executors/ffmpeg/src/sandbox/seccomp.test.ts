@@ -31,8 +31,8 @@ const KILL = 0x8000_0000;
 
 /** Numbers from the kernel's tables for x86-64. */
 const refused = [
-  29, 41, 62, 90, 91, 92, 93, 94, 101, 129, 200, 234, 248, 249, 250, 260, 268, 297, 310, 311, 319, 424, 425, 434, 438,
-  447, 452,
+  29, 41, 62, 90, 91, 92, 93, 94, 101, 129, 188, 189, 190, 197, 198, 199, 200, 234, 248, 249, 250, 260, 268, 297, 310,
+  311, 319, 424, 425, 434, 438, 447, 452, 463, 466, 469,
 ];
 
 describe('the system call filter', () => {
@@ -59,9 +59,9 @@ describe('the system call filter', () => {
       ['loong64', 0xc000_0102],
     ] as const) {
       const other = socketFilter(name) as Uint8Array;
-      expect(verdict(other, { number: 198, architecture })).toBe(REFUSE_EACCES);
-      expect(verdict(other, { number: 425, architecture })).toBe(REFUSE_EACCES);
-      expect(verdict(other, { number: 64, architecture })).toBe(ALLOW);
+      for (const number of [5, 6, 7, 14, 15, 16, 198, 425, 463, 466, 469])
+        expect(verdict(other, { number, architecture })).toBe(REFUSE_EACCES);
+      for (const number of [8, 13, 64, 464]) expect(verdict(other, { number, architecture })).toBe(ALLOW);
       expect(verdict(other, { number: 198, architecture: X64 })).toBe(KILL);
     }
     for (const name of ['arm', 'ia32', 'ppc64', 's390x', 'mips']) expect(socketFilter(name)).toBeUndefined();

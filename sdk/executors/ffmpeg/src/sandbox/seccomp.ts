@@ -1,6 +1,7 @@
 /**
  * The kernel's system call filter (seccomp) for programs in bubblewrap and Landlock. It refuses sockets of every
- * family, also those that io_uring would make, access to other processes of the user, and changes of modes and owners.
+ * family, also those that io_uring would make, access to other processes of the user, and changes of modes, owners and
+ * attributes, which Landlock does not cover. An ACL is an extended attribute, and setting one changes the mode.
  * It also refuses memory that belongs to no process, because no bound of an op counts it, and the keys of the user.
  *
  * A filter is classic BPF, eight bytes an instruction. It is made here, so no binary has to be shipped. A refused call
@@ -54,6 +55,15 @@ export type RefusedCall =
   | 'lchown'
   | 'fchown'
   | 'fchownat'
+  | 'setxattr'
+  | 'lsetxattr'
+  | 'fsetxattr'
+  | 'setxattrat'
+  | 'removexattr'
+  | 'lremovexattr'
+  | 'fremovexattr'
+  | 'removexattrat'
+  | 'file_setattr'
   | 'memfd_create'
   | 'memfd_secret'
   | 'shmget'
@@ -78,8 +88,27 @@ interface Architecture {
   opens: readonly (readonly [number: number, flagsArgument: number])[];
 }
 
+/** From 424 on, a call has the same number on every architecture. */
+const UNIFIED: Architecture['numbers'] = {
+  pidfd_send_signal: 424,
+  io_uring_setup: 425,
+  pidfd_open: 434,
+  pidfd_getfd: 438,
+  memfd_secret: 447,
+  fchmodat2: 452,
+  setxattrat: 463,
+  removexattrat: 466,
+  file_setattr: 469,
+};
+
 /** The table most newer architectures share. */
 const GENERIC: Architecture['numbers'] = {
+  setxattr: 5,
+  lsetxattr: 6,
+  fsetxattr: 7,
+  removexattr: 14,
+  lremovexattr: 15,
+  fremovexattr: 16,
   fchmod: 52,
   fchmodat: 53,
   fchownat: 54,
@@ -98,12 +127,7 @@ const GENERIC: Architecture['numbers'] = {
   process_vm_readv: 270,
   process_vm_writev: 271,
   memfd_create: 279,
-  pidfd_send_signal: 424,
-  io_uring_setup: 425,
-  pidfd_open: 434,
-  pidfd_getfd: 438,
-  memfd_secret: 447,
-  fchmodat2: 452,
+  ...UNIFIED,
 };
 
 const GENERIC_CALLS: Omit<Architecture, 'audit'> = { numbers: GENERIC, truncate: 45, opens: [[56, 2]] };
@@ -131,6 +155,12 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
       lchown: 94,
       ptrace: 101,
       rt_sigqueueinfo: 129,
+      setxattr: 188,
+      lsetxattr: 189,
+      fsetxattr: 190,
+      removexattr: 197,
+      lremovexattr: 198,
+      fremovexattr: 199,
       tkill: 200,
       tgkill: 234,
       add_key: 248,
@@ -142,12 +172,7 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
       process_vm_readv: 310,
       process_vm_writev: 311,
       memfd_create: 319,
-      pidfd_send_signal: 424,
-      io_uring_setup: 425,
-      pidfd_open: 434,
-      pidfd_getfd: 438,
-      memfd_secret: 447,
-      fchmodat2: 452,
+      ...UNIFIED,
     },
   },
   arm64: { audit: 0xc000_00b7, ...GENERIC_CALLS },
