@@ -23,7 +23,7 @@ export const TEST_SETTINGS = {
   // Node loads compiled packages faster than Vite transforms them.
   server: { deps: { external: [/\/dist\/.*\.js$/] } },
   globalSetup: [beside('media-setup.ts')],
-  setupFiles: [beside('no-leaks.ts')],
+  setupFiles: [beside('file-cost.ts'), beside('no-leaks.ts')],
 } satisfies TestUserConfig;
 
 /**
