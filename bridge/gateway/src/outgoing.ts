@@ -1,12 +1,13 @@
 /** The gateway's own HTTP requests. The engine client shares no package with it, and has the same guard in trust.ts. */
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 
 subscribe('undici:client:connected', repeatMissedClose);
 
 /** `fetch` that always settles. */
 export function send(url: string | URL, init: RequestInit): Promise<Response> {
-  return fetch(url, init);
+  return fetch(url, { ...init, headers: { ...USER_AGENT, ...Object.fromEntries(new Headers(init.headers)) } });
 }
 
 /**

@@ -95,6 +95,7 @@ describe('socket', () => {
     made.dial(1);
     expect(await got('linkUpgraded')).toMatchObject({ generation: 1 });
     expect(headers['sec-websocket-protocol']).toBe(SUBPROTOCOL);
+    expect(headers['user-agent']).toMatch(/^reelhost\/\d+\.\d+\.\d+$/);
     expect(headers['sec-websocket-extensions']).toBeUndefined();
     expect(sockets).toHaveLength(1);
   });

@@ -6,6 +6,7 @@
  * not read, we stop reading. If the unsent data still grows, the connection ends.
  */
 import type { IncomingMessage } from 'node:http';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import WebSocket from 'ws';
@@ -67,12 +68,14 @@ export class SocketLink {
       const proxy = isSecure ? proxyFor(host, port, environment) : undefined;
       if (proxy !== undefined) route = proxyName(new URL(proxy));
       socket = new WebSocket(url, subprotocol, {
-        headers: headers?.(),
+        headers: { ...USER_AGENT, ...headers?.() },
         perMessageDeflate: false,
         maxPayload: maxMessageBytes,
         followRedirects: false,
         ...trust,
-        ...(proxy === undefined ? {} : { agent: new HttpsProxyAgent(proxy, trust), ...verifiedAs(host) }),
+        ...(proxy === undefined
+          ? {}
+          : { agent: new HttpsProxyAgent(proxy, { ...trust, headers: USER_AGENT }), ...verifiedAs(host) }),
       });
     } catch (error) {
       queueMicrotask(() => this.emit(failed(causeOf(error, url, route))));

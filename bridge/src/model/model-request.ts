@@ -5,6 +5,7 @@
 import { lookup } from 'node:dns';
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 import { ConfigError } from '../config-error.js';
 import { loopbackOnly, type ModelTarget } from './model-target.js';
 
@@ -27,6 +28,7 @@ export function requestModel(
     const request = client.request(target.base + path, {
       method: body === null ? 'GET' : 'POST',
       headers: {
+        ...USER_AGENT,
         accept: isStream ? 'text/event-stream' : 'application/json',
         'accept-encoding': 'identity',
         ...(body !== null && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),

@@ -23,3 +23,4 @@ export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
+export { USER_AGENT } from './user-agent.js';

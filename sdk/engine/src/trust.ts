@@ -7,6 +7,7 @@ import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
+import { USER_AGENT } from './user-agent.js';
 
 /** As in `fetch`. */
 const SILENCE_MS = 300_000;
@@ -37,9 +38,12 @@ export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promi
 /** `fetch`, for a body that is text or a stream. Inside {@link withCa} it follows no redirect. */
 export function send(url: string, init: RequestInit): Promise<Response> {
   const agent = agents.getStore();
-  if (agent === undefined || !url.startsWith('https:')) return fetch(url, init);
+  const headers: Record<string, string> = {
+    'user-agent': USER_AGENT,
+    ...Object.fromEntries(new Headers(init.headers)),
+  };
+  if (agent === undefined || !url.startsWith('https:')) return fetch(url, { ...init, headers });
   const { method, body, signal } = init;
-  const headers = Object.fromEntries(new Headers(init.headers));
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body));
   return new Promise<IncomingMessage>((resolve, reject) => {
     const call = request(url, { agent, method, headers, signal: signal ?? undefined, timeout: SILENCE_MS }, resolve);

@@ -84,7 +84,8 @@ function configure(command: Command): ConfiguredUpstream {
         slots: raw.slots,
         jobTypes: raw.jobType,
         labels: raw.label,
-        agentVersion: version,
+        // A dashboard shows only this text. Comparisons with a minimum version skip letters.
+        agentVersion: `${version}+reelhost`,
         os: process.platform === 'darwin' ? 'darwin' : 'linux',
         arch: process.arch === 'arm64' ? 'arm64' : 'amd64',
         kind: identity.kind,

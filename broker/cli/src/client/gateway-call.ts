@@ -8,6 +8,7 @@ import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { trusting } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail } from '@reelhost/daemon/host-check';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 import { proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -70,12 +71,12 @@ export function requestGateway(url: URL, { method, trust, body, headers, withinM
   return new Promise((resolve, reject) => {
     const { host, proxy } = routeTo(url);
     // Also ends an answer that comes in drops, and the wait for a silent proxy.
-    const shared = { signal: AbortSignal.timeout(withinMs), ...trusting(trust.ca) };
+    const shared = { signal: AbortSignal.timeout(withinMs), headers: USER_AGENT, ...trusting(trust.ca) };
     shared.signal.addEventListener('abort', () => reject(new Error('no answer')));
     const options: RequestOptions = {
       ...shared,
       method,
-      headers: { 'content-type': 'application/json', ...headers },
+      headers: { ...USER_AGENT, 'content-type': 'application/json', ...headers },
       ...(proxy === undefined ? { agent: false } : { agent: new HttpsProxyAgent(proxy, shared), ...verifiedAs(host) }),
       ...(trust.anybody === true && { rejectUnauthorized: false }),
     };

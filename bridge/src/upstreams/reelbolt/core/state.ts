@@ -16,7 +16,7 @@ export * from './link-state.js';
 export type Settings = {
   /** Jobs held at the same time. */
   readonly slots: number;
-  /** Version of this bridge as dotted numbers, compared with `welcome.minAgentVersion`. */
+  /** Version of this bridge. Its numbers are compared with `welcome.minAgentVersion`. */
   readonly agentVersion: string;
   readonly os: 'linux' | 'darwin';
   readonly arch: 'amd64' | 'arm64';

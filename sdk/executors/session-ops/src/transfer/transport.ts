@@ -12,6 +12,7 @@ import https from 'node:https';
 import { isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { trusting } from '@reelhost/daemon/extra-ca';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 import { type ProxyVariables, proxyFor } from '@reelhost/daemon/proxy-choice';
 import type { StoreEntry } from '@reelhost/daemon/store-rule';
 import {
@@ -120,7 +121,8 @@ export function createTransport(options: TransportOptions = {}): Transport {
       const isOpen = isIP(host) ? mayConnect(host, to, rule) : (proxy ? mayAskProxy : mayLookUp)(to, rule);
       if (!isOpen) throw refused(to);
       const agent = proxy ? agentOf(proxy) : isPlainHttp ? plain : direct;
-      const request = (isPlainHttp ? http : https).request(url, { ...more, agent, lookup: judgedLookup(to, rule) });
+      const own = { headers: { ...USER_AGENT, ...more.headers }, agent, lookup: judgedLookup(to, rule) };
+      const request = (isPlainHttp ? http : https).request(url, { ...more, ...own });
       request.on('response', ({ headers, socket }) => {
         if (headers['content-length'] === undefined) return;
         bringsWholeBody.add(socket);

@@ -3,6 +3,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { USER_AGENT } from '@reelhost/daemon/internal';
 import { TransferError } from './transfer-error.js';
 
 /** How long the proxy may take to connect. */
@@ -15,6 +16,7 @@ export function openTunnel(proxy: URL, host: string, port: number, tls: https.Re
     const user = [proxy.username, proxy.password].map(decodeURIComponent).join(':');
     const headers = {
       host: path,
+      ...USER_AGENT,
       ...(user === ':' ? {} : { 'proxy-authorization': `Basic ${Buffer.from(user).toString('base64')}` }),
     };
     const { protocol, hostname, port: proxyPort } = proxy;
