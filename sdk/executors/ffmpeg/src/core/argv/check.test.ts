@@ -343,21 +343,35 @@ describe('any argv', () => {
   );
 
   it('gets an answer, and an accepted one names session files only', () => {
-    fc.assert(
-      fc.property(
-        fc.array(word, { maxLength: 12 }),
-        fc.constantFrom('ffmpeg' as const, 'ffprobe' as const),
-        (argv, tool) => {
-          const verdict = check(argv, { 'in.mp4': MEDIA, 'x.txt': 'file in.mp4' }, { tool });
-          if (verdict.verdict === 'deny') return;
-          for (const path of [...verdict.inputs, ...verdict.outputs]) expect(pathProblem(path)).toBeUndefined();
-          for (const file of verdict.model.files)
-            if (!(file.role === 'input' && file.kind === 'lavfi') && file.name !== '-')
-              expect(pathProblem(file.name)).toBeUndefined();
-        },
-      ),
-      { numRuns: 2_000 },
+    // Random words are hardly ever accepted, so most cases replace a few words of a valid command.
+    const valid = ['-f', 'concat', '-i', 'x.txt', '-i', 'in.mp4', '-vf', 'null', '-y', 'o.mkv'];
+    const output = fc
+      .array(fc.constantFrom('a', 'b', '.', '..', '/'), { maxLength: 5 })
+      .map((parts) => `${parts.join('')}o.mkv`);
+    const edit = fc.oneof(fc.tuple(fc.nat(valid.length), word), fc.tuple(fc.constant(valid.length - 1), output));
+    const edits = fc.array(edit, { minLength: 1, maxLength: 2 });
+    const nearlyValid = edits.map((all) => Object.assign([...valid], Object.fromEntries(all)));
+    const command = fc.oneof(
+      fc.tuple(fc.array(word, { maxLength: 12 }), fc.constantFrom('ffmpeg' as const, 'ffprobe' as const)),
+      { arbitrary: fc.tuple(nearlyValid, fc.constant('ffmpeg' as const)), weight: 3 },
     );
+    const accepted = new Set<string>();
+    fc.assert(
+      fc.property(command, ([argv, tool]) => {
+        const verdict = check(argv, { 'in.mp4': MEDIA, 'x.txt': 'file in.mp4' }, { tool });
+        if (verdict.verdict === 'deny') return;
+        accepted.add(argv.join(' '));
+        const names = verdict.model.files
+          .filter((file) => !(file.role === 'input' && file.kind === 'lavfi') && file.name !== '-')
+          .map((file) => file.name);
+        for (const path of [...verdict.inputs, ...verdict.outputs, ...names]) {
+          expect(pathProblem(path)).toBeUndefined();
+          expect(path).not.toMatch(/^\/|(^|\/)\.\.(\/|$)/);
+        }
+      }),
+      { numRuns: 1_000 },
+    );
+    expect(accepted.size).toBeGreaterThan(30);
   });
 
   it('gives every movie= its whitelist as an argument of its own, whatever stands before it', () => {
