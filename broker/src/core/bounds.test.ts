@@ -4,7 +4,28 @@ import { expect, test, vi } from 'vitest';
 import { CoreBench } from '../../tests/core-bench.js';
 import { Journal } from '../journal/journal.js';
 import { putSecrets, weighSecrets } from './jobs/secret-places.js';
+import { Heap } from './model/heap.js';
 import { Deadlines } from './model/timers.js';
+
+/** How many entries of maps and sets `work` iterates over. */
+function iterationsOf(work: () => void): number {
+  const prototypes = [new Map().keys(), new Set().keys()].map((iterator) => Object.getPrototypeOf(iterator));
+  const originals = prototypes.map(({ next }) => next);
+  let count = 0;
+  for (const prototype of prototypes) {
+    const { next } = prototype;
+    prototype.next = function () {
+      count++;
+      return next.call(this);
+    };
+  }
+  try {
+    work();
+    return count;
+  } finally {
+    for (const [at, prototype] of prototypes.entries()) prototype.next = originals[at];
+  }
+}
 
 test('a firing that waits for the last job ends with its definition: the new one fires when it says', () => {
   const bench = new CoreBench();
@@ -54,15 +75,28 @@ test('deadlines that were taken back leave nothing behind, however far they are'
 
 test('deadlines that are far away do not slow down the near ones, and all come in order', () => {
   const deadlines = new Deadlines<number>();
-  const before = process.cpuUsage();
-  for (let n = 200_000; n > 0; n--) deadlines.add(86_400_000 + n * 10, n);
-  for (let n = 0; n < 50_000; n++) deadlines.cancel(deadlines.add(n * 10, -n), -n);
-  const due = deadlines.take(86_400_000 + 1_000_000);
-  const { user, system } = process.cpuUsage(before);
-  expect(due).toEqual(Array.from({ length: 100_000 }, (_, n) => n + 1));
-  expect(deadlines.next()).toBe(86_400_000 + 1_000_010);
-  // When each one moves all later ones, this takes more than ten seconds.
-  expect((user + system) / 1000).toBeLessThan(3000);
+  const steps = iterationsOf(() => {
+    for (let n = 20_000; n > 0; n--) deadlines.add(86_400_000 + n * 10, n);
+    for (let n = 0; n < 50_000; n++) deadlines.cancel(deadlines.add(n * 10, -n), -n);
+  });
+  expect(steps).toBeLessThan(5 * 70_000);
+  expect(deadlines.take(86_400_000 + 100_000)).toEqual(Array.from({ length: 10_000 }, (_, n) => n + 1));
+  expect(deadlines.next()).toBe(86_400_000 + 100_010);
+});
+
+test('the heap behind deadlines and lanes touches few of its items for each one', () => {
+  let touched = 0;
+  const items = new Proxy([], {
+    get(target, key) {
+      touched++;
+      return target[key];
+    },
+  });
+  const heap = new Heap<number>((a, b) => a < b, items);
+  for (let n = 1024; n > 0; n--) heap.push(n);
+  for (let n = 1; n <= 1024; n++) expect(heap.pop()).toBe(n);
+  // Ten levels with a few reads each. A sorted list would need 512 for each item.
+  expect(touched / 1024).toBeLessThan(100);
 });
 
 test('jobs that are cancelled at once do not take the memory of later ones', () => {
@@ -296,7 +330,7 @@ test('schedules in steps of a millisecond fire a limited number of times in a se
 
 test('tasks that others have declared cost a job nothing', () => {
   const bench = new CoreBench();
-  for (let n = 0; n < 20; n++) {
+  for (let n = 0; n < 2; n++) {
     const peer = bench.worker(['t0'], { runtime_id: `many-${n}` });
     for (let at = 0; at < 3840; at += 256) {
       const tasks = Array.from({ length: 256 }, (_, more) => `${n}.${at + more}`);
@@ -305,12 +339,11 @@ test('tasks that others have declared cost a job nothing', () => {
   }
   const client = bench.client();
   const worker = bench.worker(['t']);
-  const before = process.cpuUsage();
-  for (let n = 0; n < 500; n++) {
+  const steps = iterationsOf(() => {
     bench.enqueue(client, 't');
     bench.request(worker, 'succeeded', { ...bench.execute(worker), result: null });
-  }
-  const { user, system } = process.cpuUsage(before);
-  // A walk over all declared tasks for each job takes more than ten seconds.
-  expect((user + system) / 1000).toBeLessThan(3000);
+  });
+  // Each of the others has declared 3,840.
+  expect(steps).toBeGreaterThan(0);
+  expect(steps).toBeLessThan(1000);
 });

@@ -1,7 +1,7 @@
 /** A history of a hundred thousand finished jobs does not slow down a start or a job. */
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, statSync } from 'node:fs';
 import { RawPeer } from '@reelhost/conformance';
-import { BrokerHome } from '@reelhost/fixtures/harness';
+import { BrokerHome, requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { finishedJob, pagesOfJobs, recordsOf } from '../../tests/journal-rows.js';
 import { openJournal } from './opening.js';
@@ -14,7 +14,10 @@ afterEach(async () => {
   await home.close();
 });
 
-test('opens 100,000 finished jobs in less than 300 ms and keeps them all; a job writes as many pages as in an empty journal', async () => {
+const bytesRead = () => Number(/rchar: (\d+)/.exec(readFileSync('/proc/thread-self/io', 'utf8'))?.[1]);
+const onLinux = test.runIf(requires('linux'));
+
+onLinux('opens 100,000 finished jobs without reading them; a job writes no more pages for them', async () => {
   mkdirSync(home.stateDir, { recursive: true });
   const made = openJournal(home.stateDir, 'normal', 'x');
   made.journal.database.pragma('synchronous = OFF');
@@ -27,19 +30,20 @@ test('opens 100,000 finished jobs in less than 300 ms and keeps them all; a job 
     made.journal.commit(recordsOf(jobs));
   }
   made.journal.close();
-  // Processor time, because the machine may be busy with other work.
+  // The share of the journal's file that the work reads.
   const cost = <T>(work: () => T): [T, number] => {
-    const before = process.cpuUsage();
+    const before = bytesRead();
     const done = work();
-    const { user, system } = process.cpuUsage(before);
-    return [done, (user + system) / 1000];
+    return [done, (bytesRead() - before) / statSync(made.path).size];
   };
-  const [opened, openMs] = cost(() => openJournal(home.stateDir, 'full', 'x'));
-  expect(openMs).toBeLessThan(300);
-  const [failed, searchMs] = cost(() => opened.journal.listJobs({ state: 'failed', limit: 500 }));
+  const [opened, openShare] = cost(() => openJournal(home.stateDir, 'full', 'x'));
+  expect(openShare).toBeLessThan(0.05);
+  const [failed, searchShare] = cost(() => opened.journal.listJobs({ state: 'failed', limit: 500 }));
   expect(failed.jobs.map(({ failure }) => failure)).toEqual(Array(10).fill('no luck'));
-  expect(searchMs).toBeLessThan(50);
-  expect(cost(() => opened.journal.listJobs({ limit: 500 }))[1]).toBeLessThan(100);
+  expect(searchShare).toBeLessThan(0.05);
+  expect(cost(() => opened.journal.listJobs({ limit: 500 }))[1]).toBeLessThan(0.05);
+  // The control reads everything.
+  expect(cost(() => opened.journal.database.pragma('quick_check'))[1]).toBeGreaterThan(0.5);
   expect([opened.state.jobs.length, opened.nextSeq]).toEqual([0, 100_001]);
   const pages = pagesOfJobs(opened.journal, opened.path, 1_000_000);
   opened.journal.close();

@@ -1,9 +1,20 @@
 /** Frames, whatever the transport does to them. */
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { encodeFrame, encodeFrames, FrameReader } from './frame-codec.js';
 
 const texts = fc.array(fc.string({ unit: 'grapheme', minLength: 1, maxLength: 60 }), { maxLength: 8 });
+
+/** The sizes of the buffers that `work` allocates. */
+function allocationsOf(work: () => void): number[] {
+  const spies = (['alloc', 'allocUnsafe', 'allocUnsafeSlow'] as const).map((name) => vi.spyOn(Buffer, name));
+  try {
+    work();
+    return spies.flatMap((spy) => spy.mock.calls.map(([size]) => size));
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+  }
+}
 
 function take(reader: FrameReader): string[] {
   const taken: string[] = [];
@@ -86,22 +97,24 @@ describe('a frame reader', () => {
   it('reserves no memory because of an announced length', () => {
     const header = Buffer.alloc(4);
     header.writeUInt32BE(1_000_000);
-    const readers = Array.from({ length: 2_000 }, () => new FrameReader());
-    const before = process.memoryUsage().arrayBuffers;
-    for (const reader of readers) {
-      reader.push(Buffer.from(header));
+    const reader = new FrameReader();
+    const sizes = allocationsOf(() => {
+      reader.push(header);
       reader.push(Buffer.from('{"'));
       expect(reader.next()).toBeUndefined();
-    }
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(2_000_000);
+    });
+    expect(Math.max(...sizes)).toBe(6);
   });
 
   it('holds at most twice what it received, however small the pieces are', () => {
     const reader = new FrameReader();
     const frame = encodeFrame(`"${'x'.repeat(300_000)}"`);
-    const before = process.memoryUsage().arrayBuffers;
-    for (let at = 0; at < frame.length; at += 100) reader.push(Buffer.from(frame.subarray(at, at + 100)));
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(3_000_000);
+    const sizes = allocationsOf(() => {
+      for (let at = 0; at < frame.length; at += 100) reader.push(frame.subarray(at, at + 100));
+    });
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(2 * frame.length);
+    // A buffer that doubles is copied a dozen times, not once per piece.
+    expect(sizes.length).toBeLessThan(20);
     expect(take(reader)[0]?.length).toBe(300_002);
   });
 

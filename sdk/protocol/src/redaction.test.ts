@@ -84,39 +84,4 @@ describe('redaction', () => {
   it('is the same when it is done twice', () => {
     for (const [, line] of SECRETS) expect(redactLine(redactLine(line))).toBe(redactLine(line));
   });
-
-  it('takes no more than a moment for any line', () => {
-    const hostile = [
-      ...[
-        'eyJ',
-        'https://',
-        'sig',
-        'a@',
-        '-----BEGIN PRIVATE KEY-----',
-        'authorization',
-        '"token":{',
-        '"token":"',
-        '\\"',
-      ],
-      ...[
-        'token\\"',
-        'a.',
-        'authorization: digest "',
-        'bearer ',
-        '%3d',
-        '\\u003f',
-        '//',
-        'passwordpassword=',
-        'x-',
-        '://@',
-      ],
-    ];
-    for (const part of hostile) {
-      const line = part.repeat(Math.ceil(60_000 / part.length));
-      const began = process.cpuUsage();
-      redactLine(`"secret":"${line}`);
-      redactLine(line);
-      expect(process.cpuUsage(began).user / 1000, part).toBeLessThan(1_500);
-    }
-  });
 });

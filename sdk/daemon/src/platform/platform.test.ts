@@ -1,5 +1,5 @@
 /** Both ways of reading processes run here against real ones: /proc, and ps(1) as on macOS. */
-import { spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { totalmem } from 'node:os';
 import { requires, Scope } from '@reelhost/fixtures/harness';
@@ -37,7 +37,9 @@ describe.runIf(requires('linux', 'program:ps')).each(['linux', 'darwin'] as cons
     expect(processTable().get(pid)).toMatchObject({ parent: process.pid, group: pid, start: mark, isAlive: true });
     expect([mark, null, 'earlier'].map((each) => hasProcessEnded(pid, each))).toEqual([false, false, true]);
     expect(processMemoryBytes([pid])).toBeGreaterThan(128 * MIB);
-    expect(processMemoryBytes([pid])).toBeLessThan(256 * MIB);
+    // The reference is `ps`, because Node's own share differs between machines.
+    const resident = 1024 * Number(execFileSync('ps', ['-o', 'rss=', '-p', String(pid)], { encoding: 'utf8' }));
+    expect(processMemoryBytes([pid]) / resident).toBeLessThan(1.5);
     child.kill();
     await once(child, 'exit');
     expect([hasProcessEnded(pid, mark), processMemoryBytes([pid]), processMemoryBytes([])]).toEqual([true, 0, 0]);

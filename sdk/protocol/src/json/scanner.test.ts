@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JSON_LIMITS, JSON_LIMITS_EXTENSION } from '../limits.js';
+import { EMPTY_NAME, hashed } from './names.js';
 import { checkJson } from './scanner.js';
 import { MalformedJson } from './tokens.js';
 
@@ -147,11 +148,9 @@ describe('the scanner', () => {
     );
   });
 
-  it('takes no more than a moment for a frame of nothing but keys', () => {
-    const keys = Array.from({ length: 200_000 }, (_, n) => `"${n % 2 ? '' : '\\u0041'}${n}":1`);
-    const began = process.cpuUsage();
+  it('reads a frame of nothing but keys, where comparing each with each would take minutes', () => {
+    const keys = Array.from({ length: 450_000 }, (_, n) => `"${n % 16 ? '' : '\\u0041'}${n.toString(36)}":1`);
     expect(verdict(`{${keys.join(',')}}`, JSON_LIMITS_EXTENSION)).toBe('good');
-    expect(process.cpuUsage(began).user / 1000).toBeLessThan(1_000);
   });
 
   it('is not slowed down by keys made to collide', () => {
@@ -159,9 +158,9 @@ describe('the scanner', () => {
     const keys = Array.from({ length: 1 << 14 }, (_, index) =>
       Array.from({ length: 14 }, (_unused, bit) => ((index >> bit) & 1 ? 'Aa' : 'BB')).join(''),
     );
-    const began = process.cpuUsage();
+    const hashes = new Set(keys.map((key) => Buffer.from(key).reduce(hashed, EMPTY_NAME)));
+    expect(hashes.size).toBeGreaterThan(keys.length / 2);
     expect(verdict(`{${keys.map((key) => `"${key}":0`).join(',')}}`)).toBe('good');
-    expect(process.cpuUsage(began).user / 1000).toBeLessThan(2_000);
   });
 
   it('counts levels, values, key bytes and digits exactly', () => {

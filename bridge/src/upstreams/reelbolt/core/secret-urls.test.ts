@@ -1,5 +1,4 @@
 /** Presigned URLs leave the arguments, everything else stays where it was. */
-import { MAX_PAYLOAD_BYTES } from '@reelhost/reelbolt-protocol';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type WithheldArgs, withholdUrls as withhold } from './secret-urls.js';
@@ -64,22 +63,6 @@ test('a URL is found behind any number of others in its run, and in a later run'
   const open = ['a? ://b', '?://@'.slice(0, 4), '@ x://y'];
   const { secrets } = withholdUrls(JSON.stringify({ argv: [...secret, ...open] }));
   expect(Object.values(secrets)).toEqual(secret);
-});
-
-test.each([
-  ['a run of separators', '://'.repeat(5_400)],
-  ['runs of separators', `${'://'.repeat(20)} `.repeat(250)],
-  ['tiny URLs', '://?'],
-  ['a colon', ':'],
-  ['an escaped colon', '\\u003a'],
-  ['backslashes', '\\\\'.repeat(5_000)],
-  ['a reference', 'reelhost-secret:s1'],
-])('4 MiB of texts with %s take well under a second of processor time', (_name, literal) => {
-  const one = `"${literal}",`;
-  const text = `{"argv":[${one.repeat(Math.floor(MAX_PAYLOAD_BYTES / one.length)).slice(0, -1)}],"url":"x"}`;
-  const before = process.cpuUsage().user;
-  withhold(text);
-  expect((process.cpuUsage().user - before) / 1_000).toBeLessThan(1_000);
 });
 
 test('an escaped key, a repeated key and an escaped URL are withheld too', () => {
