@@ -113,6 +113,8 @@ export class Greeter {
       log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
       await store.links.noteSharedKey(identity.key, clock.now());
     }
+    // Read before the age check: that catches a stall up to here, and the write catches a later one.
+    const replaces = await store.links.latest(identity.key);
     if (clock.now() - connection.openedAt > limits.helloWithinMs) {
       // This process was stalled. The runner has gone on elsewhere, and this old hello would displace it there.
       connection.close(TRY_LATER, 'try again later');
@@ -123,7 +125,12 @@ export class Greeter {
     const offer = JSON.stringify(capabilities);
     const now = clock.now();
     const leases = { overAt: this.parts.availability.leasesOverAt, until: now + limits.leaseMs };
-    const { link, resumed } = await store.links.open(identity, offer, running, now, leases);
+    const { link, resumed } = await store.links.open(identity, offer, running, now, leases, replaces);
+    if (link === 0) {
+      log('info', 'hello.stale', { runnerId: identity.runnerId, connection: connection.id });
+      connection.close(TRY_LATER, 'try again later');
+      return;
+    }
     if (connection.isOver) {
       await store.links.closed(identity.key, link, clock.now());
       return;

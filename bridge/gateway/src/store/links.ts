@@ -95,6 +95,12 @@ export class LinkTable {
     return rows?.[0] === undefined;
   }
 
+  /** The number of a runner's latest connection, or 0. */
+  async latest(runner: string): Promise<number> {
+    const [rows] = await this.database.run(['SELECT link FROM runner_links WHERE runner_key = :runner', { runner }]);
+    return Number(rows?.[0]?.['link'] ?? 0);
+  }
+
   /**
    * Gives a runner's new connection its number, and moves the listed jobs to it whose lease still runs. From then on no
    * earlier connection can change them. The first number is the time, because the runner may have had a row that was
@@ -102,6 +108,9 @@ export class LinkTable {
    *
    * `leases` is for the time after an outage: then those that ended after `overAt` go on until `until`, because no gateway
    * could write down that they were renewed.
+   *
+   * `replaces` is the {@link latest} number at the time of the hello. If the runner has connected again since, nothing
+   * changes and the number is 0. So the clocks of the gateways may differ.
    */
   async open(
     { key }: RunnerIdentity,
@@ -109,12 +118,15 @@ export class LinkTable {
     listed: readonly Listed[],
     now: number,
     leases: { readonly overAt: number; readonly until: number } = { overAt: now, until: now },
+    replaces: number | null = null,
   ): Promise<{ link: number; resumed: Resumed[] }> {
     const values = { runner: key, instance: this.instance, now, ...leases };
     const wanted = this.database.dialect.rows(':listed');
     const move = moveText(
       'resumed',
       `runner_key = :runner AND lease_expires_at > :overAt
+         AND EXISTS (SELECT 1 FROM runner_links l
+           WHERE l.runner_key = :runner AND l.gateway_instance = :instance AND l.connected_at = :now)
          AND id ${this.database.dialect.oneOf(':listed', 'jobId')} AND EXISTS (SELECT 1 FROM ${wanted} WHERE value->>'jobId' = id AND CAST(value->>'leaseEpoch' AS BIGINT) = lease_epoch)`,
       `, lease_expires_at = CASE WHEN lease_expires_at > :now THEN lease_expires_at ELSE :until END,
          gateway_instance = :instance, link = (SELECT link FROM runner_links WHERE runner_links.runner_key = :runner),
@@ -125,8 +137,9 @@ export class LinkTable {
         `INSERT INTO runner_links (runner_key, link, gateway_instance, capabilities, connected_at)
          VALUES (:runner, :now, :instance, :capabilities, :now) ON CONFLICT (runner_key) DO UPDATE SET
            link = runner_links.link + 1, gateway_instance = excluded.gateway_instance,
-           capabilities = excluded.capabilities, connected_at = excluded.connected_at RETURNING link`,
-        { ...values, capabilities },
+           capabilities = excluded.capabilities, connected_at = excluded.connected_at
+         WHERE runner_links.link = coalesce(:replaces, runner_links.link) RETURNING link`,
+        { ...values, capabilities, replaces },
       ],
       ...(listed.length === 0
         ? []
@@ -140,7 +153,7 @@ export class LinkTable {
             ] as const,
           ]),
     );
-    return { link: Number(links?.[0]?.['link']), resumed: resumed.map((row) => fromRow(row)) };
+    return { link: Number(links?.[0]?.['link'] ?? 0), resumed: resumed.map((row) => fromRow(row)) };
   }
 
   /** The runner reports that another host connected with its identity. */

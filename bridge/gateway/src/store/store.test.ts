@@ -257,6 +257,47 @@ describe.each(databases)('%s', (name, prepare) => {
     },
   );
 
+  its('a holder of an earlier lease changes nothing, even on the same connection', async () => {
+    const store = await gateway();
+    const { job } = await store.jobs.create(newJob());
+    const offer = (sessionId: string) =>
+      store.queue.claim([{ jobId: job.id, runnerKey: 'pool:w', link: 1, sessionId }], LEASE);
+    await offer('first');
+    await store.jobs.passDeadlines(LEASE.answerBy);
+    await offer('second');
+    const [old, current] = [1, 2].map((epoch) => ({ jobId: job.id, epoch, link: 1 }));
+    expect(await store.jobs.accept(old, NOW)).toBe(false);
+    expect(await store.jobs.accept(current, NOW)).toBe(true);
+    const before = await store.jobs.read(job.id);
+    expect(await store.jobs.accept(old, NOW)).toBe(false);
+    expect(await store.links.renew([old], NOW + 60_000, NOW)).toEqual(new Set());
+    expect(await store.sessions.beginOp(old, 'second', 'op', NOW)).toEqual({ kind: 'gone' });
+    expect(await store.sessions.beginOp(current, 'second', 'op', NOW)).toEqual({ kind: 'mine' });
+    expect(await store.sessions.endOp(old, 'second', 'op', NOW)).toBe(false);
+    expect(await store.jobs.settle(old, 'completedSucceeded', NOW)).toBeUndefined();
+    expect((await store.links.open(worker('w'), '{}', [{ jobId: job.id, leaseEpoch: 1 }], NOW)).resumed).toEqual([]);
+    expect(await store.jobs.read(job.id)).toEqual(before);
+  });
+
+  its('a hello from before the latest connection changes nothing, whichever clock is ahead', async () => {
+    const [stalled, next] = (await gateways(2)) as [Store, Store];
+    await stalled.queue.addLane(lane);
+    expect(await stalled.links.latest('pool:unknown')).toBe(0);
+    for (const skewMs of [-5_000, 0, 5_000]) {
+      const { hold, runner } = await running(stalled);
+      const listed = [{ jobId: hold.jobId, leaseEpoch: hold.epoch }];
+      const seen = await stalled.links.latest(runner.key);
+      const { link } = await next.links.open(runner, '{}', listed, NOW + skewMs, undefined, seen);
+      expect(link).toBe(hold.link + 1);
+      for (const replaces of [seen, 0]) {
+        const stale = await stalled.links.open(runner, '{}', listed, NOW, undefined, replaces);
+        expect(stale).toEqual({ link: 0, resumed: [] });
+      }
+      expect(await next.links.outdated([{ key: runner.key, link }])).toEqual([]);
+      expect(await next.jobs.read(hold.jobId)).toMatchObject({ gatewayInstance: 'gateway-1', link });
+    }
+  });
+
   its('leases are renewed together; one that ended stays ended, unless the database was away', async () => {
     const store = await gateway();
     const held = [await running(store), await running(store), await running(store)].map(({ hold }) => hold);
