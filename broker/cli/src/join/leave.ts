@@ -60,7 +60,9 @@ async function leaveUnfinished(record: PairingRecord, options: LeaveOptions): Pr
   const { platform, keyFile, caFile, grant } = record;
   let { approval } = record;
   const polled = grant && (await pollPairing(platformOf(record, options), grant));
-  if (polled?.kind === 'failed') failUnlessForced(new CommandError(ExitCode.gatewayUnreachable, polled.why), options);
+  // Any answer that the protocol does not define may be a proxy's, and leaves the decision unknown.
+  if (polled !== undefined && 'why' in polled && polled.why !== undefined)
+    failUnlessForced(new CommandError(ExitCode.gatewayUnreachable, polled.why), options);
   if (polled?.kind === 'approved') {
     approval = polled.approval;
     writeRecord(config, { ...record, grant: undefined, approval });

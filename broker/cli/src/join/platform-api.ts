@@ -40,7 +40,9 @@ export type Approval = z.infer<typeof Approval>;
 /** The outcome of one poll. After `failed` the request may still be open. */
 export type Polled =
   | { readonly kind: 'approved'; readonly approval: Approval }
-  | { readonly kind: 'pending' | 'slowDown' }
+  | { readonly kind: 'pending' }
+  /** `why` is set for a rate limit, which says nothing about the request. */
+  | { readonly kind: 'slowDown'; readonly why?: string }
   | { readonly kind: 'denied' | 'expired' }
   | { readonly kind: 'failed' | 'refused'; readonly why: string };
 
@@ -156,7 +158,8 @@ export async function pollPairing(platform: Platform, { deviceCode }: Grant): Pr
   }
   const error = errorOf(reply);
   if (error === 'authorization_pending') return { kind: 'pending' };
-  if (error === 'slow_down' || reply.status === 429) return { kind: 'slowDown' };
+  if (reply.status === 429) return { kind: 'slowDown', why };
+  if (error === 'slow_down') return { kind: 'slowDown' };
   if (error === 'access_denied') return { kind: 'denied' };
   return error === 'expired_token' ? { kind: 'expired' } : { kind: 'refused', why };
 }
