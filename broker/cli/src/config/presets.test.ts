@@ -124,13 +124,14 @@ it('takes names of 255 bytes, and keeps the outputs of similar ones apart', asyn
   await expect(reelhost('run', '--preset', 'audio', 'small.mov', `x${names[0]}`)).rejects.toThrow('has 256 bytes');
 }, 60_000);
 
-it('a retry ends with the notes and the summary of run', async () => {
+it('a retry prints the result to a pipe, and the notes and the summary of run beside it', async () => {
   writeFileSync(join(home, 'later.mkv'), 'not yet');
   const failed = await reelhost('run', '--json', '--preset', 'web-1080p', 'later.mkv').catch((error) => error);
   copyFileSync(join(home, 'odd silent.mkv'), join(home, 'later.mkv'));
   const { stdout, stderr } = await reelhost('retry', '--wait', JSON.parse(failed.stdout).id);
   expect(stderr).toContain('note: 101x57 is cropped');
-  expect(stdout).toMatch(/^later-web-1080p.mp4, [^\n]+\n$/);
+  expect(stderr).toMatch(/^later-web-1080p.mp4, [^\n]+\n$/m);
+  expect(JSON.parse(stdout).outputs).toMatchObject([{ path: expect.stringMatching(/later-web-1080p.mp4$/) }]);
 }, 60_000);
 
 it('a truncated input replaces no output, unless damage is allowed', async () => {

@@ -1,18 +1,20 @@
 /** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
-import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
 import { interruptSignal } from '../client/job-wait.js';
+import { fieldsOf } from '../client/json-fields.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { kindOf, tell } from '../run/outcome.js';
+import { kindOf, type Telling, tell } from '../run/outcome.js';
 import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
 import { follow } from './follow.js';
+import { endOf } from './job-end.js';
 import { renewValues, retryAsOwner } from './retry-orders.js';
 import { withTaskHost } from './task-host.js';
 
@@ -64,13 +66,21 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     const order = asRecords ? null : readLocalOrder(stateDirOf(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
       asRecords,
-      tell: order
-        ? (id, outcome) => tell(id, outcome, { kind: kindOf(order), isLogShown: false, summary: 'stdout' })
-        : undefined,
+      tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
       interrupt: interruptSignal(),
     });
     return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
   });
+}
+
+/** A terminal gets what `run` prints. A script gets the bare result, as for any job. */
+function tellEncode(id: string, outcome: JobOutcome, kind: Telling['kind']): void {
+  const isTerminal = process.stdout.isTTY === true;
+  const { result } = endOf(id, outcome);
+  if (!isTerminal && result !== undefined) printJsonText(result.text);
+  // The plan of a dry run would follow the result on standard output.
+  if (isTerminal || fieldsOf(result?.value())['plan'] === undefined)
+    tell(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
 }
 
 /** @returns the dependents that came back with each retried job, and why others were refused */
