@@ -47,16 +47,24 @@ describe('follow', { timeout: 180_000 }, () => {
 
   it('never holds up a job, and tells a slow reader what it has missed', async () => {
     const id = await user.ok(...sh(`echo begun >&2; ${gate('flood')}; seq 2000000`));
-    const slow = user.spawn('sh', '-c', `reelhost follow ${id} | { ${gate('read')}; cat; }`);
+    const slow = user.spawn('bash', '-o', 'pipefail', '-c', `reelhost follow ${id} | { ${gate('read')}; cat; }`);
     await slow.says('begun');
     user.write('flood');
     await user.ok('wait', id);
     user.write('read');
-    const { out, err } = await slow.ended;
+    const { code, out, err } = await slow.ended;
+    expect([code, err]).toEqual([1, expect.stringContaining('this copy of its output is incomplete')]);
     const missing = [...err.matchAll(/(\d+) bytes of output are missing here: .*max_output_bytes/g)];
     expect([out.slice(0, 4), out.slice(-16)]).toEqual(['1\n2\n', '1999999\n2000000\n']);
     expect(missing.reduce((sum, [, bytes]) => sum + Number(bytes), out.length)).toBe(14_888_896);
     expect(await shell(`reelhost follow ${id} 2>/dev/null | head -1`)).toMatchObject({ out: '1\n' });
+    expect(await shell(`reelhost follow ${id} > copy`)).toMatchObject({ code: 1 });
+  });
+
+  it('fails in submit too if a pipe has missed something', async () => {
+    const script = `reelhost submit sh s='seq 2000000; touch over' --follow | { ${gate('over')}; wc -c; }`;
+    const { code, err } = await user.spawn('bash', '-o', 'pipefail', '-c', script).ended;
+    expect([code, err]).toEqual([1, expect.stringContaining('this copy of its output is incomplete')]);
   });
 
   it('cancels on Ctrl-C in submit and shows the last words, but leaves the job alone otherwise', async () => {

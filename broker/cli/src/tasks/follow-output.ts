@@ -19,7 +19,7 @@ export interface FollowJobOptions extends PathOptions {
   readonly timeout?: number;
 }
 
-/** @returns 0 if the job succeeded, else 1; 130 after Ctrl-C */
+/** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
 export async function followJob(word: string, options: FollowJobOptions): Promise<number> {
   const { stateDir, job, outcome } = await withBroker(options, (client) => lookUp(client, word, options.all === true));
   const output = new OutputFollower(stateDir, job, 'Ctrl-C stops following');
@@ -102,13 +102,22 @@ async function followLive(
   // What a job prints while it stops belongs to its output, so only a further interrupt ends this.
   const interrupt = limits.interrupt.aborted ? interruptSignal() : limits.interrupt;
   if (outcome.state !== 'completed') await untilEnd(untilStopped(client, handle.jobId), interrupt);
-  if (!interrupt.aborted) await untilEnd(finish(handle.jobId, output, outcome), interrupt);
-  return interrupt.aborted ? INTERRUPTED : code;
+  if (interrupt.aborted) return INTERRUPTED;
+  const finished = finish(handle.jobId, output, outcome);
+  await untilEnd(finished, interrupt);
+  return interrupt.aborted ? INTERRUPTED : code || finished;
 }
 
 async function finish(id: string, output: OutputFollower, outcome: JobOutcome): Promise<number> {
   await output.finish(outcome);
   const end = endOf(id, outcome);
   remarkEnd(end, false);
-  return end.state === 'done' ? ExitCode.done : ExitCode.unexpected;
+  if (end.state !== 'done') return ExitCode.unexpected;
+  // A person sees the note of a gap. A script sees only the exit code.
+  if (!output.hasGap || (process.stdout.isTTY && process.stderr.isTTY)) return ExitCode.done;
+  const advice = 'for large output, let the job write a file';
+  throw new CommandError(
+    ExitCode.unexpected,
+    `the job succeeded, but this copy of its output is incomplete; ${advice}`,
+  );
 }

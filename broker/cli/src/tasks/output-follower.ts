@@ -67,6 +67,7 @@ export class OutputFollower {
   #attempt: number | undefined;
   #isStopped = false;
   #isInLine = false;
+  #hasGap = false;
 
   /** `hint` ends the progress line. */
   constructor(
@@ -82,6 +83,11 @@ export class OutputFollower {
     this.#copied.catch(() => undefined);
   }
 
+  /** Whether a part of the output could not be shown. */
+  get hasGap(): boolean {
+    return this.#hasGap;
+  }
+
   /** Shows the rest, after the job has ended. */
   async finish(outcome: JobOutcome): Promise<void> {
     this.#ending.abort();
@@ -92,7 +98,7 @@ export class OutputFollower {
     const saved = jobFile(this.stateDir, id, 'stdout');
     if (existsSync(saved)) for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
     if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)
-      this.#note(`the output of ${shortId(this.job)} was removed to keep all output within max_output_total_bytes`);
+      this.#gap(`the output of ${shortId(this.job)} was removed to keep all output within max_output_total_bytes`);
     else if (this.#attempt === undefined && hasLog !== true) await this.#showRemains(outcome);
     if (outcome.state !== 'completed') this.#endLine();
   }
@@ -123,7 +129,7 @@ export class OutputFollower {
 
   async #show(part: OutputPart): Promise<void> {
     if (part.kind === 'bytes') return this.#write(part.stream, part.bytes);
-    if (part.kind === 'gap') return this.#note(gapText(part));
+    if (part.kind === 'gap') return this.#gap(gapText(part));
     if (this.#attempt !== undefined)
       this.#note(`attempt ${part.attempt} starts${part.attempt === this.#attempt ? ' again' : ''}`);
     this.#attempt = part.attempt;
@@ -137,6 +143,7 @@ export class OutputFollower {
     const [stdout, stderr] = hasProgram
       ? [textOf(fields['stdout']), textOf(fields['stderrTail']) ?? textOf(fields['stderr'])]
       : ['', lines.map(({ msg }) => `${msg}\n`).join('')];
+    if (fields['stdoutTruncated'] === true || fields['stdoutNotUtf8'] === true) this.#hasGap = true;
     if (!stdout && !stderr) return;
     const why = textOf(fields['outputNotKept']);
     this.#note(
@@ -154,6 +161,11 @@ export class OutputFollower {
     if (error && stream === 'stderr' && fstatSync(1).ino === fstatSync(2).ino) process.exit(ExitCode.done);
     // Writes to a file never wait, and would keep signals and timers from their turn.
     await nextRound();
+  }
+
+  #gap(text: string): void {
+    this.#hasGap = true;
+    this.#note(text);
   }
 
   #note(text: string): void {
