@@ -18,6 +18,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
 import { codeOf, connect, inspect } from './connection.js';
 import { HostLog, readHostLog } from './host-log.js';
+import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
 import { reloadIfChanged } from './requests.js';
@@ -54,7 +55,11 @@ export interface HostChoice extends PathOptions {
 export async function openHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient> {
   for (let tries = 1; tries <= MAX_TRIES; tries += 1) {
     const client = await tryHost(options, note);
-    if (client !== undefined) return client;
+    if (client === undefined) continue;
+    const up = readUpStatus(runningHost(options).stateDir);
+    const warning = up?.config === LOCAL_HOST && processMark(up.pid) === up.mark && inheritanceWarning(up.pid);
+    if (warning) note(warning);
+    return client;
   }
   throw new CommandError(ExitCode.unhealthy, 'the host was killed again and again; see "reelhost logs"');
 }

@@ -14,6 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { print } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
 import type { HostPlan } from './host-parts.js';
+import { dropInheritance } from './inheritance.js';
 import { upOutput } from './log.js';
 import { requireStartable } from './part-check.js';
 import { planParts } from './plan.js';
@@ -28,6 +29,7 @@ export interface UpOptions {
 /** Runs until stopped. @returns the exit code */
 export async function up(options: UpOptions & { config?: string; local?: boolean }): Promise<number> {
   refuseWindows();
+  if (options.local === true) dropInheritance();
   const places = hostPaths({ config: options.config });
   const read = (): Promise<UpConfig> => (options.local === true ? readLocalConfig(places) : readConfig(places));
   return upWith(await read(), options, read);
