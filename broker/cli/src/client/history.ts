@@ -86,7 +86,7 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
-const MOST_COUNTED = 100;
+export const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
 /** The first page has one job for each missing entry, the next one four, and so on. Most jobs have one op. */

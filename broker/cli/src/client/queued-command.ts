@@ -2,10 +2,7 @@
 import { dirname } from 'node:path';
 import { isCommandTask, type OrderedCommand, readOrderedCommand } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
-import { cut } from '../terminal/table.js';
 import type { Broker } from './connection.js';
-
-const MAX_TITLE_CHARS = 200;
 
 /** Null for any other job. */
 export function queuedCommand(stateDir: string, task: string, jobId: string): OrderedCommand | null {
@@ -18,7 +15,7 @@ export function withCommandTitles(client: Broker, jobs: readonly JobView[]): Job
   return jobs.map((job) => {
     if (!isCommandTask(job.task)) return job;
     const command = sessionsDir === undefined ? null : readOrderedCommand(dirname(sessionsDir), job.id);
-    return { ...job, title: command === null ? job.task : cut(commandLine(command.argv), MAX_TITLE_CHARS) };
+    return { ...job, title: command === null ? job.task : commandLine(command.argv) };
   });
 }
 

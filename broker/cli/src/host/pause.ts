@@ -14,6 +14,7 @@ import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
+import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { untilNothingRuns, workLeft } from './work-left.js';
 
@@ -56,7 +57,10 @@ export async function pause(options: PauseOptions): Promise<number> {
   const { jobs, first } = await workLeft(options);
   if (exempt.length > 0) print(`Jobs of ${exempt.join(', ')} still start (ignore_pause).`);
   if (jobs === 0) print(exempt.length > 0 ? 'Nothing runs now.' : 'Nothing runs: the computer is yours.');
-  else print(`${count(jobs, 'job')} still in work (${first?.what}). To wait for the end: reelhost pause --wait`);
+  else
+    print(
+      `${count(jobs, 'job')} still in work (${cut(first?.what ?? '', TITLE_CHARS)}). To wait for the end: reelhost pause --wait`,
+    );
   return code;
 }
 

@@ -1,4 +1,5 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
@@ -7,6 +8,7 @@ import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
+import { cut, TITLE_CHARS } from '../terminal/table.js';
 
 const LOOK_EVERY_MS = 500;
 /** A busy computer may need long for an answer. Without one nobody may say that nothing runs. */
@@ -38,7 +40,11 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const { percent = null, detail = null } = job?.ops.at(-1)?.progress ?? {};
   const { alive, model } = await readBridgeStatus(stateDir);
   const relayed = alive ? (model?.active ?? 0) : 0;
-  const what = job?.what ?? held[0]?.jobType ?? stopping[0]?.task ?? (relayed > 0 ? 'model request' : undefined);
+  const what =
+    (job && cut(job.what, TITLE_CHARS)) ??
+    held[0]?.jobType ??
+    stopping[0]?.task ??
+    (relayed > 0 ? 'model request' : undefined);
   return { jobs: ids.size + stopping.length + relayed, first: what === undefined ? null : { what, percent, detail } };
 }
 

@@ -29,6 +29,15 @@ export interface JobDetails {
   readonly stderr: string | null;
 }
 
+/** The job to retry: this one, or the start of the chain of dependencies that failed before it. */
+export async function firstFailure(client: BrokerClient, id: string, details: JobDetails | undefined): Promise<string> {
+  const { type, details: facts } = details?.error ?? {};
+  const parentId = type === 'dependency_failed' ? textOf(fieldsOf(facts)['job_id']) : null;
+  // An executor can report any error, so only a real dependency counts.
+  const parent = parentId !== null && details?.after.includes(parentId) && (await readDetails(client, parentId));
+  return parent ? firstFailure(client, parentId, parent) : id;
+}
+
 /** Undefined if the broker has just forgotten the job. */
 export async function readDetails(client: BrokerClient, id: string): Promise<JobDetails | undefined> {
   try {

@@ -39,6 +39,11 @@ export function tookText({ state, createdAt, startedAt, endedAt }: JobEntry | Op
   return formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
 }
 
+/** Infinite off a terminal. */
+export function lineWidth(): number {
+  return process.stdout.isTTY ? process.stdout.columns || COLUMNS : Number.POSITIVE_INFINITY;
+}
+
 /** The result takes what is left of the line. Without a terminal it is whole. */
 export function withResult(
   line: string,
@@ -46,7 +51,7 @@ export function withResult(
   result: string,
   colors: Colors,
 ): string {
-  const room = process.stdout.isTTY ? (process.stdout.columns || COLUMNS) - line.length : Number.POSITIVE_INFINITY;
+  const room = lineWidth() - line.length;
   return `${line}${paint(state, colors)(cut(result.replace(/\s+/g, ' '), Math.max(room, ID_SHOWN)))}`;
 }
 

@@ -7,9 +7,9 @@ import { shortId } from '../client/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
-import { table } from '../terminal/table.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { NO_HOST, stateText, tookText, withoutHost, withResult } from './job-text.js';
+import { jobTable } from './job-table.js';
+import { lineWidth, NO_HOST, stateText, tookText, withoutHost, withResult } from './job-text.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
@@ -49,8 +49,14 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
-  const rows = found.map((job) => [formatMoment(new Date(job.createdAt)), shortId(job), job.what, tookText(job)]);
-  const lines = table(['when', 'job', 'what', 'took'], rows).map((line, at) => {
+  const rows = found.map((job) => ({
+    when: formatMoment(new Date(job.createdAt)),
+    job: shortId(job),
+    what: job.what,
+    took: tookText(job),
+    result: resultText(job),
+  }));
+  const lines = jobTable(rows, lineWidth()).map((line, at) => {
     const job = found[at - 1];
     return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job), colors);
   });

@@ -12,9 +12,9 @@ import { ExitCode } from '../exit-codes.js';
 import { readJobLog } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';
 import { count, formatMoment } from '../terminal/amounts.js';
-import { cut, table } from '../terminal/table.js';
+import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
-import { type JobDetails, readDetails } from './job-details.js';
+import { firstFailure, type JobDetails, readDetails } from './job-details.js';
 import { NO_HOST, paint, stateText, tookText, withoutHost, withResult } from './job-text.js';
 
 /** How much is shown without `--log`. */
@@ -31,10 +31,11 @@ interface ShowOptions extends PathOptions {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host } = await withBroker(options, async (client, host) => {
+  const { job, ofOps, host, causeId } = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
-    return { job: host.runs ? job : withoutHost(job), ofOps, host };
+    const causeId = await firstFailure(client, job.id, ofOps[0]);
+    return { job: host.runs ? job : withoutHost(job), ofOps, host, causeId };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
@@ -96,10 +97,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     print('', 'no program of it has left a log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
-  if (details !== undefined && job.from === 'local') {
-    const cause = details.error?.['type'] === 'dependency_failed' && fieldsOf(details.error['details'])['job_id'];
-    print('', colors.dim(`Run it again: reelhost retry ${shortId({ id: textOf(cause) ?? job.id })}`));
-  }
+  if (details !== undefined && job.from === 'local')
+    print('', colors.dim(`Run it again: reelhost retry ${shortId({ id: causeId })}`));
   return ExitCode.done;
 }
 
@@ -120,7 +119,7 @@ function printHead(job: JobEntry, colors: Colors): void {
   const began = job.startedAt && `, began ${formatMoment(new Date(job.startedAt))}${took && `, took ${took}`}`;
   const last = job.ops.at(-1);
   const state = last?.state === job.state ? stateText(last) : [job.state, job.reason].filter(Boolean).join(': ');
-  print(`${colors.bold(job.what)}${ORIGINS[job.from]}`, `job ${job.id}`);
+  print(`${colors.bold(cut(job.what, TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);
 }

@@ -8,6 +8,7 @@ import { expandHome, type PathOptions } from '../config/paths.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDay, formatDuration } from '../terminal/amounts.js';
+import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { reportPage, timeOf } from './report-page.js';
 
@@ -33,7 +34,13 @@ export async function report(options: ReportOptions): Promise<number> {
     readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to }),
   );
   const summary = summarizeDay(
-    jobs.map((job) => ({ id: job.id, what: job.what, state: job.state, reason: job.reason, ...timeOf(job) })),
+    jobs.map((job) => ({
+      id: job.id,
+      what: cut(job.what, TITLE_CHARS),
+      state: job.state,
+      reason: job.reason,
+      ...timeOf(job),
+    })),
     day,
   );
   const weekday = start.toLocaleDateString('en', { weekday: 'long' });

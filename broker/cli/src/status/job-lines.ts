@@ -1,7 +1,7 @@
 /** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
 
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import type { JobEntry } from '../client/history.js';
+import { type JobEntry, MOST_COUNTED } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
@@ -37,7 +37,9 @@ export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors
     ...(waiting === 0 ? [] : [`${count(waiting, 'job')} waiting`]),
     ...(bridge.alive ? [`${bridge.freeSlots} of ${bridge.slots} slots free`] : []),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),
-    ...(failedToday === 0 ? [] : [`${failedToday} failed today (reelhost jobs --failed)`]),
+    ...(failedToday === 0
+      ? []
+      : [`${failedToday}${failedToday < MOST_COUNTED ? '' : '+'} failed today (reelhost jobs --failed)`]),
   ];
   return ['', ...lines, `  ${facts.join(' · ')}`];
 }

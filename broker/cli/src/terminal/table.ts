@@ -1,6 +1,8 @@
 /** Tables for a terminal. */
 
 const MOST_WIDE = 30;
+/** Of a job's title in a heading or a sentence. A command line can be far longer. */
+export const TITLE_CHARS = 200;
 
 /** Columns of equal width, two blanks after each; the first line has the heads. */
 export function table(heads: readonly string[], rows: readonly (readonly string[])[], mostWide = MOST_WIDE): string[] {
