@@ -70,11 +70,12 @@ export async function serveLocked(
   if (opened.setAside !== null) log.error({ event: 'journal.set_aside', path: opened.setAside });
   if (opened.lost !== null) log.error({ event: 'journal.lost', path: opened.path, ...opened.lost });
   const directories = new SessionDirectories(stateDirectory);
-  const orders = new CommandOrders(stateDirectory, journal, log);
+  const orders: CommandOrders = new CommandOrders(stateDirectory, journal, log, () => engine.view);
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
   const engine = createEngine(settings, opened, directories, {
     policy,
     takeClaim: (jobId) => orders.takeClaim(jobId),
+    copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, place.path);
@@ -284,11 +285,12 @@ export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,
   directories: SessionDirectories,
-  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused' | 'takeClaim'> = {
+  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder'> = {
     policy: {},
     reloadPolicy: () => ({}),
     isPaused: () => false,
     takeClaim: () => false,
+    copyOrder: () => undefined,
   },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;

@@ -67,7 +67,7 @@ export class Effects {
       case 'removeSessionDirectory':
         return this.#removeDirectory(effect.sessionId);
       case 'closeOrder':
-        return this.parts.orders?.succeeded(effect.jobId);
+        return this.parts.orders?.close(effect.jobId);
       case 'log':
         this.parts.log[effect.level]({ event: effect.event, ...effect.fields });
         return undefined;

@@ -39,7 +39,7 @@ export type Effect =
       readonly offset: number;
       readonly data: string;
     }
-  /** Removes the environment and standard input of a job that has succeeded. */
+  /** Removes the environment and standard input of a job that has succeeded, or the whole order of a schedule. */
   | { readonly kind: 'closeOrder'; readonly jobId: string }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }

@@ -12,6 +12,7 @@ import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
+import type { Schedule } from './model/schedule.js';
 import type { Moment } from './model/timers.js';
 import { executorHeard, executorSilent, peerClosed } from './peers/absent-executors.js';
 import { peerConnected } from './peers/hello.js';
@@ -53,6 +54,9 @@ export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince'
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
   readonly isPaused: boolean;
+  /** The unfinished ones. */
+  readonly jobs: { has(id: string): boolean };
+  readonly schedules: ReadonlyMap<string, Pick<Readonly<Schedule>, 'cancelledAt' | 'definition'>>;
   readonly executions: ReadonlyMap<
     string,
     Pick<Readonly<Execution>, 'phase' | 'terms'> & { readonly job: { readonly id: string } }

@@ -1,9 +1,9 @@
 /**
  * Removes command orders. The environment and standard input go when the job has succeeded, and all files before
  * retention forgets it: otherwise anybody could enqueue its id again and run the command. What a crash has left goes at
- * the next start, before the socket opens.
+ * the next start, before the socket opens. A schedule's order is copied for each of its jobs, and goes with the schedule.
  */
-import { close, openSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import {
@@ -14,8 +14,9 @@ import {
   ordersFolder,
   readClaims,
 } from '@reelhost/daemon/internal';
-import { hasCommandOrder } from '@reelhost/protocol/internal';
-import { type Archive, hasFailed } from '../core/index.js';
+import { flushFolderSync } from '@reelhost/daemon/platform';
+import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
+import { type Archive, type Engine, hasFailed } from '../core/index.js';
 import type { Chore } from '../guards/housekeeping.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
@@ -28,6 +29,8 @@ export class CommandOrders implements Chore {
     private readonly stateDir: string,
     private readonly journal: Pick<Archive, 'findJob'>,
     private readonly log: Logger,
+    /** It is ahead of the journal. */
+    private readonly view: () => Pick<Engine['view'], 'jobs' | 'schedules'>,
   ) {}
 
   /** Whether a process of the owner asks for this retry. Its claim counts once. */
@@ -41,8 +44,18 @@ export class CommandOrders implements Chore {
     return isClaimed;
   }
 
-  succeeded(jobId: string): void {
-    this.#attempt(() => this.#remove(jobId, PRIVATE_FILES));
+  /** Runs before the job is committed, so a crash leaves no job without its order. */
+  copy(orderId: string, jobId: string): void {
+    this.#attempt(() => {
+      for (const kind of ['command', 'env'] as const)
+        linkOrCopy(orderFile(this.stateDir, orderId, kind), orderFile(this.stateDir, jobId, kind));
+      flushFolderSync(ordersFolder(this.stateDir));
+    }, 'orders.not_copied');
+  }
+
+  /** After a job has succeeded, or a schedule was removed or replaced. */
+  close(id: string): void {
+    this.#attempt(() => this.#remove(id, id.startsWith(SCHEDULE_ORDER_PREFIX) ? ORDER_FILES : PRIVATE_FILES));
   }
 
   /** @throws the error of the file system; the job must then stay in the journal */
@@ -57,10 +70,17 @@ export class CommandOrders implements Chore {
       // Listed first: a file is written after its claim, and a claim is released after its job is in the journal.
       const names = readdirSync(ordersFolder(this.stateDir));
       const claimed = new Set(readClaims(this.stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
+      const { jobs, schedules } = this.view();
+      const scheduled = new Set(
+        [...schedules.values()]
+          .filter((each) => each.cancelledAt === null)
+          .map((each) => scheduleOrderId(each.definition.args)),
+      );
       for (const name of names) {
         const [jobId = '', kind, temporary] = name.split('.');
         if (kind === undefined || claimed.has(jobId)) continue;
-        if (temporary !== undefined || this.#unneeded(jobId).includes(kind as OrderFile))
+        const isInUse = jobs.has(jobId) || scheduled.has(jobId);
+        if (temporary !== undefined || (!isInUse && this.#unneeded(jobId).includes(kind as OrderFile)))
           removeFile(join(ordersFolder(this.stateDir), name));
       }
     });
@@ -85,11 +105,26 @@ export class CommandOrders implements Chore {
     for (const kind of kinds) removeFile(orderFile(this.stateDir, jobId, kind));
   }
 
-  #attempt(work: () => void): void {
+  #attempt(work: () => void, event = 'orders.not_removed'): void {
     try {
       work();
     } catch (error) {
-      this.log.warn({ event: 'orders.not_removed', reason: (error as Error).message });
+      this.log.warn({ event, reason: (error as Error).message });
+    }
+  }
+}
+
+function linkOrCopy(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+  } catch {
+    // This file system has no hard links, or the file has as many as it allows.
+    copyFileSync(from, to);
+    const copy = openSync(to, 'r');
+    try {
+      fsyncSync(copy);
+    } finally {
+      closeSync(copy);
     }
   }
 }

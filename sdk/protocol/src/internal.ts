@@ -2,5 +2,12 @@
 export type { DependencyView } from './broker-messages.js';
 export { capacityOf, type ResourceUnits, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
-export { hasCommandOrder, ORDER_MARK } from './order-ids.js';
+export {
+  hasCommandOrder,
+  ORDER_MARK,
+  SCHEDULE_ORDER_PREFIX,
+  scheduleOrderArgs,
+  scheduleOrderId,
+  withOrderMark,
+} from './order-ids.js';
 export { isZoneName } from './schedule-reader.js';

@@ -9,3 +9,21 @@ export const ORDER_MARK = '0de50de50de5';
 export function hasCommandOrder(jobId: string): boolean {
   return jobId.endsWith(ORDER_MARK);
 }
+
+/** Turns any job id into that of a job with an order. */
+export function withOrderMark(jobId: string): string {
+  return jobId.slice(ORDER_MARK.length) + ORDER_MARK;
+}
+
+/** Begins the id of a schedule's order, which each firing copies. It is no job id, so nobody can enqueue it. */
+export const SCHEDULE_ORDER_PREFIX = 'schedule-';
+
+/** The arguments of a schedule that runs a command. */
+export function scheduleOrderArgs(orderId: string): string {
+  return `{"reelhost.command":"${orderId}"}`;
+}
+
+/** The inverse of {@link scheduleOrderArgs}; undefined for any other arguments. */
+export function scheduleOrderId(argsText: string): string | undefined {
+  return /^\{"reelhost\.command":"(schedule-[0-9a-f]{32})"\}$/.exec(argsText)?.[1];
+}

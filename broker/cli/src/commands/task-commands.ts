@@ -36,8 +36,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--json', 'one JSON line per job');
   withTask(submit).action(async (task: string, operands: string[], options: SubmitOptions) => {
     const words = [task, ...operands];
-    const isAfterSeparator = (maker.program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
-    maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator, options));
+    maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator(maker, words), options));
   });
 
   const wait = maker
@@ -51,7 +50,11 @@ export function declareTaskCommands(maker: CommandMaker): void {
     });
 
   maker
-    .hostCommand('follow', "Print a job's output, live; exit as wait does.", '  $ reelhost follow c4915e20')
+    .hostCommand(
+      'follow',
+      "Print a job's output, live; exit 1 if it fails or redirected output has a gap.",
+      '  $ reelhost follow c4915e20',
+    )
     .argument('<id>', 'the job')
     .option('--all', 'also earlier attempts')
     .option('--timeout <duration>', 'exit 6 after this time', parseDurationMs)
@@ -91,7 +94,7 @@ function declareSchedules(maker: CommandMaker): void {
     .hostCommand(
       'schedules',
       'List, add and remove recurring jobs.',
-      `  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules remove backup`,
+      `  $ reelhost schedules add --every 1h -- make\n  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules remove backup`,
     )
     .option('--json', 'one JSON document')
     .configureHelp({ showGlobalOptions: true });
@@ -104,6 +107,7 @@ function declareSchedules(maker: CommandMaker): void {
   const add = schedules
     .command('add')
     .description('Add a schedule and print its name.')
+    .usage('[options] -- <command...>\n       reelhost schedules add [options] <task> [args...]')
     .option('--cron <expression>', 'minute, hour, day, month and weekday, in quotes')
     .addOption(
       new Option('--every <duration>', 'an interval, such as 15m; the first job starts now')
@@ -111,14 +115,18 @@ function declareSchedules(maker: CommandMaker): void {
         .conflicts(['cron', 'timezone']),
     )
     .option('--timezone <zone>', "with --cron: an IANA name or an offset (default: this host's zone)")
-    .option('--name <name>', "its name; replaces a schedule of that name (default: the task's name)")
+    .option('--name <name>', 'its name; replaces a schedule of that name (default: that of the task or program)')
+    .option('--env <name[=value]>', 'for a command: set a variable; may be repeated', collect)
     .addOption(
       new Option('--overlap <rule>', 'if the last job is unfinished (skip)').choices(['skip', 'queue', 'allow']),
     )
     .addOption(new Option('--catch-up <rule>', 'which missed times to run (latest)').choices(['latest', 'all']));
   withTask(add).action(async (task: string, operands: string[]) => {
     const options = add.optsWithGlobals<ScheduleOptions>();
-    maker.end(await (await import('../tasks/schedules.js')).addSchedule(task, operands, options));
+    const words = [task, ...operands];
+    maker.end(
+      await (await import('../tasks/schedules.js')).addSchedule(words, isAfterSeparator(maker, words), options),
+    );
   });
   schedules
     .command('remove')
@@ -128,6 +136,10 @@ function declareSchedules(maker: CommandMaker): void {
     .action(async (names: string[]) => {
       maker.end(await (await import('../tasks/schedules.js')).removeSchedules(names, schedules.opts()));
     });
+}
+
+function isAfterSeparator({ program }: CommandMaker, words: readonly string[]): boolean {
+  return (program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
 }
 
 function collect(value: string, before: string[] = []): string[] {

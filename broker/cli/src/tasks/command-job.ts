@@ -12,6 +12,7 @@ import { COMMAND_PARTS, defined } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
+import { refuseDescriptors } from './descriptor-paths.js';
 import { type EnvFlags, undecodedVariables } from './job-variables.js';
 import { type Order, openOrders } from './order-writer.js';
 
@@ -30,8 +31,10 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobF
   if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
   const problem = whyNoProgram(program, env);
   // A dependency may build it.
-  if (problem !== null && flags.after !== undefined) remark(`warning: for now, ${problem}`);
+  const mayAppear = flags.after !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
+  if (problem !== null && mayAppear) remark(`warning: for now, ${problem}`);
   else if (problem !== null) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
+  refuseDescriptors([...argv, ...Object.values(env.templates)]);
   for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
   for (const name of jobPlaceholdersOf(argv))
     remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);

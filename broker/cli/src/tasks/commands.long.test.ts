@@ -86,6 +86,19 @@ describe('queued commands', { timeout: 180_000 }, () => {
     expect(privateFiles()).toEqual([]);
   });
 
+  it('are refused and not queued if the program cannot be found', async () => {
+    user.write('mine.sh', '', 0o700);
+    const before = await user.ok('jobs', '--json');
+    const cases = [
+      ['pytset', 'no pytset on PATH'],
+      ['make && ./app', "sh -c 'make && ./app'"],
+      ['venv/bin/pytest', 'is not a program'],
+      ['mine.sh', 'write ./mine.sh'],
+    ];
+    for (const [word, hint] of cases) expect(await user.run('submit', '--', word)).toMatchObject(refusal(hint));
+    expect(await user.ok('jobs', '--json')).toBe(before);
+  });
+
   it('leave nothing after a submit that was refused or killed', async () => {
     expect(await user.run('submit', '--uses', 'tpu', '--', 'echo', 'a')).toMatchObject(refusal('tpu'));
     expect(privateFiles()).toEqual([]);
@@ -111,6 +124,15 @@ describe('queued commands', { timeout: 180_000 }, () => {
     expect(user.runs()).toEqual(['first', 'second']);
   });
 
+  it('are listed whole in a pipe, and advise to retry the job that really failed', async () => {
+    const long = 'x'.repeat(300);
+    const ids = [await user.ok('submit', '--', 'test', long, '=', 'ready')];
+    for (const _ of ['B', 'C']) ids.push(await user.ok('submit', '--after', ids.at(-1), '--', 'test', '1'));
+    await user.ended(ids[2]);
+    expect(await user.ok('jobs')).toContain(`test ${long} = ready`);
+    expect(await user.ok('jobs', ids[2])).toContain(`reelhost retry ${ids[0].slice(0, 8)}`);
+  });
+
   it('run as many at once as [commands] says, and can be followed', async () => {
     user.configure(`${CONFIG}\n[commands]\nconcurrency = 2`);
     await user.ok('submit', '--', 'sh', '-c', 'touch one; until test -e two; do sleep 0.05; done');
@@ -131,18 +153,26 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(result.stdout).toBe(`${user.dir}/home/config\n`);
   });
 
-  it('waits for its executor after "--", as in earlier releases, unless only a program can be meant', async () => {
-    const { code, out, err } = await user.run('submit', '--', 'later');
-    expect([code, err]).toEqual([0, expect.stringMatching(/no later on PATH, so .* no executor serves the task/s)]);
+  it('waits for its executor, also after "--" if only a task can be meant', async () => {
+    const { code, out, err } = await user.run('submit', 'later');
+    expect([code, err]).toEqual([0, expect.stringContaining('no executor serves the task')]);
+    for (const task of ['later', 'acme.later.v1'])
+      expect(JSON.parse(await user.ok('submit', '--json', '--', task))).toMatchObject({ task });
     const unserved = await user.run('submit', '--json', '--', 'touch', '{"a":1}');
     expect([JSON.parse(unserved.out).task, unserved.err]).toEqual(['touch', expect.stringContaining('-- env touch')]);
     expect(await user.ok('submit', '--follow', '--', 'echo', '{"a":1}')).toBe('{"a":1}');
-    user.write('mine.sh', '', 0o700);
-    for (const words of ['--follow -- later', '-- ./later', '-- mine.sh', '-- cd'])
-      expect(await user.run('submit', ...words.split(' '))).toMatchObject({ code: 2, out: '' });
+    expect(await user.run('submit', '--', 'touch')).toMatchObject(refusal('a program, and also a task'));
     user.configure(`${CONFIG}\n[[task]]\nname = "later"\ncommand = ["echo", "served"]`);
     await user.ok('reload');
     expect(stdoutOf(await user.run('wait', out.trim()))).toBe('served\n');
+  });
+
+  it('stays a task while its executor is away, although a program has its name', async () => {
+    user.configure(`${CONFIG}\n[[task]]\nname = "date"\ncommand = ["echo", "task"]`);
+    expect(await user.ok('submit', '--follow', '--', 'date')).toBe('task');
+    user.configure(CONFIG);
+    await user.ok('reload', '--wait');
+    expect(JSON.parse(await user.ok('submit', '--json', '--', 'date'))).toMatchObject({ task: 'date' });
   });
 
   it('takes key=value, --env and --stdin, and the forms with "--" of earlier releases', async () => {

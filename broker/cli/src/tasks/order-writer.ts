@@ -18,7 +18,7 @@ import {
   SourceCacheFolder,
 } from '@reelhost/daemon/internal';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
-import { ORDER_MARK } from '@reelhost/protocol/internal';
+import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stateDirOf } from '../run/submit.js';
@@ -48,8 +48,8 @@ export function openOrders(stateDir: string): void {
   openClaims(stateDir);
 }
 
-/** Enqueues one job, under the id that it is given if the job has an order. */
-type Submit = <T>(enqueue: (id?: string) => Promise<T>) => Promise<T>;
+/** Enqueues one job, under the id that it is given if the job has an order. A schedule brings its own `orderId`. */
+type Submit = <T>(enqueue: (id?: string) => Promise<T>, orderId?: string) => Promise<T>;
 
 /** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
 export async function withOrder<T>(
@@ -61,7 +61,7 @@ export async function withOrder<T>(
   const writer = new OrderWriter(stateDirOf(client), client.terms.hostReserveBytes);
   try {
     await writer.write(order);
-    return await use((enqueue) => writer.submit(enqueue));
+    return await use((enqueue, orderId) => writer.submit(enqueue, orderId));
   } finally {
     writer.close();
   }
@@ -90,8 +90,8 @@ class OrderWriter {
   }
 
   /** Calls `enqueue` with a new id, once the order of that id is on the disk. */
-  async submit<T>(enqueue: (id: string) => Promise<T>): Promise<T> {
-    const claim = this.#claim();
+  async submit<T>(enqueue: (id: string) => Promise<T>, orderId?: string): Promise<T> {
+    const claim = this.#claim(orderId);
     let isSent = false;
     try {
       await Promise.all(this.#kinds.map((kind) => this.#share(kind, claim.jobId)));
@@ -111,8 +111,8 @@ class OrderWriter {
     this.#drop(this.#source);
   }
 
-  #claim(): Claim {
-    return claimJob(this.stateDir, randomBytes(16).toString('hex').slice(ORDER_MARK.length) + ORDER_MARK);
+  #claim(id = withOrderMark(randomBytes(16).toString('hex'))): Claim {
+    return claimJob(this.stateDir, id);
   }
 
   #drop(claim: Claim): void {

@@ -1,22 +1,22 @@
 /** `reelhost schedules`: list, add and remove. */
+import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/broker-access.js';
 import { shortId } from '../client/job-ids.js';
-import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
+import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { stateDirOf } from '../run/submit.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { numericCron } from './cron-text.js';
-import { requireDemands } from './job-demands.js';
-import { warnOfScheduledValues } from './job-variables.js';
-import { readOperands } from './operands.js';
-import { lookUpTask, requireArguments, withTaskHost } from './task-host.js';
+import { readScheduledWork, withCommand } from './scheduled-work.js';
+import { withTaskHostOnDemand } from './task-host.js';
 
 const ARGS_SHOWN = 60;
 
@@ -29,13 +29,14 @@ export interface ScheduleOptions extends PathOptions, JobFlags {
   readonly name?: string;
   readonly overlap?: 'skip' | 'queue' | 'allow';
   readonly catchUp?: 'latest' | 'all';
+  readonly env?: readonly string[];
   readonly json?: boolean;
 }
 
 /** Also those that programs declared through an SDK. */
 export async function listSchedules(options: ScheduleOptions): Promise<number> {
-  const { schedules, runs } = await withBroker(options, async (client, { runs }) => ({
-    schedules: await readSchedules(client),
+  const { schedules, runs } = await withBroker(options, async (client, { runs, stateDir }) => ({
+    schedules: (await readSchedules(client)).map((each) => withCommand(each, stateDir)),
     runs,
   })).catch((error: unknown) => {
     const isNew =
@@ -47,9 +48,9 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
   else if (schedules.length === 0) print("no schedules; add one: reelhost schedules add TASK --cron '0 3 * * *'");
   else {
     const rows = schedules.map((each) => [
-      ...[each.id, each.task, whenText(each), nextText(each)],
+      ...[each.id, isCommandTask(each.task) ? 'command' : each.task, whenText(each), nextText(each)],
       shortId({ id: each.lastJobId ?? '' }),
-      cut(JSON.stringify(each.args), ARGS_SHOWN),
+      cut(each.command ?? JSON.stringify(each.args), process.stdout.isTTY ? ARGS_SHOWN : Number.POSITIVE_INFINITY),
     ]);
     const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
     for (const line of lines) print(line.trimEnd());
@@ -60,17 +61,19 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
 
 /** Only `--name` replaces a schedule. */
 export async function addSchedule(
-  task: string,
-  operands: readonly string[],
+  words: readonly string[],
+  isAfterSeparator: boolean,
   options: ScheduleOptions,
 ): Promise<number> {
-  const { every: everyMs, name = task, overlap, catchUp } = options;
+  const { every: everyMs, overlap, catchUp } = options;
   const cron = options.cron && numericCron(options.cron);
   if (cron === undefined && everyMs === undefined)
     throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
-  const argsFor = await readOperands(task, operands);
   const timezone = cron && (options.timezone ?? requireHostZone());
-  return withTaskHost(options, async (client) => {
+  return withTaskHostOnDemand(options, async (openHost) => {
+    const work = await readScheduledWork(words, isAfterSeparator, options, openHost);
+    const client = await openHost();
+    const name = options.name ?? work.name;
     const find = async (): Promise<ScheduleEntry | undefined> =>
       (await readSchedules(client)).find(({ id }) => id === name);
     const before = await find();
@@ -78,19 +81,20 @@ export async function addSchedule(
       const advice = `--name ${name} replaces it, another --name adds a second one`;
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
-    const facts = await lookUpTask(client, task);
-    const { warning, required } = facts;
-    const args = argsFor(facts);
-    requireArguments(task, required, args);
-    const job = { ...(await jobOptions(client, options)), ...submitter(client), task, args };
-    await requireDemands(client, job, facts.demands);
-    await client.schedule({ ...job, declarationId: name, cron, everyMs, timezone, overlap, catchUp });
-    if (warning !== undefined) remark(`warning: ${warning}`);
-    warnOfScheduledValues(facts);
+    await work.declare({
+      ...(await jobOptions(client, options)),
+      declarationId: name,
+      cron,
+      everyMs,
+      timezone,
+      overlap,
+      catchUp,
+    });
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
-    if (options.json === true) printJson({ schema: 'reelhost.schedule/1', ...added });
+    if (options.json === true)
+      printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, stateDirOf(client))) });
     else {
       print(name);
       if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);

@@ -6,8 +6,10 @@ import type { JobFlags } from '../client/job-options.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { stateDirOf } from '../run/submit.js';
+import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandOrder, serveCommands } from './command-job.js';
+import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom } from './job-stdin.js';
 import {
   carriedValues,
@@ -64,6 +66,8 @@ export async function readSubmission(
     if (isBatch)
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; submit it in a loop');
     const order = { ...commandOrder(words, env, flags), stdin };
+    const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
+    if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
     return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
   }
   const [task = '', ...operands] = words;
@@ -81,6 +85,8 @@ export async function readSubmission(
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
   const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
+  for (const { args } of inputs) refuseDescriptorsIn(args.text);
+  refuseDescriptors(Object.values(env.templates));
   return {
     task,
     inputs,

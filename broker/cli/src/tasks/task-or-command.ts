@@ -1,30 +1,36 @@
 /**
  * Decides whether the words after `submit --` name a task or a command. Up to 0.2.0 they were always `TASK [JSON]`, and
- * the job waited for an executor that connected later. Those forms keep that meaning, with two exceptions if the host
- * knows no such task: a program's name without arguments, and what only a path or shell text can be.
+ * the job waited for an executor that connected later. `TASK JSON` keeps that meaning. A name alone keeps it if the host
+ * or its journal knows the task, and is a command otherwise.
  */
-import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
+import { readHistory } from '../client/history.js';
 import type { JobFlags } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
+import { readSchedules } from '../client/schedule-list.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { isJsonObject } from './arguments.js';
 import { SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
-import { lookUpTask } from './task-host.js';
+import { lookUpTask, type TaskFacts } from './task-host.js';
 
 /** Flags that came with commands, so no older script has them. */
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf'] as const;
+/** As in `acme.transcribe.v1`. */
+const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
+/** The newest jobs of a name, which tell whether it is a task. */
+const JOBS_READ = 100;
 
 type TaskFlags = JobFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
 
+/** `hasOperands`: words such as `key=value` follow the name, and may fill its placeholders. */
 export async function meansTask(
   words: readonly string[],
   env: EnvFlags,
   flags: TaskFlags,
   openHost: () => Promise<BrokerClient>,
+  hasOperands = false,
 ): Promise<boolean> {
   const [name = '', json] = words;
   const { jsonl, stdin } = flags;
@@ -32,14 +38,27 @@ export async function meansTask(
   const hasArguments = (json ?? jsonl) !== undefined;
   const isNewForm = namesOf(env).length > 0 || NEW_FLAGS.some((flag) => flags[flag] !== undefined);
   if (whyNoProgram(name, env) !== null) {
-    if ((hasArguments || !isNewForm) && !looksLikeCommand(name, hasArguments, flags)) return true;
-    return (await lookUpTask(await openHost(), name)).isNamed;
+    if (hasArguments ? !/^[.~]{0,2}\//.test(name) : !isNewForm && VERSIONED_KEY.test(name)) return true;
+    const client = await openHost();
+    const facts = await lookUpTask(client, name);
+    if (facts.isNamed || (!isNewForm && mayBeLoading(name, facts))) return true;
+    return (await journalUse(client, name)) !== 'none';
   }
   if (jsonl === undefined && (stdin !== undefined || namesOf(env).length > 0)) return false;
   const hasTaskArguments = json === undefined ? hasArguments : json === '-' || isJsonObject(json);
   if (isNewForm || !hasTaskArguments || name.includes('/')) {
-    const { isNamed, required } = await lookUpTask(await openHost(), name);
-    if (!isNamed || (!hasArguments && required.length > 0)) return false;
+    const client = await openHost();
+    const { isNamed, required } = await lookUpTask(client, name);
+    if (!hasArguments && !hasOperands && required.length > 0) return false;
+    const use = isNamed ? 'served' : await journalUse(client, name);
+    if (use === 'none') return false;
+    if (use === 'awaited') {
+      const advice = `for the task, leave out "--"; for the program, write: -- env ${commandLine(words)}`;
+      throw new CommandError(
+        ExitCode.usage,
+        `${name} is a program, and also a task that waits for an executor; ${advice}`,
+      );
+    }
   }
   remark(
     `note: this submits the task ${name}; for the program, write: -- env ${name}${json === undefined ? '' : ' …'}`,
@@ -47,13 +66,18 @@ export async function meansTask(
   return true;
 }
 
-/** For a name that is no program: a path, a file that lacks its `./`, or text for a shell. */
-function looksLikeCommand(name: string, hasArguments: boolean, { after }: JobFlags): boolean {
-  if (/^[.~]{0,2}\//.test(name)) return true;
-  if (hasArguments) return false;
-  // A dependency may make the folder.
-  if (name.includes('/')) return after !== undefined || existsSync(dirname(name));
-  return SHELL_TEXT.test(name) || name.includes('=') || programProblem(`./${name}`, undefined) === null;
+/** An executor that is still at its first start has not told its tasks yet. */
+function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
+  const isStarting = parts.some(({ restarts, phase }) => restarts === 0 && phase === 'running');
+  return isStarting && !SHELL_TEXT.test(name) && !/[/=]/.test(name);
+}
+
+/** `awaited`: jobs or schedules name the task, but none has run, so a missing `--` may have made them. */
+async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'awaited' | 'none'> {
+  const { jobs } = await readHistory(client, { limit: JOBS_READ, tasks: [task] });
+  if (jobs.some(({ startedAt }) => startedAt !== null)) return 'served';
+  if (jobs.some(({ state }) => state === 'waiting')) return 'awaited';
+  return (await readSchedules(client)).some((schedule) => schedule.task === task) ? 'awaited' : 'none';
 }
 
 /** Completes the warning of an unknown task: after `--` it may be a misspelt program, and otherwise `--` may be missing. */
@@ -65,5 +89,7 @@ export function withCommandHint(
 ): string {
   const problem = whyNoProgram(words[0] ?? '', env);
   if (isAfterSeparator) return problem === null ? warning : `${problem}, so it is submitted as a task\nBut ${warning}`;
-  return problem === null ? `${warning}\nTo run the program: reelhost submit -- ${commandLine(words)}` : warning;
+  return problem === null
+    ? `${warning}\nTo run the program: reelhost submit -- ${words.length === 1 ? 'env ' : ''}${commandLine(words)}`
+    : warning;
 }

@@ -7,6 +7,7 @@
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
+import { scheduleOrderId, withOrderMark } from '@reelhost/protocol/internal';
 import { admit, createJob } from '../jobs/submission.js';
 import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
@@ -24,6 +25,7 @@ const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
 /** Unfinished jobs that a schedule with overlap `allow` remembers, in case it is declared again with a stricter one. */
 const MAX_EARLIER_JOBS = 100;
+const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
   const definition = scheduleOf(request);
@@ -47,7 +49,11 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (isNew && core.schedules.size - core.endedSchedules.size >= maxSchedules) {
     return refuseFull(core, peer, request, 'schedules', `there are ${maxSchedules} schedules`);
   }
-  if (known !== undefined) unplan(core, known);
+  const orderId = scheduleOrderId(definition.args);
+  // Anybody can read the id in the list of schedules, and could run the owner's command at other times.
+  if (orderId !== undefined && !core.world.takeClaim(orderId))
+    return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
+  if (known !== undefined) retire(core, known);
   core.endedSchedules.delete(id);
   const schedule = new Schedule(id, definition);
   if (known !== undefined) {
@@ -93,7 +99,7 @@ export function cancelSchedule(core: Core, peer: Peer, request: RequestOf<'cance
   const schedule = core.schedules.get(request.schedule_id);
   if (schedule === undefined) return refuse(core, peer, request, 'schedule_not_found', 'there is no such schedule');
   if (schedule.cancelledAt === null) {
-    unplan(core, schedule);
+    retire(core, schedule);
     schedule.cancelledAt = core.now.wall;
     schedule.revision++;
     core.records.schedules.add(schedule);
@@ -133,7 +139,10 @@ export function restoreSchedule(core: Core, schedule: Schedule): void {
   planSchedule(core, schedule);
 }
 
-function unplan(core: Core, schedule: Schedule): void {
+/** Ends a definition that is cancelled or replaced. */
+function retire(core: Core, schedule: Schedule): void {
+  const orderId = scheduleOrderId(schedule.definition.args);
+  if (orderId !== undefined) core.effects.push({ kind: 'closeOrder', jobId: orderId });
   schedule.timer?.cancel();
   // A firing that waits for a job belongs to the old definition.
   for (const id of recentJobIds(schedule)) core.queuedFirings.delete(id);
@@ -176,13 +185,17 @@ function latestSlot(definition: ScheduleDefinition, due: number, wall: number): 
 
 function fire(core: Core, schedule: Schedule, dueAt: number): void {
   const { task, options, args } = schedule.definition;
-  const id = occurrenceJobId(schedule.id, dueAt);
+  const orderId = scheduleOrderId(args);
+  const plainId = occurrenceJobId(schedule.id, dueAt);
+  const id = orderId === undefined ? plainId : withOrderMark(plainId);
   schedule.lastAt = dueAt;
   if (findJob(core, id) !== null) return;
   schedule.earlierJobIds = activeJobIds(core, schedule).slice(-MAX_EARLIER_JOBS);
   schedule.lastJobId = id;
   core.counters.enqueued++;
-  admit(core, createJob(core, id, withTaskRetries(core, definitionOf(task, options, null), options), args));
+  if (orderId !== undefined) core.world.copyOrder(orderId, id);
+  const definition = withTaskRetries(core, definitionOf(task, options, null), options);
+  admit(core, createJob(core, id, definition, orderId === undefined ? args : '{}'));
 }
 
 /** The next slot: `all` keeps every one, `latest` goes on in the future. */

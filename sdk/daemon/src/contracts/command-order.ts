@@ -38,7 +38,8 @@ export interface OrderedEnvironment {
   readonly hasStdin: boolean;
 }
 
-const JOB_ID = /^[0-9a-f]{32}$/;
+/** Of a job, or of a schedule's order. */
+const ORDER_ID = /^(?:schedule-)?[0-9a-f]{32}$/;
 
 export function isCommandTask(task: string): boolean {
   return task === COMMAND_TASKS.plain || task === COMMAND_TASKS.withUses;
@@ -76,7 +77,7 @@ function readOrder<Order extends { readonly schema: string }>(
 ): Order | null {
   try {
     const folder = lstatSync(ordersFolder(stateDir));
-    if (!JOB_ID.test(jobId) || !folder.isDirectory() || isForeign(folder)) return null;
+    if (!ORDER_ID.test(jobId) || !folder.isDirectory() || isForeign(folder)) return null;
     const order = JSON.parse(readOwnedFile(orderFile(stateDir, jobId, kind))) as Order;
     return order.schema === schema ? order : null;
   } catch {

@@ -1,0 +1,66 @@
+/** `schedules add -- COMMAND`, on a host that starts on demand. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { eventually, Owner } from '../../tests/owner.js';
+
+const user = new Owner();
+afterAll(() => user.leave(), 90_000);
+const sh = (script) => user.spawn('sh', '-c', script).ended;
+const folder = join(user.places.stateDir, 'commands');
+const stored = () => readdirSync(folder).filter((name) => name.startsWith('schedule-'));
+const schedules = async () => JSON.parse(await user.ok('schedules', '--json')).schedules;
+
+describe('a scheduled command', { timeout: 180_000 }, () => {
+  it("runs with its submitter's folder, variables and umask, also after a restart", async () => {
+    user.write('sub/tools/tick', '#!/bin/sh\necho "$(pwd) $(umask) $KEY $SET $1" | tee -a ../runs', 0o700);
+    const add = 'reelhost schedules add --every 2s --env SET=b -- tick --word';
+    expect(await sh(`cd sub; umask 027; KEY=secret-a PATH=tools:$PATH ${add}`)).toMatchObject({
+      code: 0,
+      out: 'tick\n',
+    });
+    const [{ lastJobId, command, cwd }] = await schedules();
+    expect([command, cwd]).toEqual(['tick --word', `${user.dir}/sub`]);
+    const line = `${user.dir}/sub 0027 secret-a b --word`;
+    expect(await user.ok('follow', lastJobId)).toBe(line);
+    await user.ok('stop', '--wait');
+    const before = user.runs().length;
+    await user.ok('submit', '--', 'test', '1');
+    await eventually(() => expect(user.runs().length).toBeGreaterThan(before + 1));
+    expect(new Set(user.runs())).toEqual(new Set([line]));
+    expect(await user.ok('jobs')).toMatch(/tick --word .*done/);
+  });
+
+  it('cannot be given other times through the socket', async () => {
+    const [{ task, args }] = await schedules();
+    for (const declarationId of ['tick', 'other']) {
+      const declared = user.ask((client) => client.schedule({ task, args, declarationId, everyMs: 1_000 }));
+      await expect(declared).rejects.toMatchObject({ code: 'invalid_schedule' });
+    }
+    expect(await schedules()).toMatchObject([{ id: 'tick', everyMs: 2_000 }]);
+  });
+
+  it('leaves nothing behind when it is refused, replaced or removed, and its failed job can be retried', async () => {
+    const add = (...words) => user.run('schedules', 'add', '--every', '1h', ...words);
+    const first = stored();
+    expect(await add('--', 'mkae')).toMatchObject({ code: 2, err: expect.stringContaining('no mkae on PATH') });
+    expect(await add('--uses', 'tpu', '--', 'true')).toMatchObject({ code: 2 });
+    expect(stored()).toEqual(first);
+    expect(await add('--name', 'tick', '--overlap', 'queue', '--', 'test', '-e', 'ready')).toMatchObject({ code: 0 });
+    expect(stored().map((name) => first.includes(name))).toEqual([false, false]);
+    const id = await eventually(async () => JSON.parse(await user.ok('jobs', '--failed', '--json')).jobs[0].id);
+    await user.ok('stop', '--wait');
+    await user.ok('schedules', 'remove', 'tick');
+    expect(stored()).toEqual([]);
+    user.write('ready');
+    await user.ok('retry', id, '--wait');
+    const files = readdirSync(folder).filter((name) => name.includes('.'));
+    expect(files.filter((name) => readFileSync(join(folder, name)).includes('secret-a'))).toEqual([]);
+  });
+
+  it('is still a task if the host serves that name', async () => {
+    user.configure('[[task]]\nname = "cat"\ncommand = ["cat", "{file}"]');
+    const added = await user.ok('schedules', 'add', '--json', '--cron', '0 0 29 2 *', '--', 'cat', 'file=a');
+    expect(JSON.parse(added)).toMatchObject({ task: 'cat', args: { file: 'a' } });
+  });
+});
