@@ -38,12 +38,13 @@ export function tighterLimits(host: ProcessLimits, own: ProcessLimits): string[]
   ];
 }
 
-function readLimits(pid: number): ProcessLimits {
+/** @throws the error of the file system */
+export function readLimits(pid: number): ProcessLimits {
   const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, 'utf8');
   return { nice: getPriority(pid), status: read('status'), limits: read('limits') };
 }
 
-function cpuMask({ status }: ProcessLimits): bigint {
+export function cpuMask({ status }: ProcessLimits): bigint {
   return BigInt(`0x${/^Cpus_allowed:\s*(\S+)/m.exec(status)?.[1]?.replaceAll(',', '') ?? '0'}`);
 }
 

@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
+import { cpuMask, readLimits } from '../client/inherited-limits.js';
 
 const O_CLOEXEC = 0o2000000;
 const TOOL_TIMEOUT_MS = 5_000;
@@ -21,8 +22,8 @@ export function dropInheritance(): void {
   runTool('ionice', '-c', '0', '-p', ...threads);
   runTool('chrt', '--all-tasks', '--other', '--pid', '0', String(process.pid));
   // The set of process 1 leaves out the CPUs that the administrator has isolated.
-  const cpus = attempt(() => /^Cpus_allowed:\s*(\S+)/m.exec(readFileSync('/proc/1/status', 'utf8'))?.[1]);
-  runTool('taskset', '-a', '-p', cpus?.replaceAll(',', '') ?? ALL_CPUS, String(process.pid));
+  const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
+  runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
   attempt(() => {
     if (Number(readFileSync('/proc/self/oom_score_adj', 'utf8')) > 0) writeFileSync('/proc/self/oom_score_adj', '0');
   });
