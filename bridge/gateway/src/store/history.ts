@@ -59,6 +59,7 @@ export class HistoryTable {
     limit: number,
   ): Promise<{ jobs: ListedJob[]; next: number | undefined }> {
     const { conditions, key, isComplete } = planOf(filter);
+    if (conditions.length === 0) return { jobs: [], next: undefined };
     const count = isComplete ? limit + 1 : MAX_SCANNED;
     const stretches = conditions.map(
       (condition, at) => `SELECT seq FROM (SELECT seq FROM runner_jobs
@@ -87,15 +88,19 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
   const { states } = filter;
   const [field, column] = INDEXED.find(([name]) => filter[name] !== undefined) ?? [];
   const keyed = column === undefined ? '' : ` AND ${column} = :key`;
-  const conditions = JOB_STATES.filter((state) => states.includes(state)).map((state) => {
-    // SQLite uses a partial index only if the statement repeats its condition.
-    const index = isTerminal(state)
-      ? 'finished_at IS NOT NULL AND '
-      : state === 'Queued'
-        ? ''
-        : `state IN ${HELD} AND `;
-    return `${index}state = '${state}'${keyed}`;
-  });
+  // A waiting job has no runner.
+  const possible = JOB_STATES.filter((state) => state !== 'Queued' || filter.runnerKey === undefined);
+  const conditions = possible
+    .filter((state) => states.includes(state))
+    .map((state) => {
+      // SQLite uses a partial index only if the statement repeats its condition.
+      const index = isTerminal(state)
+        ? 'finished_at IS NOT NULL AND '
+        : state === 'Queued'
+          ? ''
+          : `state IN ${HELD} AND `;
+      return `${index}state = '${state}'${keyed}`;
+    });
   const isComplete = filter.find === undefined && EXACT.every((name) => name === field || filter[name] === undefined);
   return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
 }

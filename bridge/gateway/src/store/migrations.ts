@@ -88,6 +88,11 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     `CREATE INDEX failed_ops ON job_failures (failed_at) WHERE op <> ''`,
     'CREATE INDEX strikes ON job_failures (runner_key, failed_at, strike) WHERE strike > 0',
   ],
+  () =>
+    ['execution_id', 'name'].map(
+      (column) => `CREATE INDEX history_waiting_by_${column} ON runner_jobs (${column}, (-seq))
+        WHERE state = 'Queued' AND ${column} IS NOT NULL`,
+    ),
 ];
 
 /** Brings the tables to this version. @throws {Error} when a newer gateway made them */

@@ -1,4 +1,4 @@
-/** A page of the job list costs no more with a long history, nor a claim with that and a backlog. */
+/** Neither a page of the job list nor a claim costs more with a long history and a backlog. */
 import { PostgresServer, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { JOB_STATES } from '../core/transitions.js';
@@ -12,6 +12,7 @@ afterEach(() => scope.close());
 
 const KIND = { jobType: 'video.compile', target: 'CloudPool', orgId: 'org' };
 const LANE = { id: 'mine', ...KIND, runtimeImageDigest: null, fontsetVersion: null };
+const RUNS = 21;
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** The failed jobs and those of `pool:old` are the oldest: the worst case for a list that begins at the newest. */
@@ -24,6 +25,15 @@ const PAGES = [
   { what: 'by runner', filter: { runnerKey: 'pool:old' }, jobs: 50, index: 'history_by_runner_key' },
   { what: 'by name', filter: { name: 'done-7' }, jobs: 1, index: 'history_by_name' },
   { what: 'by execution', filter: { executionId: 'done-7' }, jobs: 1, index: 'history_by_execution_id' },
+  { what: 'waiting, by name', filter: { name: 'early-7' }, jobs: 1, index: 'history_waiting_by_name' },
+  {
+    what: 'waiting, by execution',
+    filter: { executionId: 'early-7' },
+    jobs: 1,
+    index: 'history_waiting_by_execution_id',
+  },
+  { what: 'by organisation', filter: { orgId: 'other' }, jobs: 0, index: 'INTEGER PRIMARY KEY' },
+  { what: 'by job type', filter: { states: ['Queued'], jobType: 'other' }, jobs: 0, index: 'history_waiting' },
   { what: 'a text search', filter: { find: 'absent' }, jobs: 0, index: 'INTEGER PRIMARY KEY' },
 ];
 
@@ -56,7 +66,7 @@ async function blocksOf(server, finished, backlog) {
   await queue.addLane({ ...LANE, id: 'misfits', jobType: 'remotion.workspace-session' });
   await insert(database, 'early', 1_000, 'misfits');
   await insert(database, 'done', finished, LANE.id);
-  await database.run(['CREATE EXTENSION pg_stat_statements'], ['ANALYZE runner_jobs']);
+  await database.run(['CREATE EXTENSION pg_stat_statements']);
   const count = async (work) => {
     await database.run(['SELECT pg_stat_statements_reset()']);
     await work();
@@ -65,13 +75,20 @@ async function blocksOf(server, finished, backlog) {
     ]);
     return Number(blocks);
   };
-  const blocks = {};
-  for (const page of PAGES) {
-    blocks[page.what] = await count(async () => expect((await list(database, page)).jobs).toHaveLength(page.jobs));
-  }
   await insert(database, 'misfit', backlog, 'misfits');
   await insert(database, 'queued', backlog, LANE.id);
-  await database.run(['ANALYZE runner_jobs']);
+  const blocks = {};
+  const listAll = async (when) => {
+    await database.run(['ANALYZE runner_jobs']);
+    for (const page of PAGES) {
+      // After five runs on a connection, PostgreSQL may switch to one plan for all values.
+      const runs = async () => {
+        for (let run = 0; run < RUNS; run++) expect((await list(database, page)).jobs).toHaveLength(page.jobs);
+      };
+      blocks[`${page.what}, ${when}`] = Math.round((await count(runs)) / RUNS);
+    }
+  };
+  await listAll('all names differ');
   for (const together of [1, 50]) {
     blocks[`a claim of ${together}`] = await count(async () => {
       const { jobs } = await queue.first([LANE], together, 1_000);
@@ -81,6 +98,11 @@ async function blocksOf(server, finished, backlog) {
       expect(claimed).toHaveLength(together);
     });
   }
+  // Now the statistics say that a filter selects nearly everything.
+  await database.run([`UPDATE runner_jobs SET name = 'same', execution_id = 'same' WHERE id NOT LIKE '%-7'`]);
+  await database.run([`UPDATE runner_jobs SET runner_key = 'same' WHERE runner_key <> :old`, { old: 'pool:old' }]);
+  await database.run(['VACUUM runner_jobs']);
+  await listAll('most names are equal');
   blocks.control = await count(() => database.run(['SELECT count(spec) FROM runner_jobs']));
   return blocks;
 }
