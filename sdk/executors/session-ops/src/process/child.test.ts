@@ -3,7 +3,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { retainedBytes } from '@reelhost/fixtures/harness';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HeadBuffer, TailBuffer } from '../core/output-tail.js';
 import { type ChildOutcome, type ChildRequest, runChild } from './child.js';
 import { createGuardian } from './guardian.js';
@@ -98,6 +98,34 @@ describe('a child process', () => {
       treeGone: true,
     });
     expect(markedProcesses(running.marker)).toEqual([]);
+  });
+
+  it('signals a member of the group only through the group', async () => {
+    const abort = new AbortController();
+    const kill = vi.spyOn(process, 'kill');
+    onTestFinished(() => kill.mockRestore());
+    const script = `sleep 60 & setsid sh -c 'echo $$; exec sleep 60' & wait`;
+    const pids: number[] = [];
+    await node('', {
+      program: '/bin/sh',
+      argv: ['-c', script],
+      signal: abort.signal,
+      onStarted: (pid) => pids.push(-pid),
+      onStdout: (chunk) => pids.push(Number(chunk)) && abort.abort(),
+    });
+    expect(kill.mock.calls.filter(([, signal]) => signal === 'SIGTERM').map(([pid]) => pid)).toEqual(pids);
+  });
+
+  it('sends SIGTERM to a leftover that outlasts its grace, and lets it finish', async () => {
+    let said = '';
+    const leftover = `trap 'sleep 0.1; echo saved; exit' TERM; touch trapped; sleep 60 & wait`;
+    await node('', {
+      program: '/bin/sh',
+      argv: ['-c', `sh -c "$0" & until [ -e trapped ]; do sleep 0.01; done`, leftover],
+      leftovers: { graceMs: 0, isHeld: () => false },
+      onStdout: (chunk) => (said += chunk),
+    });
+    expect(said).toBe('saved\n');
   });
 
   it('lets a polite program end early, long before SIGKILL', async () => {

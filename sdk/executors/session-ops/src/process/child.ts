@@ -55,7 +55,7 @@ export interface ChildRequest {
   /** Receives a function that stops the tree for a reason of the caller's (a quota). */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
-  /** For a trusted program: what it leaves behind may finish. Default: it is killed at once. */
+  /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
   leftovers?: LeftoverGrace;
 }
 
@@ -119,9 +119,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     stopped = reason;
     // What broke a bound gets no time to go on.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
-    signalTree(tree, 'SIGTERM');
-    // A program that is held must go on to end in order.
-    signalTree(tree, 'SIGCONT');
+    terminate(tree);
     killTimer = setTimeout(() => signalTree(tree, 'SIGKILL'), request.killAfterMs ?? KILL_AFTER_MS);
   };
   const onAbort = (): void => stop('aborted');
@@ -138,6 +136,10 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   // A stop still applies, so what is left has until its SIGKILL to write its last output.
   const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(tree, leftovers);
   exited = true;
+  if (killed.length > 0 && stopped === null) {
+    terminate(tree);
+    await awaitLeftovers(tree, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
+  }
   const durationMs = Math.round(performance.now() - startedAt);
   clearTimeout(killTimer);
   clearTimeout(limit);
@@ -149,6 +151,12 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const exitCode = code ?? 128 + (constants.signals[signal as NodeJS.Signals] ?? 0);
   const losses = { ...(killed.length > 0 && { killed }), ...(!isDrained && { isOutputCut: true }) };
   return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone, ...losses };
+}
+
+function terminate(tree: ProcessTree): void {
+  signalTree(tree, 'SIGTERM');
+  // A program that is held must go on to end in order.
+  signalTree(tree, 'SIGCONT');
 }
 
 function launch(request: ChildRequest): ChildProcess {

@@ -70,12 +70,18 @@ export function livingMembers(tree: ProcessTree): number[] {
   return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive);
 }
 
-/** Sends one signal to every process of the tree. @returns whether any was there. */
+/** Sends each process of the tree the signal once. @returns whether any was there. */
 export function signalTree(tree: ProcessTree, signal: NodeJS.Signals): boolean {
-  const members = signal === 'SIGKILL' ? freeze(tree) : livingMembers(tree);
+  const members = signal === 'SIGKILL' ? freeze(tree) : outsideGroup(tree);
   let any = tree.leader !== undefined && kill(-tree.leader, signal);
   for (const pid of members) any = kill(pid, signal) || any;
   return any;
+}
+
+/** The living members that a signal to the leader's group does not reach. */
+function outsideGroup(tree: ProcessTree): number[] {
+  const table = processTable();
+  return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive && table.get(pid)?.group !== tree.leader);
 }
 
 /** Stops all processes of the tree until SIGCONT. The leader's group is not enough: a sandbox has a group of its own. */
