@@ -50,6 +50,8 @@ interface Part {
 
 /** Longest stop of a part after a second signal, in milliseconds. */
 const HURRY_MS = 3_000;
+/** Two signals that come together would merge into one. */
+const SECOND_SIGNAL_MS = 250;
 /** A task without grace ends within 4 s. If it does not, its process is stuck for all tasks. */
 const OVERDUE_TASK_MS = 10_000;
 
@@ -137,7 +139,8 @@ export class Supervisor {
           break;
         case 'terminate':
           terminate(part, effect.pid);
-          this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
+          if (part.isHurried === true && part.plan.executor !== undefined) this.#endGrace(part, effect.pid);
+          else this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
           endGroup(effect.pid);
@@ -249,6 +252,15 @@ export class Supervisor {
       return; // A stop turns it into "stopped".
     }
     part.resolveStopped();
+  }
+
+  /** Only a second request makes an executor cancel its jobs, whose programs must get SIGTERM before it is killed. */
+  #endGrace(part: Part, pid: number): void {
+    clearTimeout(part.timer);
+    part.timer = setTimeout(() => {
+      terminate(part, pid);
+      this.#endLater(part, pid, HURRY_MS);
+    }, SECOND_SIGNAL_MS);
   }
 
   #endLater(part: Part, pid: number, afterMs: number): void {
