@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -168,39 +167,9 @@ func TestACancelReachesTheGrandchildren(t *testing.T) {
 	if err := job.Outcome(within(t), nil); codeOf(err) != "cancelled" {
 		t.Errorf("%v", err)
 	}
-	// An executor that leaves does not wait five seconds for SIGKILL.
 	stop()
 	for syscall.Kill(pid, 0) == nil && !isZombie(pid) {
 		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// [sdk:program]
-func TestProgramsEndWithAKilledExecutor(t *testing.T) {
-	t.Parallel()
-	b := sharedBroker(t)
-	executor := subject(t, b.socket, nil)
-	file := filepath.Join(t.TempDir(), "pids")
-	// The program signals its own group. Only that group gives its first child away, and only the environment the second.
-	script := `trap "" TERM; kill 0; env -i sleep 60 & one=$!; setsid sleep 60 &
-		echo $$ $one $! > "$0.new"; mv "$0.new" "$0"; wait`
-	args := map[string][]string{"argv": {"sh", "-c", script, file}}
-	enqueue(t, b.client(), "subject.child.v1", args, minute)
-	var text []byte
-	for len(text) == 0 {
-		time.Sleep(10 * time.Millisecond)
-		text, _ = os.ReadFile(file)
-	}
-	executor.Process.Kill()
-	for _, field := range strings.Fields(string(text)) {
-		pid, _ := strconv.Atoi(field)
-		for until := time.Now().Add(10 * time.Second); syscall.Kill(pid, 0) == nil && !isZombie(pid); {
-			if time.Now().After(until) {
-				syscall.Kill(pid, syscall.SIGKILL)
-				t.Fatalf("process %d still runs", pid)
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
 	}
 }
 

@@ -7,3 +7,9 @@ func SetPatience(patience time.Duration) { giveUpAfter = patience }
 
 // SetLeftoverGrace changes how long the processes that a program leaves behind may go on.
 func SetLeftoverGrace(grace time.Duration) { leftoverGrace = grace }
+
+// SetKillAfter changes how long a process may take to end after SIGTERM.
+func SetKillAfter(wait time.Duration) { killAfter = wait }
+
+// SetGuardShell changes the program that runs the guard's script.
+func SetGuardShell(path string) { guardShell = path }

@@ -1,67 +1,51 @@
 package reelhost
 
 import (
-	"bytes"
+	_ "embed"
+	"fmt"
 	"os"
 	"os/exec"
-	"runtime/debug"
-	"strconv"
-	"strings"
 	"syscall"
-
-	"reelhost/internal/guard"
 )
 
-// isInLibrary must be set during initialization: only then does the stack show that a plugin is being opened.
-var isInLibrary = bytes.Contains(debug.Stack(), []byte("\nplugin.Open(")) || isBuiltForC()
+//go:embed guard.sh
+var guardScript string
 
-func isBuiltForC() bool {
-	if build, ok := debug.ReadBuildInfo(); ok {
-		for _, setting := range build.Settings {
-			if setting.Key == "-buildmode" {
-				return strings.HasPrefix(setting.Value, "c-")
-			}
-		}
-	}
-	return false
-}
+// guardShell is a variable so that tests can take it away.
+var guardShell = "/bin/sh"
 
-// guardProgram is this executable. That of a library is another program, so cat holds the process group instead.
-func guardProgram() (string, error) {
-	if isInLibrary {
-		return "cat", nil
-	}
-	// Unlike the path, this still works after an upgrade has replaced the file.
-	if _, err := os.Stat("/proc/self/exe"); err == nil {
-		return "/proc/self/exe", nil
-	}
-	return os.Executable()
-}
-
-// startGuard starts a process that leads a new process group. When this process ends, it kills all that have the
-// marker, and then the given group, or its own for 0.
-func startGuard(marker string, group int) (*exec.Cmd, error) {
-	program, err := guardProgram()
+// startGuard starts a shell that leads a new process group. When this process ends, the shell kills all that have the
+// marker, unless it is empty, and then its group. So a program that joins the group is guarded before it starts.
+func startGuard(marker string) (*exec.Cmd, error) {
+	guard := exec.Command(guardShell, "-c", guardScript, "reelhost-guard")
+	guard.Dir = "/"
+	// With REELHOST_OWNER, the broker keeps the resources of a killed executor until the guard has ended.
+	guard.Env = []string{"PATH=/usr/bin:/bin:" + os.Getenv("PATH"), "REELHOST_OWNER=" + instanceID + ":", "marker=" + marker}
+	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// The command keeps both pipes open until Wait.
+	input, err := guard.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
-	command := exec.Command(program)
-	if !isInLibrary {
-		command.Args[0] = "reelhost-guard"
+	output, err := guard.StdoutPipe()
+	if err == nil {
+		err = guard.Start()
 	}
-	// With REELHOST_OWNER, the broker keeps the resources of a killed executor until the guard has ended.
-	command.Env = append(os.Environ(), "REELHOST_OWNER="+instanceID+":",
-		guard.MarkerVariable+"="+marker, guard.GroupVariable+"="+strconv.Itoa(group))
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	// The command keeps the pipe open until Wait.
-	if _, err := command.StdinPipe(); err != nil {
+	if err != nil {
+		input.Close()
 		return nil, err
 	}
-	return command, command.Start()
+	fmt.Fprintln(input, guard.Process.Pid)
+	// Until the shell has printed its line, a signal to the group would end it.
+	if _, err := output.Read(make([]byte, 1)); err != nil {
+		stopGuard(guard)
+		return nil, fmt.Errorf("%s exited before it could guard the program: %w", guardShell, err)
+	}
+	return guard, nil
 }
 
 // stopGuard kills a guard with its process group.
-func stopGuard(command *exec.Cmd) {
-	syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
-	command.Wait()
+func stopGuard(guard *exec.Cmd) {
+	syscall.Kill(-guard.Process.Pid, syscall.SIGKILL)
+	guard.Wait()
 }

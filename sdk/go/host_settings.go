@@ -32,6 +32,9 @@ func hostGrace() time.Duration {
 	return min(time.Duration(ms)*time.Millisecond, maxGrace)
 }
 
+// keepsDaemons makes every Job.Command a Job.DaemonCommand. The operator sets it in the executor's `env`.
+func keepsDaemons() bool { return os.Getenv("REELHOST_KEEP_DAEMONS") == "1" }
+
 // hostJobLog writes the lines that `reelhost jobs ID --log` shows. It is nil outside `reelhost up`.
 func hostJobLog() *slog.Logger {
 	if os.Getenv("REELHOST_LOG_FORMAT") != "json" {

@@ -103,16 +103,30 @@ func (j *Job) close() {
 }
 
 // Command is exec.CommandContext in the directory of the session. When the context ends, the program and all that it
-// started get SIGTERM, and SIGKILL after five seconds. What is left when the job ends has five seconds to finish.
-// It is also killed when this process is.
+// started get SIGTERM, and SIGKILL after five seconds. What is left when the job ends has five seconds to finish, and
+// is then ended in the same way. It is also killed when this process is.
 //
-// To change its environment, append to Env: REELHOST_OWNER there finds the children that leave the process group.
+// Env is set: it has all variables of this process, secrets included, and REELHOST_OWNER, which finds the children that
+// leave the process group. Append to it to add a variable. Assign a new slice to pass nothing else.
 func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, name, args...)
+	return j.command(ctx, keepsDaemons(), name, args)
+}
+
+// DaemonCommand is Command for a program that starts a daemon. Processes that leave the process group, as with setsid,
+// outlive the job and the executor.
+func (j *Job) DaemonCommand(ctx context.Context, name string, args ...string) *exec.Cmd {
+	return j.command(ctx, true, name, args)
+}
+
+func (j *Job) command(ctx context.Context, keepsDaemons bool, name string, args []string) *exec.Cmd {
+	start := &startContext{Context: ctx, onStart: func() {}}
+	command := exec.CommandContext(start, name, args...)
 	command.Dir = j.directory
 	command.WaitDelay = killAfter
 	if command.Err == nil {
-		command.Err = j.runner.programs.add(ctx, j, command)
+		var marker string
+		marker, command.Err = j.runner.programs.add(ctx, owner{j, ctx.Done(), keepsDaemons}, command)
+		start.onStart = setEnv(command, marker)
 	}
 	return command
 }

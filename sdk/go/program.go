@@ -2,19 +2,28 @@ package reelhost
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"reelhost/internal/guard"
 )
 
-// killAfter is how long a program may take to end after SIGTERM.
-const killAfter = 5 * time.Second
+// Tests shorten these.
+var (
+	// killAfter is how long a process may take to end after SIGTERM.
+	killAfter = 5 * time.Second
+	// leftoverGrace is how long the processes that a program leaves behind may go on, such as the xz of `> >(xz > out.xz)`.
+	leftoverGrace = 5 * time.Second
+)
+
+// killAfterStopping replaces killAfter in an executor that stops, which has less time.
+const killAfterStopping = 2 * time.Second
 
 // lastMarker numbers the groups of this process.
 var lastMarker atomic.Uint64
@@ -27,97 +36,140 @@ type programs struct {
 
 // owner is what ends a group: the job, or a context of it before.
 type owner struct {
-	job  *Job
-	done <-chan struct{}
+	job          *Job
+	done         <-chan struct{}
+	keepsDaemons bool
 }
 
-// group has the programs of one owner. The lock of programs guards it.
+// group has the programs of one owner.
 type group struct {
-	// Both are guards. The leader holds the group, so a signal to the group ends it. The watcher is outside.
-	leader, watcher *exec.Cmd
-	marker          string
-	isTold, isGone  bool
-	ended           sync.Once
+	ctx context.Context
+	job *Job
+	// marker is the value of REELHOST_OWNER for its programs.
+	marker string
+	// guard leads the group. It is nil in an image without a shell.
+	guard *exec.Cmd
+	ended sync.Once
+
+	mu   sync.Mutex
+	tree processTree
+	// killAt is zero until the processes have got SIGTERM.
+	killAt time.Time
+	isGone bool
 }
 
-func startGroup() (*group, error) {
-	marker := fmt.Sprintf("%s:%d:", instanceID, lastMarker.Add(1))
-	leader, err := startGuard(marker, 0)
-	if err != nil {
+func startGroup(ctx context.Context, owner owner) (*group, error) {
+	g := &group{ctx: ctx, job: owner.job, marker: fmt.Sprintf("%s:%d:", instanceID, lastMarker.Add(1))}
+	if owner.keepsDaemons {
+		// The broker would keep the resources of a dead executor for as long as a daemon carries its id.
+		g.marker = "daemon:" + g.marker
+	} else {
+		g.tree.marker = g.marker
+	}
+	var err error
+	if g.guard, err = startGuard(g.tree.marker); err == nil {
+		g.tree.group, g.tree.guard = g.guard.Process.Pid, g.guard.Process.Pid
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	watcher, err := startGuard(marker, leader.Process.Pid)
-	if err != nil {
-		stopGuard(leader)
-		return nil, err
-	}
-	return &group{leader: leader, watcher: watcher, marker: marker}, nil
+	return g, nil
 }
 
-// add puts a program that has not started into the group of its owner.
-func (p *programs) add(ctx context.Context, job *Job, command *exec.Cmd) error {
+// add puts a program that has not started into the group of its owner, and returns the group's marker.
+func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	owner := owner{job, ctx.Done()}
 	g := p.groups[owner]
-	if g == nil || g.isGone {
+	if g == nil {
 		var err error
-		if g, err = startGroup(); err != nil {
-			return err
+		if g, err = startGroup(ctx, owner); err != nil {
+			return "", err
 		}
 		p.groups[owner] = g
 		context.AfterFunc(ctx, func() { p.follow(owner, g) })
 	}
-	command.Env = append(command.Environ(), "REELHOST_OWNER="+g.marker)
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.leader.Process.Pid}
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if g.guard != nil {
+		command.SysProcAttr.Pgid = g.guard.Process.Pid
+	}
 	command.Cancel = func() error {
-		p.terminate(g)
+		g.terminate(command.Process.Pid)
 		return nil
 	}
-	return nil
+	return g.marker, nil
 }
 
-// terminate sends SIGTERM once, however many programs the group has.
-func (p *programs) terminate(g *group) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !g.isTold && !g.isGone {
-		g.isTold = true
-		syscall.Kill(-g.leader.Process.Pid, syscall.SIGTERM)
+// terminate sends SIGTERM once, however many programs the group has. Without a guard, program leads its own group.
+func (g *group) terminate(program int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.killAt.IsZero() || g.isGone {
+		return
 	}
+	g.killAt = time.Now().Add(killAfter)
+	if context.Cause(g.ctx) == ErrStopping {
+		g.killAt = time.Now().Add(min(killAfter, killAfterStopping))
+	}
+	if g.guard == nil {
+		g.tree.group = program
+	}
+	g.tree.terminate()
+}
+
+func (g *group) state() (processTree, time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.tree, g.killAt
 }
 
 // follow ends a group whose context has ended. Package exec has called Cancel by then, if a program still runs.
 func (p *programs) follow(owner owner, g *group) {
 	time.Sleep(100 * time.Millisecond)
-	p.mu.Lock()
-	isTold := g.isTold && !g.isGone
-	p.mu.Unlock()
-	if isTold {
-		time.Sleep(killAfter)
-	}
+	_, killAt := g.state()
+	// Without /proc, end would find nothing to wait for.
+	time.Sleep(time.Until(killAt))
 	p.end(owner, g)
 }
 
-// end kills a group with all that its programs have started, and returns when they are gone.
+// end ends all that the programs of a group have started, and returns when it is gone.
 func (p *programs) end(owner owner, g *group) {
 	g.ended.Do(func() {
-		p.mu.Lock()
-		g.isGone = true
-		isTold := g.isTold
-		p.mu.Unlock()
-		if !isTold {
-			awaitLeftovers(owner.job, g.marker, g.leader.Process.Pid)
+		if g.outlastsGrace() {
+			g.terminate(0)
+			tree, killAt := g.state()
+			tree.await(func() bool { return time.Now().After(killAt) })
+			tree.kill()
 		}
-		guard.Sweep(g.marker)
-		stopGuard(g.leader)
-		stopGuard(g.watcher)
 		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.groups[owner] == g {
-			delete(p.groups, owner)
+		delete(p.groups, owner)
+		p.mu.Unlock()
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.isGone = true
+		if g.guard != nil {
+			stopGuard(g.guard)
 		}
 	})
+}
+
+// outlastsGrace lets leftover processes finish, unless the job is stopped. It names the late ones in the job's log.
+func (g *group) outlastsGrace() bool {
+	isStopped := func() bool {
+		select {
+		case <-g.job.stopped:
+			return true
+		default:
+			_, killAt := g.state()
+			return !killAt.IsZero()
+		}
+	}
+	tree, _ := g.state()
+	until := time.Now().Add(leftoverGrace)
+	names := tree.await(func() bool { return isStopped() || time.Now().After(until) })
+	if len(names) > 0 && !isStopped() {
+		g.job.Log.Warn("killed " + strings.Join(names, ", ") + ", still running " + leftoverGrace.String() + " after its program had exited")
+	}
+	return len(names) > 0
 }
 
 // endOf ends all groups of a job, or of all jobs if it is nil.
@@ -125,9 +177,15 @@ func (p *programs) endOf(job *Job) {
 	p.mu.Lock()
 	groups := maps.Clone(p.groups)
 	p.mu.Unlock()
+	var ending sync.WaitGroup
 	for owner, g := range groups {
 		if job == nil || owner.job == job {
-			p.end(owner, g)
+			ending.Add(1)
+			go func() {
+				defer ending.Done()
+				p.end(owner, g)
+			}()
 		}
 	}
+	ending.Wait()
 }

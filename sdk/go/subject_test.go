@@ -20,6 +20,7 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv("REELHOST_SUBJECT") == "" {
 		slog.SetLogLoggerLevel(slog.LevelError)
+		reelhost.SetKillAfter(time.Second)
 		code := m.Run()
 		if shared.broker != nil {
 			shared.end()
@@ -29,7 +30,6 @@ func TestMain(m *testing.M) {
 	executor := &reelhost.Executor{Concurrency: 4, Software: "go-subject/1"}
 	conformanceTasks(executor)
 	reelhost.Handle(executor, "subject.once.v1", once, reelhost.Idempotent)
-	reelhost.Handle(executor, "subject.child.v1", child)
 	reelhost.Main(executor)
 }
 

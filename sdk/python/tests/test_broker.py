@@ -76,25 +76,41 @@ class Cancels(BrokerCase):
         self.assertEqual(job.outcome(5).state, "cancelled")
         self.assertFalse(is_running(child))
 
-    def test_a_killed_executor_takes_its_programs_with_it(self) -> None:
-        self.check_programs_end_with("tree", "")
+    def test_a_cancel_hook_may_log_and_fail(self) -> None:
+        self.start_executor("""
+@executor.task("hook.v1")
+def hook(args, job):
+    def note():
+        job.log.info("stopping")
+        time.sleep(0.2)
+        open(args["file"] + ".noted", "w").close()
+    with job.on_cancel(lambda: 1 / 0), job.on_cancel(note):
+        open(args["file"], "w").close()
+        while job.reason is None:
+            time.sleep(0.01)
+    job.check()
+executor.task("next.v1")(lambda args, job: "served")
+""")
+        client, file = self.client(), self.folder / "hook"
+        job = client.enqueue("hook.v1", {"file": str(file)}, timeout=60)
+        until(file.exists)
+        self.assertTrue(job.cancel(wait=10))
+        self.assertTrue(Path(f"{file}.noted").exists(), "the job ended before its hook")
+        self.assertEqual(client.enqueue("next.v1", timeout=60).outcome(20).result, "served")
+        self.assertIn("ZeroDivisionError", self.log())
 
-    def test_a_killed_frozen_executor_takes_its_programs_with_it(self) -> None:
-        self.check_programs_end_with("frozen-tree", "sys.frozen = True")
-
-    def check_programs_end_with(self, task: str, setup: str) -> None:
+    def test_an_executor_that_is_killed_before_it_tells_the_guard_takes_its_programs_with_it(self) -> None:
         # Only its group gives the first child away, and only its environment the second.
         children = "env -i sleep 60 & one=$!; setsid sleep 60 &"
         script = f'trap "" TERM; {children} echo $$ $one $! >"$0.new"; mv "$0.new" "$0"; wait'
         executor = self.start_executor(f"""
-{setup}
-@executor.task("{task}", idempotent=True)
+reelhost.guard.Guard.watch = lambda *_: time.sleep(600)
+@executor.task("tree")
 def tree(args, job):
-    job.run(["true"])
     job.run(["sh", "-c", {script!r}, args["file"]])
 """)
-        file = self.folder / task
-        self.client().enqueue(task, {"file": str(file)}, timeout=60)
+        file = self.folder / "tree"
+        self.client().enqueue("tree", {"file": str(file)}, timeout=60)
         until(file.exists)
         self.end(executor, signal.SIGKILL)
         programs = [int(pid) for pid in file.read_text().split()]

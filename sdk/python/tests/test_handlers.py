@@ -213,10 +213,19 @@ class Programs(unittest.TestCase):
             self.assertEqual((error.type, error.message), ("command_failed", message))
 
     def test_what_a_program_leaves_behind_ends_with_it(self) -> None:
-        with mock.patch("reelhost.leftovers.GRACE", 0.2), self.assertLogs("reelhost.job", "WARNING") as logs:
+        with mock.patch("reelhost.command.LEFTOVER_GRACE", 0.2), self.assertLogs("reelhost.job", "WARNING") as logs:
             outcome = self.run_program("sh", "-c", "sleep 60 & echo $!")
         self.assertFalse(is_running(int(outcome.result[1])))
         self.assertRegex(logs.output[0], "killed (sleep|sh), still running")
+
+    def test_what_ignores_sigterm_is_killed(self) -> None:
+        with mock.patch.multiple("reelhost.command", LEFTOVER_GRACE=0, KILL_AFTER=0.1), self.assertLogs("reelhost.job"):
+            outcome = self.run_program("sh", "-c", 'trap "" TERM; setsid sleep 60 & echo $!')
+        self.assertFalse(is_running(int(outcome.result[1])))
+
+    def test_a_program_runs_in_an_image_without_a_shell(self) -> None:
+        with mock.patch("reelhost.guard.SHELL", "/no/shell"):
+            self.assertEqual(self.run_program("echo", "hi").result, [0, "hi\n", ""])
 
     def test_what_a_program_leaves_behind_may_finish(self) -> None:
         self.assertEqual(self.run_program("sh", "-c", "(sleep 0.2; echo late) &").result, [0, "late\n", ""])

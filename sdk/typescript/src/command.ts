@@ -1,21 +1,21 @@
 /**
  * Runs a program for a job, without a shell. The program leads a process group. It ends with the job, and so does
- * everything that it has started there. program-guard.ts ends it when this process is killed.
+ * everything that it has started. shell-guard.ts ends it when this process is killed.
  *
- * At an abort the group gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. When the program has ended, and after a
- * grace for what it has left behind, SIGKILL ends the rest of its group and all that carries its marker. A process that
- * has shed both may hold the output open, so the output is awaited for {@link DRAIN_MS} only.
+ * At an abort, each process of its tree gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. So does what it leaves
+ * behind, after a grace. A process outside the tree may hold the output open, so the output is awaited for
+ * {@link DRAIN_MS} only.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { TaskError } from './errors.js';
+import { hostSettings } from './host-settings.js';
 import { nextProgramMarker } from './own-process.js';
 import type { OutputSink } from './printed-output.js';
-import { guardGroup, releaseGroup } from './program-guard.js';
-import { awaitLeftovers, LEFTOVER_GRACE_MS } from './program-leftovers.js';
-import { sweepProgram } from './program-sweep.js';
+import { ProcessTree } from './process-tree.js';
+import { startGuard } from './shell-guard.js';
 
 /** How a program is run. */
 export interface CommandOptions {
@@ -29,6 +29,11 @@ export interface CommandOptions {
   readonly check?: boolean | undefined;
   /** More standard output fails the job; default 64 MiB. */
   readonly maxOutputBytes?: number | undefined;
+  /**
+   * Processes that leave the program's process group, as with `setsid`, outlive the job and the executor. Default:
+   * whether `REELHOST_KEEP_DAEMONS` is 1.
+   */
+  readonly keepDaemons?: boolean | undefined;
 }
 
 /** A program that has ended. */
@@ -43,18 +48,12 @@ export interface CommandResult {
 const KILL_AFTER_MS = 5_000;
 /** An executor that stops has less time, see local-executor.ts. */
 const KILL_AFTER_STOPPING_MS = 2_000;
+/** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
+const LEFTOVER_GRACE_MS = 5_000;
 const DRAIN_MS = 1_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 ** 2;
 const MAX_STDERR_BYTES = 256 * 1024;
 const MAX_LINE_CHARACTERS = 500;
-
-function signalGroup(group: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(-group, signal);
-  } catch {
-    // It is gone.
-  }
-}
 
 /**
  * Runs a program until it ends. `signal` ends it early; `isStopping` tells whether the executor stops. `warn`
@@ -73,33 +72,36 @@ export async function runCommand(
   const [program = '', ...args] = argv;
   const name = basename(program);
   const { cwd, env, input, check = true, maxOutputBytes = MAX_OUTPUT_BYTES } = options;
+  const { keepDaemons = hostSettings().keepDaemons } = options;
   const stdio: SpawnOptions['stdio'] = [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'];
-  const marker = nextProgramMarker();
+  const marker = nextProgramMarker(keepDaemons);
   const marked = { ...(env ?? process.env), REELHOST_OWNER: marker };
-  const child = guardGroup(() => spawn(program, args, { cwd, env: marked, stdio, detached: true }));
-  const group = child.pid;
-  if (group === undefined) {
+  const guard = startGuard(marker);
+  let child: ChildProcess;
+  try {
+    child = spawn(program, args, { cwd, env: marked, stdio, detached: true });
+  } catch (error) {
+    guard.stop();
+    throw error;
+  }
+  if (child.pid === undefined) {
+    guard.stop();
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`);
   }
-  let killTimer: NodeJS.Timeout | undefined;
-  const abort = (): void => {
-    signalGroup(group, 'SIGTERM');
-    const wait = isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
-    killTimer = setTimeout(() => signalGroup(group, 'SIGKILL'), wait);
-  };
+  guard.watch(child.pid, keepDaemons);
+  const tree = new ProcessTree(child.pid, keepDaemons ? undefined : marker);
+  const ending = new Ending(tree, () => (isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS));
+  const abort = (): void => ending.terminate();
   signal.addEventListener('abort', abort, { once: true });
-  const output = collect(child, maxOutputBytes, () => signalGroup(group, 'SIGKILL'));
+  const output = collect(child, maxOutputBytes, abort);
   child.stderr?.on('data', (chunk: Buffer) => jobOutput?.('stderr', chunk));
   // A program may end without reading its input.
   child.stdin?.on('error', () => undefined).end(input);
   try {
     const closed = once(child, 'close');
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
-    const killed = await awaitLeftovers(marker, group, signal);
-    // The sweep comes first, because it cannot find and await a process that is already dying.
-    await sweepProgram(marker);
-    signalGroup(group, 'SIGKILL');
+    const killed = await ending.finish();
     const isRead = await withinDrain(closed);
     signal.throwIfAborted();
     if (killed.length > 0) {
@@ -116,10 +118,51 @@ export async function runCommand(
     return { exitCode: code ?? 128 + (ended === null ? 0 : constants.signals[ended]), stdout, stderr };
   } finally {
     signal.removeEventListener('abort', abort);
-    clearTimeout(killTimer);
     child.stdout?.destroy();
     child.stderr?.destroy();
-    releaseGroup(group);
+    guard.stop();
+  }
+}
+
+/** Ends a tree: one SIGTERM, and SIGKILL later. */
+class Ending {
+  readonly #tree: ProcessTree;
+  readonly #killAfterMs: () => number;
+  #phase: 'running' | 'terminated' | 'killed' = 'running';
+  #timer: NodeJS.Timeout | undefined;
+  #killed: Promise<void> | undefined;
+
+  constructor(tree: ProcessTree, killAfterMs: () => number) {
+    this.#tree = tree;
+    this.#killAfterMs = killAfterMs;
+  }
+
+  /** Only the first call counts. */
+  terminate(): void {
+    if (this.#phase !== 'running') return;
+    this.#phase = 'terminated';
+    this.#tree.send('SIGTERM');
+    this.#timer = setTimeout(() => this.#kill(), this.#killAfterMs());
+  }
+
+  /** Ends what the program has left behind. Resolves with the names of the processes that outlasted the grace. */
+  async finish(): Promise<string[]> {
+    const until = performance.now() + LEFTOVER_GRACE_MS;
+    const left = await this.#tree.wait(() => this.#phase !== 'running' || performance.now() > until);
+    const late = this.#phase === 'running' ? left : [];
+    if (left.length > 0) {
+      this.terminate();
+      await this.#tree.wait(() => this.#phase === 'killed');
+    }
+    await this.#kill();
+    return late;
+  }
+
+  #kill(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#phase = 'killed';
+    this.#killed ??= this.#tree.kill();
+    return this.#killed;
   }
 }
 

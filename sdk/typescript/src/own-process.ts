@@ -30,11 +30,9 @@ export function guardEnvironment(): { REELHOST_OWNER: string } {
   return { REELHOST_OWNER: `${ownInstanceId()}:` };
 }
 
-/**
- * A value of `REELHOST_OWNER` for one program. Its descendants inherit it, also when they leave its group. The `p` tells
- * programs from guards.
- */
-export function nextProgramMarker(): string {
+/** A value of `REELHOST_OWNER` for one program. Its descendants inherit it, also when they leave its group. */
+export function nextProgramMarker(keepDaemons: boolean): string {
   programs += 1;
-  return `${ownInstanceId()}:p${programs}:`;
+  // The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
+  return `${keepDaemons ? 'daemon:' : ''}${ownInstanceId()}:${programs}:`;
 }

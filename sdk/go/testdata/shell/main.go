@@ -1,19 +1,29 @@
-// The Go subject of fixtures/e2e/pid-namespaces.long.test.ts.
+// The Go executor of fixtures/e2e/shell-executors.test-kit.ts.
 package main
 
 import (
+	"cmp"
 	"context"
 	"os"
 
 	"reelhost"
 )
 
-func shell(ctx context.Context, job *reelhost.Job, args struct{ Script string }) (string, error) {
-	return os.Getenv("WHO"), job.Command(ctx, "sh", "-c", args.Script).Run()
+type args struct {
+	Script string
+	Keep   bool
+}
+
+func shell(ctx context.Context, job *reelhost.Job, in args) (string, error) {
+	command := job.Command
+	if in.Keep {
+		command = job.DaemonCommand
+	}
+	return os.Getenv("WHO"), command(ctx, "sh", "-c", in.Script).Run()
 }
 
 func main() {
 	executor := &reelhost.Executor{}
-	reelhost.Handle(executor, "sh", shell)
+	reelhost.Handle(executor, cmp.Or(os.Getenv("TASK"), "sh"), shell)
 	reelhost.Main(executor)
 }

@@ -1,8 +1,7 @@
 """Runs a program for a job. It ends with the job, and so does everything that it has started.
 
-The program leads a process group of its own. At a cancel the group gets SIGTERM, and SIGKILL 5 s later. When the
-program has ended, and after a grace for what it has left behind, the rest of its group is killed, and on Linux all
-that carries its marker in the environment. A guard process does the same when this process is killed.
+The program leads a process group of its own. At a cancel, each process of its tree gets SIGTERM, and SIGKILL 5 s later.
+So does what it leaves behind, after a grace. A guard kills them when this process is killed.
 """
 
 from __future__ import annotations
@@ -14,21 +13,23 @@ import os
 import signal
 import subprocess
 import threading
+import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import IO, ClassVar, Protocol
 
-from . import leftovers
 from .errors import TaskError
-from .guard import sweep
-from .guard_process import GuardProcess
+from .guard import Guard
 from .job_output import Sink
 from .own_process import instance_id
+from .process_tree import ProcessTree
 
 KILL_AFTER = 5.0
 KILL_AFTER_STOPPING = 2.0
 """An executor that stops has less time."""
+LEFTOVER_GRACE = 5.0
+"""How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`."""
 MAX_OUTPUT_BYTES = 64 * 1024**2
 """Bytes of standard output, where the caller names no limit."""
 _MAX_STDERR_BYTES = 256 * 1024
@@ -61,60 +62,63 @@ class Completed:
     stderr: str
 
 
-class _Group:
-    """The process group of a program."""
+class _Program:
+    """A running program, with all that it has started."""
 
-    running: ClassVar[set[_Group]] = set()
+    running: ClassVar[set[_Program]] = set()
 
-    def __init__(self, process: subprocess.Popen[bytes], guard: GuardProcess) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], tree: ProcessTree, guard: Guard) -> None:
         self._process = process
+        self._tree = tree
         self._guard = guard
-        guard.add_group(process.pid)
         self._lock = threading.Lock()
         self._timer: threading.Timer | None = None
+        """Set once the processes have got SIGTERM."""
+        self._is_gone = False
+        """From then on, the number of the group may belong to another."""
         self.running.add(self)
 
-    def signal(self, number: int) -> None:
-        with self._lock, contextlib.suppress(OSError):
-            # After the end of the program its number may belong to another group.
-            if self._process.returncode is None:
-                os.killpg(self._process.pid, number)
+    def terminate(self, kill_after: float) -> None:
+        """Sends SIGTERM, and SIGKILL later. Only the first call counts."""
+        with self._lock:
+            if self._timer is None and not self._is_gone:
+                self._tree.send(signal.SIGTERM)
+                self._timer = threading.Timer(kill_after, self.kill)
+                self._timer.daemon = True
+                self._timer.start()
 
-    def cancel(self, kill_after: float) -> None:
-        self.signal(signal.SIGTERM)
-        self._timer = threading.Timer(kill_after, self.signal, [signal.SIGKILL])
-        self._timer.daemon = True
-        self._timer.start()
+    def kill(self) -> None:
+        with self._lock:
+            if not self._is_gone:
+                self._tree.kill()
 
-    def wait(self, grace: Callable[[], list[str]]) -> tuple[int, list[str]]:
-        """Waits for the program, and after `grace` ends what is left. Returns the exit code and the killed names."""
-        killed = []
+    def wait(self) -> tuple[int, list[str]]:
+        """Waits for the program, and ends what is left. Returns the exit code, and the names that outlasted the grace."""
         if hasattr(os, "waitid"):
             # The program stays a zombie, so its number still means this group.
             os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
-            killed = grace()
-            # The sweep comes first, because it cannot find and await a process that is already dying.
-            sweep(self._guard.marker)
-            self.signal(signal.SIGKILL)
-            self._guard.stop()
-            with self._lock:
-                code = self._process.wait()
         else:
-            code = self._process.wait()
-            with contextlib.suppress(OSError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-            sweep(self._guard.marker)
-            self._guard.stop()
+            self._process.wait()
+        until = time.monotonic() + LEFTOVER_GRACE
+        left = self._tree.wait(lambda: self._timer is not None or time.monotonic() > until)
+        late = left if self._timer is None else []
+        if left:
+            self.terminate(KILL_AFTER)
+            self._tree.wait(lambda: self._timer is None or not self._timer.is_alive())
+        with self._lock:
+            self._tree.kill()
+            self._is_gone = True
+        self._guard.stop()
         if self._timer is not None:
             self._timer.cancel()
         self.running.discard(self)
-        return code, killed
+        return self._process.wait(), late
 
 
 @atexit.register
 def _end_all() -> None:
-    for group in list(_Group.running):
-        group.signal(signal.SIGKILL)
+    for program in list(_Program.running):
+        program.kill()
 
 
 def run(
@@ -126,13 +130,15 @@ def run(
     env: Mapping[str, str] | None,
     check: bool,
     max_output: int,
+    keep_daemons: bool = False,
     output: Sink | None = None,
 ) -> Completed:
     """See `Job.run`."""
     job.check()
     name = os.path.basename(argv[0])
-    marker = f"{instance_id()}:{uuid.uuid4().hex}:"
-    guard = GuardProcess(marker)
+    # The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
+    marker = f"{'daemon:' if keep_daemons else ''}{instance_id()}:{uuid.uuid4().hex}:"
+    guard = Guard(marker)
     try:
         process = subprocess.Popen(
             argv,
@@ -148,21 +154,23 @@ def run(
         if isinstance(error, OSError):
             raise TaskError("command_failed", f"{name} cannot be started: {error.strerror}") from error
         raise
-    group = _Group(process, guard)
+    guard.watch(process.pid, keep_daemons)
+    program = _Program(process, ProcessTree(process.pid, None if keep_daemons else marker), guard)
     stdout, stderr = bytearray(), bytearray()
     too_much = threading.Event()
 
     def read(pipe: IO[bytes], into: bytearray, most: int, keep_end: bool) -> None:
         while block := os.read(pipe.fileno(), 65_536):
-            into += block
             if output is not None and into is stderr:
                 output("stderr", block)
-            if len(into) > most:
-                if not keep_end:
-                    too_much.set()
-                    group.signal(signal.SIGKILL)
-                    return
+            if keep_end:
+                into += block
                 del into[:-most]
+            elif not too_much.is_set() and len(into) + len(block) <= most:
+                into += block
+            else:
+                too_much.set()
+                program.terminate(KILL_AFTER)
 
     def write(pipe: IO[bytes], data: bytes) -> None:
         with contextlib.suppress(OSError), pipe:
@@ -177,8 +185,8 @@ def run(
         threads.append(threading.Thread(target=write, args=(process.stdin, input), daemon=True))
     for thread in threads:
         thread.start()
-    with job.on_cancel(lambda: group.cancel(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
-        code, killed = group.wait(lambda: leftovers.wait(marker, process.pid, lambda: job.reason is not None))
+    with job.on_cancel(lambda: program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
+        code, killed = program.wait()
     for thread in threads:
         # A process that left the group may hold a pipe for ever.
         thread.join(_DRAIN_WITHIN)
@@ -187,7 +195,7 @@ def run(
         process.stderr.close()
     job.check()
     if killed:
-        job.log.warning("killed %s, still running %g s after %s had exited", ", ".join(killed), leftovers.GRACE, name)
+        job.log.warning("killed %s, still running %g s after %s had exited", ", ".join(killed), LEFTOVER_GRACE, name)
     if any(thread.is_alive() for thread in threads[:2]):
         job.log.warning("a process outside the job still has the output of %s open; its later output is lost", name)
     said = stderr.decode(errors="replace")

@@ -305,6 +305,9 @@ class Executor:
         running = asyncio.ensure_future(work())
         with job.on_cancel(lambda: self._loop.call(running.cancel)):
             await asyncio.wait([running])
+        if job.reason is not None:
+            # A hook may need this loop.
+            await asyncio.to_thread(job._await_hooks)
         self._end(order, job, running.result)
 
     def _handler(self, order: Order, job: Job, task: _Task | None) -> Callable[[], Any]:
@@ -332,6 +335,7 @@ class Executor:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
+        job._await_hooks()
         job_output.current.set(None)
         # The reports of quick jobs leave together.
         self._connection.call(

@@ -1,61 +1,78 @@
-"""Ends the programs of an executor that was killed.
-
-A guard is a second interpreter that imports only this module, so the module must not import from its package.
-"""
+"""Ends a program and its children when the executor is killed."""
 
 from __future__ import annotations
 
+import contextlib
 import os
-import signal
-import time
+import subprocess
 
-_SWEEP_LOOKS = 200
-_SWEEP_PAUSE = 0.02
+from .own_process import instance_id
+
+# A copy of sdk/go/guard.sh. It is text so that a frozen application has it too.
+SCRIPT = r"""#!/bin/sh
+# Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
+trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
+echo
+if read -r group keep; then
+  read -r _
+  [ -z "$keep" ] || marker=
+fi
+read -r self _ </proc/self/stat
+[ "$self" = $$ ] || marker=
+scans=0 empty=0
+set --
+while [ -n "$marker" ] && [ $empty -lt 2 ] && [ $((scans += 1)) -le 200 ]; do
+  empty=$((empty + 1))
+  found=$(grep -lsF "REELHOST_OWNER=$marker" /proc/[0-9]*/environ)
+  for file in $found; do
+    pid=${file#/proc/} && pid=${pid%/*}
+    [ "$pid" -gt 1 ] && kill -s KILL -- "$pid" "-$pid"
+    set -- "$@" "/proc/$pid/status"
+    empty=0
+  done
+  if grep -qs '^State:.[^ZX]' /dev/null "$@"; then empty=0; fi
+  sleep 0.02
+done
+[ -z "$group" ] || kill -s KILL -- "-$group"
+"""
+SHELL = "/bin/sh"
 
 
-def watch(marker: str) -> None:
-    """Reads a process group from standard input. When the input ends, kills all with the marker, and that group."""
-    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, signal.SIG_IGN)
-    with open(0, "rb") as executor:
-        group = executor.read()
-    sweep(marker)
-    if group:
-        _kill(-int(group))
+class Guard:
+    """A shell that reads a pipe from this process, and kills the program if that ends before `stop`.
 
-
-def sweep(marker: str) -> None:
-    """Kills every process with the marker in its environment, and waits some seconds at most until they are gone.
-
-    Does nothing if /proc is missing or has the pids of another namespace.
+    Start it before the program. Until `watch`, it finds the program and its group by the marker.
     """
-    if os.path.realpath("/proc/self") != f"/proc/{os.getpid()}":
-        return
-    entry = f"REELHOST_OWNER={marker}".encode()
-    dying: set[str] = set()
-    for _ in range(_SWEEP_LOOKS):
-        for pid in os.listdir("/proc"):
-            if pid.isdigit() and entry in _read(pid, "environ"):
-                _kill(int(pid))
-                dying.add(pid)
-        if not dying:
-            return
-        time.sleep(_SWEEP_PAUSE)
-        # A dying process has no environment any more, but may still hold a GPU.
-        dying = {pid for pid in dying if (status := _read(pid, "status")) and b"\nState:\tZ" not in status}
 
+    def __init__(self, marker: str) -> None:
+        env = {
+            "PATH": f"/usr/bin:/bin:{os.environ.get('PATH', '')}",
+            # With this, the broker keeps the resources of a killed executor until the guard has ended.
+            "REELHOST_OWNER": f"{instance_id()}:",
+            "marker": marker,
+        }
+        self._shell: subprocess.Popen[bytes] | None = None
+        # In an image without a shell, programs run unguarded.
+        with contextlib.suppress(FileNotFoundError):
+            self._shell = subprocess.Popen(
+                [SHELL, "-c", SCRIPT, "reelhost-guard"],
+                bufsize=0,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                cwd="/",
+                env=env,
+                start_new_session=True,
+            )
 
-def _kill(pid: int) -> None:
-    try:
-        os.kill(pid, signal.SIGKILL)
-    except OSError:
-        pass  # It has ended.
+    def watch(self, group: int, keep_daemons: bool) -> None:
+        """Names the process group of the program. Call it once."""
+        if self._shell is not None and self._shell.stdin is not None:
+            with contextlib.suppress(OSError):
+                self._shell.stdin.write(b"%d%s\n" % (group, b" keep" if keep_daemons else b""))
 
-
-def _read(pid: str, name: str) -> bytes:
-    """Empty if the process has ended or belongs to another user."""
-    try:
-        with open(f"/proc/{pid}/{name}", "rb") as file:
-            return file.read()
-    except OSError:
-        return b""
+    def stop(self) -> None:
+        """Ends the guard, without any effect on the program."""
+        if self._shell is not None:
+            self._shell.kill()
+            self._shell.communicate()

@@ -24,5 +24,10 @@ def stop_grace() -> float:
     return min(int(text) / 1000, MAX_GRACE) if re.fullmatch(r"[0-9]{1,9}", text) else STOP_GRACE
 
 
+def keeps_daemons() -> bool:
+    """The default of `keep_daemons` in `Job.run`. The operator sets it in the executor's `env`."""
+    return os.environ.get("REELHOST_KEEP_DAEMONS") == "1"
+
+
 def logs_json() -> bool:
     return os.environ.get("REELHOST_LOG_FORMAT") == "json"

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from . import command
+from . import command, host_settings
 from .dependency import Dependency
 from .errors import JobCancelled, TaskError
 from .job_output import JobLog, Sink
@@ -64,6 +64,7 @@ class Job:
         self._report = report
         self._output = output
         self._hooks: list[Callable[[], object]] = []
+        self._hook_thread: threading.Thread | None = None
         self._lock = threading.Lock()
 
     @functools.cached_property
@@ -128,6 +129,7 @@ class Job:
         env: Mapping[str, str] | None = None,
         check: bool = True,
         max_output: int = command.MAX_OUTPUT_BYTES,
+        keep_daemons: bool | None = None,
     ) -> command.Completed:
         """Runs a program, without a shell. It ends with the job, and so does everything that it has started.
 
@@ -135,15 +137,25 @@ class Job:
         A bad exit code raises `TaskError` with the type `command_failed` and the last line of standard error, unless
         `check` is false. So does more output than `max_output` bytes. In an `async def` handler, call it with
         `asyncio.to_thread`. Its standard error also goes to the job's output.
+
+        With `keep_daemons`, processes that leave the program's process group, as with `setsid`, outlive the job and the
+        executor. The default is whether `REELHOST_KEEP_DAEMONS` is 1.
         """
-        cwd = cwd or self._folder
         return command.run(
-            self, argv, input=input, cwd=cwd, env=env, check=check, max_output=max_output, output=self._output
+            self,
+            argv,
+            input=input,
+            cwd=cwd or self._folder,
+            env=env,
+            check=check,
+            max_output=max_output,
+            keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
+            output=self._output,
         )
 
     @contextlib.contextmanager
     def on_cancel(self, hook: Callable[[], object]) -> Iterator[None]:
-        """Calls `hook` from another thread when the job is cancelled in this block. It must return at once."""
+        """Calls `hook` from another thread when the job is cancelled in this block. The job ends after it returns."""
         with self._lock:
             self._hooks.append(hook)
             is_late = self.reason is not None
@@ -156,10 +168,31 @@ class Job:
                 self._hooks.remove(hook)
 
     def _cancel(self, reason: Reason) -> None:
+        """The caller may hold the connection's lock, which a hook needs to log. So hooks get a thread of their own."""
         with self._lock:
             if self.reason is not None:
                 return
             self.reason = reason
+            if not self._hooks:
+                return
             hooks = list(self._hooks)
+            thread = threading.Thread(target=self._call_hooks, args=[hooks], name="reelhost-cancel", daemon=True)
+            # This user may have no more threads.
+            with contextlib.suppress(RuntimeError):
+                thread.start()
+                self._hook_thread = thread
+                return
+        self._call_hooks(hooks)
+
+    def _call_hooks(self, hooks: Sequence[Callable[[], object]]) -> None:
         for hook in hooks:
-            hook()
+            try:
+                hook()
+            except Exception:
+                self.log.exception("a cancel hook of job %s failed", self.id)
+
+    def _await_hooks(self) -> None:
+        with self._lock:
+            thread = self._hook_thread
+        if thread is not None:
+            thread.join()

@@ -1,0 +1,25 @@
+#!/bin/sh
+# Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
+trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
+echo
+if read -r group keep; then
+  read -r _
+  [ -z "$keep" ] || marker=
+fi
+read -r self _ </proc/self/stat
+[ "$self" = $$ ] || marker=
+scans=0 empty=0
+set --
+while [ -n "$marker" ] && [ $empty -lt 2 ] && [ $((scans += 1)) -le 200 ]; do
+  empty=$((empty + 1))
+  found=$(grep -lsF "REELHOST_OWNER=$marker" /proc/[0-9]*/environ)
+  for file in $found; do
+    pid=${file#/proc/} && pid=${pid%/*}
+    [ "$pid" -gt 1 ] && kill -s KILL -- "$pid" "-$pid"
+    set -- "$@" "/proc/$pid/status"
+    empty=0
+  done
+  if grep -qs '^State:.[^ZX]' /dev/null "$@"; then empty=0; fi
+  sleep 0.02
+done
+[ -z "$group" ] || kill -s KILL -- "-$group"

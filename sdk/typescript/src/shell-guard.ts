@@ -1,0 +1,60 @@
+/** Ends a program and its children when this process is killed. Another executor may already run the same job again. */
+import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { guardEnvironment } from './own-process.js';
+
+/** A copy of sdk/go/guard.sh. It is text so that a bundle has it too. */
+export const GUARD_SCRIPT: string = `#!/bin/sh
+# Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
+trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
+echo
+if read -r group keep; then
+  read -r _
+  [ -z "$keep" ] || marker=
+fi
+read -r self _ </proc/self/stat
+[ "$self" = $$ ] || marker=
+scans=0 empty=0
+set --
+while [ -n "$marker" ] && [ $empty -lt 2 ] && [ $((scans += 1)) -le 200 ]; do
+  empty=$((empty + 1))
+  found=$(grep -lsF "REELHOST_OWNER=$marker" /proc/[0-9]*/environ)
+  for file in $found; do
+    pid=\${file#/proc/} && pid=\${pid%/*}
+    [ "$pid" -gt 1 ] && kill -s KILL -- "$pid" "-$pid"
+    set -- "$@" "/proc/$pid/status"
+    empty=0
+  done
+  if grep -qs '^State:.[^ZX]' /dev/null "$@"; then empty=0; fi
+  sleep 0.02
+done
+[ -z "$group" ] || kill -s KILL -- "-$group"
+`;
+
+export interface ShellGuard {
+  /** Names the process group of the program. Call it once. */
+  watch(group: number, keepDaemons: boolean): void;
+  /** Ends the guard, without any effect on the program. */
+  stop(): void;
+}
+
+/**
+ * Starts a shell that reads a pipe from this process, and kills the program if that ends before `stop`. Call it before
+ * the program starts. Until `watch`, the guard finds the program and its group by the marker. In an image without a
+ * shell, programs run unguarded.
+ */
+export function startGuard(marker: string): ShellGuard {
+  const shell = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'reelhost-guard'], {
+    cwd: '/',
+    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}`, ...guardEnvironment(), marker },
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  shell.on('error', () => undefined).unref();
+  if (shell.pid === undefined) return { watch() {}, stop() {} };
+  (shell.stdin as Socket).on('error', () => undefined).unref();
+  return {
+    watch: (group, keepDaemons) => void shell.stdin.write(`${group}${keepDaemons ? ' keep' : ''}\n`),
+    stop: () => void shell.kill('SIGKILL'),
+  };
+}
