@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { readOwnedFile } from '@reelhost/daemon/owned-file';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 
@@ -100,7 +101,7 @@ function identityOf(path: string): string {
 
 /** Another release may ask or judge in another way. */
 function ownBuild(): string {
-  return identityOf(new URL(import.meta.url).pathname);
+  return identityOf(fileURLToPath(import.meta.url));
 }
 
 function isBinary(path: string): boolean {
