@@ -14,13 +14,14 @@ const LOCK = join(ROOT, 'node_modules', '.package-lock.json');
 const OWN = ['bundle.mjs', 'licenses.mjs'].map((file) => fileURLToPath(new URL(file, import.meta.url)));
 const INPUTS = 'bundle-inputs.json';
 
-const PROGRAMS = ['broker', 'bridge', 'sdk/executors/ffmpeg', 'broker/cli'];
+const PROGRAMS = ['broker', 'bridge', 'bridge/gateway', 'sdk/executors/ffmpeg', 'sdk/executors/command', 'broker/cli'];
 const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/main', '@reelhost/gateway/main'].concat(
   ['main', 'argv-check', 'host-checks'].map((name) => `@reelhost/executor-ffmpeg/${name}`),
   '@reelhost/executor-remotion/main',
   '@reelhost/conformance/main',
   '@reelhost/executor-benchmark/main',
   '@reelhost/executor-command/main',
+  'pg-native',
 );
 
 /**

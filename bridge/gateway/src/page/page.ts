@@ -4,6 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createRequire } from 'node:module';
+import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
@@ -12,7 +14,8 @@ import type { Mount } from '../options.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
 
-const FILES = new URL('../../dist/web/', import.meta.url);
+/** By the package's name, because this module also runs from the bundle, in another folder. */
+const FILES = new URL('../dist/web/', pathToFileURL(createRequire(import.meta.url).resolve('@reelhost/gateway/main')));
 const TYPES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/': ['index.html', 'text/html'],
   '/page/fleet.mjs': ['fleet.mjs', 'text/javascript'],
