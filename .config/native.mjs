@@ -5,8 +5,6 @@
  * Release 13 carries its binaries in its package, and the lock file has the digest. It needs Node-API 10 (Node 22.14).
  * For older Nodes the script compiles release 12 from its package, because the prebuilt binaries of that release are
  * downloads without a digest. `node_modules/better-sqlite3` links to the chosen release.
- *
- * npm before 11.16 ignores `allowScripts`, and runs release 12's own install script on every Node (docs/adr/0009).
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readlinkSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';

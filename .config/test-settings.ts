@@ -3,10 +3,6 @@ import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vite
 
 const beside = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
-// Loading a CA bundle triples the start-up time of every Node process. Only tests that reach a registry put it back.
-process.env['REELHOST_REGISTRY_CA'] ??= process.env['NODE_EXTRA_CA_CERTS'] ?? '';
-delete process.env['NODE_EXTRA_CA_CERTS'];
-
 export const NOT_TESTS = ['**/node_modules/**', '**/dist/**'];
 
 /** What the quick and the long suite share. */
@@ -17,13 +13,11 @@ export const TEST_SETTINGS = {
   retry: 0,
   // The default of one second would be a speed limit. This one only ends a test that hangs.
   expect: { poll: { timeout: 30_000 } },
-  // No test may reach the developer's own container engine.
-  env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
   pool: 'forks',
   // Node loads compiled packages faster than Vite transforms them.
   server: { deps: { external: [/\/dist\/.*\.js$/] } },
-  globalSetup: [beside('media-setup.ts')],
-  setupFiles: [beside('file-cost.ts'), beside('no-leaks.ts')],
+  globalSetup: [beside('global-setup.ts')],
+  setupFiles: ['file-cost.ts', 'no-leaks.ts', 'property-seed.ts'].map(beside),
 } satisfies TestUserConfig;
 
 /**

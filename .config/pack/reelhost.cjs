@@ -4,11 +4,21 @@
 const { existsSync } = require('node:fs');
 const { join } = require('node:path');
 
-const built = ['broker/cli', '.release/node_modules/reelhost']
-  .map((folder) => join(__dirname, '../..', folder))
-  .find((folder) => existsSync(join(folder, 'dist/bundle.cjs')));
-if (built === undefined) {
-  console.error('reelhost is not built: run "npm ci" in a checkout, or install it again with --ignore-scripts=false');
+const root = join(__dirname, '../..');
+const isCheckout = existsSync(join(root, 'broker/cli'));
+const host = join(root, isCheckout ? 'broker/cli' : '.release/node_modules/reelhost');
+const isBuilt = () => existsSync(join(host, 'dist/bundle.cjs'));
+
+// `npm ci` runs no scripts here, so the first command builds.
+if (isCheckout && !isBuilt() && existsSync(join(root, 'node_modules'))) {
+  console.error('building reelhost, once');
+  require('node:child_process').spawnSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: ['ignore', 2, 2] });
+}
+if (!isBuilt()) {
+  const fix = isCheckout
+    ? `run "npm ci && npm run build" in ${root}`
+    : 'pack or install it again with --ignore-scripts=false';
+  console.error(`reelhost is not built: ${fix}`);
   process.exit(78);
 }
-require(join(built, 'bin/reelhost.js'));
+require(join(host, 'bin/reelhost.js'));
