@@ -1,10 +1,10 @@
-/** `watch --once` with each preset on a folder of everyday files. REELHOST_MEDIA_CASES selects files by a pattern. */
+/** `watch --once` with each preset on a folder of everyday files. REELHOST_MEDIA_CASES selects files by a pattern, for both builds. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { requires, Scope } from '@reelhost/fixtures/harness';
+import { requires, Scope, shareOf } from '@reelhost/fixtures/harness';
 import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
@@ -17,7 +17,7 @@ const cases = Object.entries(CASES).filter(([name]) => name.match(process.env['R
 const current = process.env['REELHOST_CURRENT_FFMPEG'] ?? '';
 const scope = new Scope();
 afterAll(() => scope.close());
-/** Each file passes through the sandbox once, with the current build. The system's is preloaded, so it can have none. */
+/** The builds take turns with the cases. The current one runs in the sandbox. The system's is preloaded, so it cannot. */
 const BUILDS = {
   'system-ffmpeg': { ...(await preloadFfmpeg(scope)), REELHOST_SANDBOX: 'off' },
   'current-ffmpeg': { REELHOST_FFMPEG: current, REELHOST_FFPROBE: join(dirname(current), 'ffprobe') },
@@ -45,14 +45,13 @@ describe.runIf(requires('system-ffmpeg'))('real media', () => {
   }, TIMEOUT_MS);
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-  for (const [build, programs] of Object.entries(BUILDS)) {
+  for (const [turn, [build, programs]] of Object.entries(BUILDS).entries()) {
     describe.runIf(requires(build))(build, () => {
       afterAll(() => endLocalHost(join(root, build, 'state')));
 
       describe.each(PRESETS.map(({ name }) => name))('%s', (preset) => {
-        const outcomes = cases
-          .map(([name, each]) => [name, each[preset.split('-')[0]]])
-          .filter(([, outcome]) => outcome);
+        const all = cases.map(([name, each]) => [name, each[preset.split('-')[0]]]).filter(([, outcome]) => outcome);
+        const outcomes = process.env['REELHOST_MEDIA_CASES'] ? all : shareOf(all, turn);
         let folder = '';
         let end = { stdout: '', code: 0 };
 

@@ -1,6 +1,6 @@
 /**
  * The commands of @reelhost/chunked on real ffmpeg builds. Frames and beeps are compared with the source, everything else
- * with one pass. Each input runs with one encoder per build; REELHOST_TEST_MATRIX=all runs every combination.
+ * with one pass. Each case runs with one build and encoder; REELHOST_TEST_MATRIX=all runs every combination.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -160,7 +160,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
 ])('the %s ffmpeg', (_name, ffmpeg, turn) => {
   const { encode, probe, version } = build(ffmpeg);
   const each = (all) => test.each(shareOf(all, turn));
-  const cases = Object.keys(EXACT).flatMap((input, at) => {
+  const cases = shareOf(Object.keys(EXACT), turn).flatMap((input, at) => {
     const all = Array.from({ length: 6 }, (_, n) => [
       input,
       ENCODERS[n % 3],
