@@ -13,7 +13,7 @@ const SLOW = `
 export default defineConfig({
   test: {
     ...TEST_SETTINGS,
-    include: ['**/*.long.test.ts'],
+    include: ['{,.config/}**/*.long.test.ts'],
     exclude: NOT_TESTS,
     maxWorkers: 3,
     sequence: { sequencer: slowFirst(new RegExp(`/(?:${SLOW.join('|')})\\.long\\.`), HEAVY_FILES) },
