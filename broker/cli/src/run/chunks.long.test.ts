@@ -12,9 +12,8 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { requires, Scope, until } from '@reelhost/fixtures/harness';
+import { requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ChunkFleet } from '../../tests/chunk-fleet.js';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
@@ -25,7 +24,18 @@ const scope = new Scope();
 /** With an extension it has 255 bytes. */
 const STEM = `it's 50%[a]${'é'.repeat(120)}`;
 const SOURCE = `inbox/${STEM}.mp4`;
-let fleet: ChunkFleet;
+let fleet: TestFleet;
+/** For `run` and `watch`, without the token. */
+let flags: string;
+let hasRunner = false;
+const connectRunner = () => {
+  if (hasRunner) return;
+  hasRunner = true;
+  spawnReelhost(scope, ['up', '--config', host.path('g/worker.toml')], {
+    env: { REELHOST_HOME: fleet.dir },
+  });
+};
+const list = async (what) => (await fleet.call('GET', what === 'files' ? '/files?prefix=' : '/jobs')).body[what];
 const shows = (text: string, on = host) => until(async () => (await on.reelhost('status')).out.includes(text), PATIENT);
 
 beforeAll(async () => {
@@ -35,27 +45,26 @@ beforeAll(async () => {
   rigged.keepLedger();
   writeFileSync(rigged.path('ledger'), '');
   rigged.holdFrom(50);
-  fleet = await ChunkFleet.start(scope, host);
+  fleet = await TestFleet.start(scope, {
+    flags: ['--tls-own', '--public-host', '127.0.0.1', '--state-dir', host.path('g')],
+  });
+  flags = `--gateway ${fleet.url} --ca-file ${host.path('g/authority.pem')}`;
   for (const { env } of [host, rigged]) env['REELHOST_TOKEN'] = fleet.token;
 }, PATIENT.timeoutMs);
 afterAll(() => scope.close().finally(() => Promise.all([host.close(), rigged.close()])));
 
 withFfmpeg('a fleet job says why it waits, and encodes nothing again after a failed or killed delivery', async () => {
-  const { out: id } = await host.reelhost(
-    `run ${fleet.flags} --detach --chunk 1s --preset web-1080p`,
-    SOURCE,
-    'out/c.mp4',
-  );
+  const { out: id } = await host.reelhost(`run ${flags} --detach --chunk 1s --preset web-1080p`, SOURCE, 'out/c.mp4');
   await shows('waiting for the fleet: no runner');
   // The delivery needs this name.
   const obstacle = host.path(`out/.reelhost-${id.slice(0, 8)}.mp4`);
   mkdirSync(obstacle);
-  const { out: unchunked } = await rigged.reelhost(`run ${fleet.flags} --detach -- -i in.mp4 out/u.mp4`);
+  const { out: unchunked } = await rigged.reelhost(`run ${flags} --detach -- -i in.mp4 out/u.mp4`);
   await shows('waiting for the fleet: no runner', rigged);
   // A whole-host job holds the delivery back.
   await rigged.reelhost('run --detach --exclusive -- -i in.mp4 chunk-50-.mp4');
   await rigged.untilStarted(50);
-  fleet.connectRunner();
+  connectRunner();
 
   expect((await host.reelhost(`wait ${id}`)).code).toBe(1);
   rmdirSync(obstacle);
@@ -69,16 +78,16 @@ withFfmpeg('a fleet job says why it waits, and encodes nothing again after a fai
   rigged.holdFrom(99);
   expect((await rigged.reelhost(`wait --json ${unchunked}`)).out).toContain('resumed with the finished output');
   expect(await rigged.differences('in.mp4', 'out/u.mp4')).toEqual([]);
-  expect((await fleet.list('jobs')).filter(({ name }) => name === 'in.mp4')).toHaveLength(1);
-  expect([host.hidden(), rigged.hidden(), await fleet.list('files')]).toEqual([[], [], []]);
+  expect((await list('jobs')).filter(({ name }) => name === 'in.mp4')).toHaveLength(1);
+  expect([host.hidden(), rigged.hidden(), await list('files')]).toEqual([[], [], []]);
 });
 
 describe.runIf(requires('system-ffmpeg')).each([
   ['this host', 'here'],
   ['a fleet', 'fleet'],
 ])('on %s', (_name, key) => {
-  const on = (verb: string): string => (key === 'fleet' ? `${verb} ${fleet.flags}` : verb);
-  beforeAll(() => fleet.connectRunner());
+  const on = (verb: string): string => (key === 'fleet' ? `${verb} ${flags}` : verb);
+  beforeAll(() => connectRunner());
 
   it('encodes a preset and a watched file in chunks, frame for frame, from and to names of 255 bytes', async () => {
     const output = `out/${key[0]}: 1%${'é'.repeat(123)}.mp4`;
@@ -128,10 +137,10 @@ withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
 });
 
 withFfmpeg.each(['running', 'killed'])('a cancelled %s fleet job leaves nothing at the gateway', async (state) => {
-  const { out: id } = await rigged.reelhost(`run ${fleet.flags} --org nobody --detach -- -i in.mp4 out/never.mp4`);
-  const unfinished = async () => (await fleet.list('jobs')).filter(({ finishedAt }) => !finishedAt);
+  const { out: id } = await rigged.reelhost(`run ${flags} --org nobody --detach -- -i in.mp4 out/never.mp4`);
+  const unfinished = async () => (await list('jobs')).filter(({ finishedAt }) => !finishedAt);
   await until(async () => (await unfinished()).length === 1, PATIENT);
-  expect(await fleet.list('files')).toHaveLength(1);
+  expect(await list('files')).toHaveLength(1);
   if (state === 'killed') {
     // The pause keeps the job from starting again.
     await rigged.reelhost('pause');
@@ -139,20 +148,20 @@ withFfmpeg.each(['running', 'killed'])('a cancelled %s fleet job leaves nothing 
   }
   expect((await rigged.reelhost(`cancel ${id}`)).code).toBe(0);
   if (state === 'killed') await rigged.reelhost('resume');
-  await until(async () => (await fleet.list('files')).length === 0, PATIENT);
+  await until(async () => (await list('files')).length === 0, PATIENT);
   expect([await unfinished(), rigged.hidden()]).toEqual([[], []]);
 });
 
 withFfmpeg('a fleet job names a wrong token, CA or encoder, and leaves the token in no file', async () => {
   const { url, gateway, token } = fleet;
-  fleet.connectRunner();
+  connectRunner();
   writeFileSync(host.path('wrong'), 'not-the-token');
-  const refused = await host.reelhost(`run ${fleet.flags} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
+  const refused = await host.reelhost(`run ${flags} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
   expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('does not accept the token') });
   const untrusted = await host.reelhost(`run --gateway ${url} --token-file wrong -- -i`, SOURCE, 'out/d.mp4');
   expect(untrusted).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
 
-  const run = `run ${fleet.flags} --token-file g/internal-token`;
+  const run = `run ${flags} --token-file g/internal-token`;
   const long = `${'映'.repeat(83)}xy.mp4`;
   copyFileSync(host.path(SOURCE), host.path(long));
   expect(await host.reelhost(`${run} --preset small-720p`, long, 'out/')).toMatchObject({ code: 0 });
