@@ -103,6 +103,7 @@ export async function serveLocked(
   const knownJobs = {
     running: () => new Map([...engine.view.executions].map(([id, { job }]) => [id, job.id])),
     isKept: (id: string) => journal.findJob(id) !== null,
+    isNeeded: (id: string) => journal.dependentsOf(id).length > 0,
   };
   const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);
   const driver = new Driver({
@@ -127,7 +128,7 @@ export async function serveLocked(
       path ?? place.path,
       options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
-      (socket) => driver.accept(socket, path),
+      (socket, isForeign) => driver.accept(socket, path, isForeign),
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
     );
   const server = serverAt();
@@ -305,6 +306,7 @@ export function createEngine(
       lost: lost?.reason ?? null,
     }),
     processes: hostProcesses(),
+    umask: process.umask(),
     hostClockMs: Number(process.hrtime.bigint() / 1000n) / 1000 - now().mono,
     ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),

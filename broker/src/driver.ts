@@ -136,11 +136,11 @@ export class Driver {
   }
 
   /** `path`: the executor's own socket, if the peer did not connect to the main one. */
-  accept(socket: Socket, path?: string): void {
+  accept(socket: Socket, path?: string, isForeign = false): void {
     const id = this.#nextConnection++;
     const connection = new Connection(id, socket, this.parts.settings, () => this.#guard(() => this.#release()));
     this.#connections.set(id, connection);
-    this.take({ kind: 'connected', from: id, socket: path });
+    this.take({ kind: 'connected', from: id, socket: path, isForeign });
     socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(connection, chunk)));
     socket.on('error', () => undefined);
     socket.on('close', () => {

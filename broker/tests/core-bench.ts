@@ -72,10 +72,10 @@ export class CoreBench {
   }
 
   /** A connection that has said hello. */
-  connect(hello: Record<string, unknown>): number {
+  connect({ isForeign = false, ...hello }: Record<string, unknown>): number {
     const id = this.#nextConnection++;
     this.sent.set(id, []);
-    this.#take({ kind: 'connected', from: id });
+    this.#take({ kind: 'connected', from: id, isForeign: isForeign === true });
     this.greetings.set(id, this.request(id, 'hello', { runtime_id: `peer-${id}`, ...hello }));
     return id;
   }
@@ -253,7 +253,9 @@ export class CoreBench {
         hasLeftPrograms: (_, instanceId) => this.programs.has(instanceId),
       },
       hostClockMs: 0,
+      umask: 0o022,
       isPaused: () => this.paused,
+      takeClaim: () => false,
       policy: this.policy,
       reloadPolicy: () => this.policy,
       makeDirectory: (sessionId: string) => {

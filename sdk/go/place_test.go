@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -84,5 +85,34 @@ func TestASecretDoesNotLeaveInAFailure(t *testing.T) {
 		if got := redact(text); got != text {
 			t.Errorf("%q instead of %q", got, text)
 		}
+	}
+}
+
+func TestTheOwnerDialsThePrivateTwinOfASharedSocket(t *testing.T) {
+	folder, err := os.MkdirTemp("", "twin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(folder)
+	path := folder + "/tay.sock"
+	for _, name := range []string{path, path + ".me"} {
+		listener, err := net.Listen("unix", name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer listener.Close()
+	}
+	for mode, want := range map[fs.FileMode]string{0o600: path, 0o660: path + ".me"} {
+		if err := os.Chmod(path, mode); err != nil {
+			t.Fatal(err)
+		}
+		conn, err := dialBroker(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := conn.RemoteAddr().String(); got != want {
+			t.Errorf("mode %o: dialled %s, want %s", mode, got, want)
+		}
+		conn.Close()
 	}
 }

@@ -129,6 +129,9 @@ func dialBroker(given string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if path, err = ownersPath(path); err != nil {
+		return nil, dialError(path, err)
+	}
 	address := path
 	var info fs.FileInfo
 	if runtime.GOOS == "linux" {
@@ -155,6 +158,22 @@ func dialBroker(given string) (net.Conn, error) {
 		return nil, dialError(path, err)
 	}
 	return conn, nil
+}
+
+// ownersPath returns the private twin of a shared socket, if it is this user's. The broker knows its owner by it, and
+// makes it first.
+func ownersPath(path string) (string, error) {
+	const suffix = ".me"
+	shared, err := os.Lstat(path)
+	if err != nil || shared.Mode().Perm()&0o022 == 0 {
+		return path, err
+	}
+	if twin, err := os.Lstat(path + suffix); err == nil && twin.Mode().Type() == fs.ModeSocket {
+		if uid, _ := ownerOf(twin); uid == os.Geteuid() {
+			return path + suffix, nil
+		}
+	}
+	return path, nil
 }
 
 func dialError(path string, err error) error {

@@ -34,6 +34,8 @@ export interface World {
   readonly processes: Processes;
   /** The host's monotonic clock in ms when `Moment.mono` is 0. It goes on across restarts of the broker. */
   readonly hostClockMs: number;
+  /** That of the host. Only its owner can submit a job with a looser one. */
+  readonly umask: number;
   /** Whether the work gate is closed. */
   isPaused(): boolean;
   /** The policy at the start. */

@@ -103,7 +103,14 @@ export const LIMITS = {
   retainJobs: row('count', 200_000, 0, 100_000_000, '`not_found`', 'finished jobs that are kept'),
   retainMib: row('MiB', 1_024, 1, 1_048_576, '`not_found`', 'journal size above which the oldest finished jobs go'),
   maxOutputBytes: row('bytes', 64 * MIB, 1_024, 1_024 * GIB, 'its middle goes', 'output of a job'),
-  maxOutputTotalBytes: row('bytes', GIB, 65_536, MIB * GIB, 'the oldest goes', 'output of all jobs'),
+  maxOutputTotalBytes: row(
+    'bytes',
+    GIB,
+    65_536,
+    MIB * GIB,
+    'the oldest goes, unless a dependent needs it',
+    'output of all jobs',
+  ),
   maxWalBytes: row(
     'bytes',
     256 * MIB,

@@ -229,3 +229,15 @@ describe('a job that kills its executor', () => {
     expect(h.job(good).state).toBe('available');
   });
 });
+
+it("the policy's limit for an executor applies at once, and running jobs go on", () => {
+  const limit = (max_concurrency) => ({ executors: { t: { max_concurrency } } });
+  const h = new SharedHost({}, limit(1));
+  h.executor('t', { prefetch: 8 });
+  const ids = Array.from({ length: 5 }, () => h.submit('t'));
+  expect([h.started(), h.finish(ids[0])]).toEqual([[ids[0]], [ids[1]]]);
+  h.reload(limit(3));
+  expect(h.started()).toEqual([ids[2], ids[3]]);
+  h.reload(limit(1));
+  expect([h.finish(ids[1]), h.finish(ids[2]), h.finish(ids[3])]).toEqual([[], [], [ids[4]]]);
+});

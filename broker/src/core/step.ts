@@ -27,7 +27,12 @@ import { Core, type Degraded, hangUp } from './state.js';
 
 /** What the shell reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
-  | { readonly kind: 'connected'; readonly from: ConnectionId; readonly socket?: string | undefined }
+  | {
+      readonly kind: 'connected';
+      readonly from: ConnectionId;
+      readonly socket?: string | undefined;
+      readonly isForeign: boolean;
+    }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
   /** An executor has not answered a `ping` in time; it was last heard `silentMs` ago. */
   | { readonly kind: 'silent'; readonly from: ConnectionId; readonly silentMs: number }
@@ -87,7 +92,7 @@ export class Engine {
     core.now = now;
     switch (input.kind) {
       case 'connected':
-        return peerConnected(core, input.from, input.socket ?? null);
+        return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
       case 'gateChanged':
         return readGate(core);
       case 'directoryRemoved':

@@ -21,6 +21,7 @@ type JobTerms = Pick<
 > & {
   readonly spent: number;
   readonly newPriority?: number | undefined;
+  readonly foreign?: NonNullable<Job['foreign']> | undefined;
 };
 
 const PLAIN_JOB: JobTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
@@ -83,10 +84,11 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
   JOB_STATES.map((state, number) => [state, number]),
 );
 
-export function termsText({ definition, spentAttempts: spent, newPriority }: Job): string | null {
+export function termsText({ definition, spentAttempts: spent, newPriority, foreign }: Job): string | null {
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
-  if (isPlain && spent === 0 && newPriority === null && (hasTaskRetries ?? availabilityKey) === undefined) return null;
+  if (isPlain && spent === 0 && (newPriority ?? foreign) === null && (hasTaskRetries ?? availabilityKey) === undefined)
+    return null;
   return JSON.stringify({
     priority,
     after,
@@ -98,12 +100,18 @@ export function termsText({ definition, spentAttempts: spent, newPriority }: Job
     availabilityKey,
     spent,
     newPriority: newPriority ?? undefined,
+    foreign: foreign ?? undefined,
   } satisfies JobTerms);
 }
 
 export function jobOf(row: JobRow): Job {
   const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, endState } = row;
-  const { spent, newPriority = null, ...terms } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
+  const {
+    spent,
+    newPriority = null,
+    foreign = null,
+    ...terms
+  } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   // Definitions are compared by the keys that they have.
   const { umask, runIf, availabilityKey } = terms;
   const definition = {
@@ -125,6 +133,7 @@ export function jobOf(row: JobRow): Job {
   job.attempt = row.attempt;
   job.spentAttempts = spent;
   job.newPriority = newPriority;
+  job.foreign = foreign;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

@@ -3,6 +3,8 @@
  *
  * Only the holder of the lock beside the socket binds it, at its final name and with its final mode. It replaces nothing
  * except a socket without a listener. When its file is removed, it is bound again; open connections stay.
+ *
+ * Node cannot ask the kernel who has connected. So a shared socket has a private twin, which only the owner can open.
  */
 import { chmodSync, lstatSync, readFileSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -10,36 +12,45 @@ import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { ownUser, type SocketPlace, socketFolderFault } from '@reelhost/protocol';
+import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 
 const PROBE_MS = 2000;
+const PRIVATE_MODE = 0o600;
 
 export class SocketServer {
   #server: Server | null = null;
   #inode = 0;
+  readonly #twin: SocketServer | undefined;
 
   /** `mode`: 0o600 or 0o660. */
   constructor(
     private readonly path: string,
     private readonly mode: number,
     private readonly maxConnections: number,
-    private readonly onConnection: (socket: Socket) => void,
+    private readonly onConnection: (socket: Socket, isForeign: boolean) => void,
     private readonly onRefused: () => void,
-  ) {}
+  ) {
+    if (mode !== PRIVATE_MODE)
+      this.#twin = new SocketServer(path + OWNER_SOCKET_SUFFIX, PRIVATE_MODE, maxConnections, onConnection, onRefused);
+  }
 
   /** Binds. @throws Refusal when something else is at the path. */
   async listen(): Promise<void> {
     await clearPath(this.path);
+    // First, so that a client which finds the shared socket finds this one too.
+    await this.#twin?.listen();
     await this.#bind();
   }
 
   /** Whether the file at the path is this server's socket. */
   get inPlace(): boolean {
-    return inodeOf(this.path) === this.#inode;
+    return inodeOf(this.path) === this.#inode && this.#twin?.inPlace !== false;
   }
 
   /** Binds again when the file is gone. False when something else has taken its place. */
   async restore(): Promise<boolean> {
-    if (inodeOf(this.path) !== null) return false;
+    const isTwinRestored = (await this.#twin?.restore()) === true;
+    if (inodeOf(this.path) !== null) return isTwinRestored;
     this.#server?.close();
     this.#server = null;
     await this.#bind();
@@ -48,16 +59,26 @@ export class SocketServer {
 
   /** Takes no more connections and removes the socket file, if it is still its own. */
   close(): void {
-    if (this.inPlace) this.#server?.close();
+    if (inodeOf(this.path) === this.#inode) this.#server?.close();
     else this.#server?.unref();
     this.#server = null;
+    this.#twin?.close();
+  }
+
+  /** The owner may also have shared it with chmod, or with an ACL, whose mask shows as the group's bits. */
+  #isShared(): boolean {
+    try {
+      return ((this.mode | (lstatSync(this.path, { throwIfNoEntry: false })?.mode ?? 0)) & 0o022) !== 0;
+    } catch {
+      return true;
+    }
   }
 
   async #bind(): Promise<void> {
     const { path, mode } = this;
     const server = createServer({ allowHalfOpen: false });
     server.maxConnections = this.maxConnections;
-    server.on('connection', this.onConnection);
+    server.on('connection', (socket) => this.onConnection(socket, this.#isShared()));
     server.on('drop', this.onRefused);
     // The mode is right from the first moment: a chmod after bind would come too late.
     const before = process.umask(0o777 & ~mode);

@@ -18,6 +18,8 @@ import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
 import { BrokerHome, until } from '@reelhost/fixtures/harness';
 import { resolveSocket } from '@reelhost/protocol';
+import { ORDER_MARK } from '@reelhost/protocol/internal';
+import { BrokerClient } from '@reelhost/sdk';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { prepareSocketDirectory } from './server.js';
 
@@ -117,9 +119,16 @@ test('no moment with a wider mode than configured, even with umask 0', async () 
   expect(statSync(home.stateDir).mode & 0o777).toBe(0o700);
 });
 
-test('mode 0660 when it is asked for', async () => {
+test("mode 0660 when it is asked for, with a private twin by which the owner's SDK is known", async () => {
   await home.start(['--socket-mode', '0660']);
-  expect(statSync(home.socket).mode & 0o777).toBe(0o660);
+  expect([home.socket, `${home.socket}.me`].map((path) => statSync(path).mode & 0o777)).toEqual([0o660, 0o600]);
+  const [other, owner] = [await RawPeer.client(home.socket), await BrokerClient.connect({ socketPath: home.socket })];
+  const id = ORDER_MARK.padStart(32, '1');
+  await other.request('enqueue', { task: 't', args: {}, options: { id } });
+  await other.request('cancel', { job_id: id });
+  expect((await other.request('retry', { job_id: id })).error.reason).toBe('owner_only');
+  expect((await owner.retry(id)).job.id).toBe(id);
+  await Promise.all([other.close(), owner.close()]);
 });
 
 test('a removed socket file is bound again, with its mode, and nobody who is connected notices', async () => {

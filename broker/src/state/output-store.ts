@@ -1,6 +1,6 @@
 /**
  * The output of jobs: writes what executors send, removes that of forgotten jobs, and keeps all within its limit. The
- * oldest goes first, and that of running jobs last.
+ * oldest goes first, and that of running jobs last. Output that a dependent may still read stays.
  *
  * The command executor writes its files itself, so sizes come from the disk. The directory is listed only when it has
  * changed, and a job is measured only while it runs and once after that. A job that prints nothing costs nothing here.
@@ -19,6 +19,8 @@ export interface KnownJobs {
   /** The job id of each execution, by execution id. */
   running(): ReadonlyMap<string, string>;
   isKept(jobId: string): boolean;
+  /** Whether a job that names it in `after` has not succeeded. */
+  isNeeded(jobId: string): boolean;
 }
 
 interface Entry {
@@ -35,6 +37,8 @@ const LISTING_PAUSE = 50;
 const COARSE_MS = 2_000;
 /** Removing a little more than necessary spares the next rounds their sort. */
 const LOW_WATER = 0.95;
+/** Needed output counts against this share of the limit at most, so that it cannot take all from other jobs. */
+const NEEDED_SHARE = 0.5;
 
 export class OutputStore implements Chore {
   readonly everyMs = 500;
@@ -112,10 +116,15 @@ export class OutputStore implements Chore {
       .filter(([, { bytes }]) => bytes > 0)
       .sort(([, a], [, b]) => a.writtenAt - b.writtenAt)
       .map(([id]) => id);
-    await this.#each(oldestFirst, (id, isRunning) => {
-      if (!isRunning && this.#bytes > maxOutputTotalBytes * LOW_WATER) this.#evict(id);
+    let neededBytes = 0;
+    await this.#each(oldestFirst, (id) => {
+      if (this.jobs.isNeeded(id)) neededBytes += this.#entries.get(id)?.bytes ?? 0;
     });
-    await this.#each(oldestFirst, (id, isRunning) => isRunning && this.#trim(id));
+    const limit = maxOutputTotalBytes + Math.max(0, neededBytes - maxOutputTotalBytes * NEEDED_SHARE);
+    await this.#each(oldestFirst, (id, isRunning) => {
+      if (!isRunning && this.#bytes > limit * LOW_WATER && !this.jobs.isNeeded(id)) this.#evict(id);
+    });
+    await this.#each(oldestFirst, (id, isRunning) => isRunning && !this.jobs.isNeeded(id) && this.#trim(id, limit));
   }
 
   async #list(): Promise<void> {
@@ -177,10 +186,10 @@ export class OutputStore implements Chore {
   }
 
   /** Shortens the output of a running job. Its first piece and the one that is being written stay. */
-  #trim(id: string): void {
+  #trim(id: string, limit: number): void {
     const folder = join(this.directory, id);
     const pieces = piecesIn(folder).filter(({ gap }) => gap === undefined);
-    let excess = this.#bytes - this.limits.maxOutputTotalBytes;
+    let excess = this.#bytes - limit;
     for (const piece of pieces.slice(1, -1)) {
       if (excess <= 0) break;
       excess -= statSync(pathOf(folder, piece), { throwIfNoEntry: false })?.size ?? 0;

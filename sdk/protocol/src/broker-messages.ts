@@ -191,6 +191,10 @@ export interface DependencyView {
   readonly failed: boolean;
   /** It was completed without a run, because of `run_if`. */
   readonly skipped?: boolean;
+  /** False if it failed or was cancelled before an executor got it. */
+  readonly started?: boolean;
+  /** Another user of a shared socket has done this to it, or to a job that it depends on. */
+  readonly foreign?: 'submitted' | 'served' | 'cancelled' | 'dependency';
   /** The exact text of the result. As a string it adds no levels to the message. */
   readonly result_json?: string;
   readonly error?: JobError;
@@ -217,6 +221,8 @@ export interface Execute extends Base<'execute'> {
   readonly exclusive?: boolean;
   readonly cwd?: string;
   readonly umask?: number;
+  /** Another user of a shared socket has submitted the job. */
+  readonly foreign?: boolean;
   readonly session_id?: string;
 }
 

@@ -61,13 +61,17 @@ export function readWireError(envelope: Envelope): WireError {
 }
 
 function readDependency(value: JsonValue): DependencyView {
-  const { job_id, state, failed, skipped, result_json, error } = isObject(value) ? value : ({} as JsonObject);
+  const { job_id, state, failed, skipped, started, foreign, result_json, error } = isObject(value)
+    ? value
+    : ({} as JsonObject);
   if (typeof job_id !== 'string') throw new ProtocolViolation('execute: an entry of after has no job_id');
   return {
     job_id,
     state: state === 'completed' || state === 'cancelled' ? state : 'discarded',
     failed: failed === true,
     ...(skipped === true && { skipped }),
+    ...(started === false && { started }),
+    ...(typeof foreign === 'string' && { foreign: foreign as NonNullable<DependencyView['foreign']> }),
     ...(typeof result_json === 'string' && { result_json }),
     ...(isObject(error) && { error: readJobError(error) }),
   };
@@ -110,6 +114,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(isObject(units) ? { units: units as ResourceUnits } : {}),
         ...(Array.isArray(after) ? { after: after.map(readDependency) } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
+        ...(envelope.value('foreign') === true ? { foreign: true } : {}),
       };
     }
     case 'cancel_execution': {

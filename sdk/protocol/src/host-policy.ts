@@ -37,6 +37,8 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly socket?: string | undefined;
   /** Overrides `max_silence_ms` of its `hello`. */
   readonly max_silence_ms?: number | undefined;
+  /** Lowers `max_concurrency` of its `hello`. */
+  readonly max_concurrency?: number | undefined;
   /** It is being stopped: it gets no job outside sessions, and interruptions do not count. */
   readonly draining?: boolean | undefined;
 }
@@ -123,7 +125,10 @@ function readCapacity(counted: unknown, units: unknown): ResourceCounts | string
 }
 
 const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
-const KEYS = { tasks: [...TASK_KEYS, 'retries'], executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'draining'] };
+const KEYS = {
+  tasks: [...TASK_KEYS, 'retries'],
+  executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'max_concurrency', 'draining'],
+};
 
 /** Checks a parsed policy file. Returns a sentence if it is wrong. */
 export function readPolicy(value: unknown): HostPolicy | string {
@@ -151,7 +156,7 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (!isTable(rules)) return 'it must be an object';
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
-  const { uses = [], socket, max_silence_ms: silenceMs, retries = 0, ...flags } = rules;
+  const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...flags } = rules;
   const wrong = Object.keys(flags).find((key) => typeof (flags[key] ?? false) !== 'boolean');
   if (wrong !== undefined) return `${wrong} must be true or false`;
   if (socket !== undefined && !(isBoundedText(socket, MAX_SOCKET_PATH_BYTES) && socket.startsWith('/'))) {
@@ -159,6 +164,7 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   }
   if (silenceMs !== undefined && !isCount(silenceMs, MAX_SILENCE_MS))
     return `max_silence_ms must be in 1..${MAX_SILENCE_MS}`;
+  if (!isCount(slots, Number.MAX_SAFE_INTEGER)) return 'max_concurrency must be a whole number above 0';
   if (retries !== 0 && !isCount(retries, MAX_RETRIES)) return `retries must be a whole number in 0..${MAX_RETRIES}`;
   const counts = readUses(uses);
   return typeof counts === 'string' ? counts : usesFault(counts, resources);

@@ -2,6 +2,7 @@
 export type { DependencyView } from './broker-messages.js';
 export { capacityOf, type ResourceUnits, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
+export { OWNER_SOCKET_SUFFIX } from './limits.js';
 export {
   hasCommandOrder,
   ORDER_MARK,

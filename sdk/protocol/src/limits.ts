@@ -58,6 +58,8 @@ export const MAX_OUTSTANDING_REQUESTS = 64;
 export const MAX_CONNECTIONS = 128;
 /** Bytes of a Unix socket path that every supported system accepts. */
 export const MAX_SOCKET_PATH_BYTES = 100;
+/** Ends the path of the private twin of a shared socket. With it the longest path still fits the 103 bytes of macOS. */
+export const OWNER_SOCKET_SUFFIX = '.me';
 
 /** `timeout_ms` when a job asks for none. */
 export const DEFAULT_JOB_TIMEOUT_MS = 30_000;

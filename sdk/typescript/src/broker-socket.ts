@@ -5,6 +5,7 @@
 import { closeSync, constants, existsSync, fstatSync, lstatSync, openSync, type Stats } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { socketFault } from '@reelhost/protocol';
+import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 import { BrokerError } from './errors.js';
 
 /** Linux's O_PATH: names a file without opening it for reading. Node has no constant for it. */
@@ -12,8 +13,9 @@ const O_PATH = 0o10000000;
 const HAS_DESCRIPTOR_PATHS = process.platform === 'linux' && existsSync('/proc/self/fd');
 
 /** Begins to connect. @throws BrokerError as {@link dialError} makes it */
-export function connectToBroker(path: string): Socket {
+export function connectToBroker(named: string): Socket {
   try {
+    const path = ownersPath(named);
     if (!HAS_DESCRIPTOR_PATHS) {
       assertTrusted(path, lstatSync(path));
       // The folder is closed to others or sticky, so they cannot exchange our socket.
@@ -27,8 +29,15 @@ export function connectToBroker(path: string): Socket {
       closeSync(file);
     }
   } catch (error) {
-    throw dialError(path, error);
+    throw dialError(named, error);
   }
+}
+
+/** The broker knows its owner by the private twin of a shared socket. It makes the twin first, so that is checked last. */
+function ownersPath(path: string): string {
+  if ((lstatSync(path).mode & 0o022) === 0) return path;
+  const twin = lstatSync(path + OWNER_SOCKET_SUFFIX, { throwIfNoEntry: false });
+  return twin?.isSocket() === true && twin.uid === process.geteuid?.() ? path + OWNER_SOCKET_SUFFIX : path;
 }
 
 function assertTrusted(path: string, socket: Stats): void {

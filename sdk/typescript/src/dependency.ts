@@ -12,6 +12,10 @@ export interface Dependency {
   readonly failed: boolean;
   /** It did not run, because of `runIf`. */
   readonly skipped: boolean;
+  /** False if it failed or was cancelled before an executor got it. */
+  readonly started?: boolean;
+  /** Set if another user of a shared socket had a part in it, and so may have chosen its result. */
+  readonly foreign?: DependencyView['foreign'];
   /** Its whole result or error, whatever the size. @throws BrokerError */
   outcome(): Promise<JobOutcome>;
   /** @throws TaskError `dependency_failed` if it has no result */
@@ -31,5 +35,15 @@ export function dependencyOf(view: DependencyView, fetch: (jobId: string) => Pro
     if (end.state === 'completed') return end.result;
     throw new TaskError('dependency_failed', `job ${jobId} has no result: ${end.error.message}`, { final: true });
   };
-  return { jobId, state, failed, skipped, outcome, result };
+  const { started, foreign } = view;
+  return {
+    jobId,
+    state,
+    failed,
+    skipped,
+    ...(started === false && { started }),
+    ...(foreign && { foreign }),
+    outcome,
+    result,
+  };
 }

@@ -26,6 +26,8 @@ export interface TaskContext {
   readonly cwd?: string | undefined;
   /** The submitter's umask, if it sent one. */
   readonly umask?: number | undefined;
+  /** True if another user of a shared socket has submitted the job. */
+  readonly isForeign?: boolean | undefined;
   /** The units that the job holds, for each resource that names its units: `{ gpu: ['1'] }`. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The jobs of the option `after`, in its order. @throws TaskError if the broker is older than 0.3.0 */
@@ -80,6 +82,7 @@ export function taskContext(source: ContextSource): TaskContext {
     attempt: order.attempt ?? 1,
     cwd: order.cwd,
     umask: order.umask,
+    isForeign: order.foreign,
     units: order.units ?? {},
     get after(): readonly Dependency[] {
       if (order.after === undefined && terms.extension && sessionId === undefined) {

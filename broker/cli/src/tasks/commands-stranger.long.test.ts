@@ -55,7 +55,11 @@ test.runIf(requires('root'))(
     const config = join(dir, 'config.toml');
     const configure = (...flags) => {
       const args = JSON.stringify(['--socket-mode', '0660', ...flags]);
-      writeFileSync(config, `[broker]\nargs = ${args}\n[[task]]\nname = "gate"\ncommand = ["test", "-e", "open"]\n`);
+      const mask = '[[task]]\nname = "mask"\ncommand = ["sh", "-c", "umask"]\n';
+      writeFileSync(
+        config,
+        `[broker]\nargs = ${args}\n${mask}[[task]]\nname = "gate"\ncommand = ["test", "-e", "open"]\n`,
+      );
       chmodSync(config, 0o644);
     };
     const env = {
@@ -104,11 +108,11 @@ test.runIf(requires('root'))(
     for (const id of [failed, cancelled])
       expect(await ask({ type: 'retry', job_id: id })).toMatchObject({ error: { reason: 'owner_only' } });
 
-    // The stranger may retry an ordinary job, but the owner's command after it stays failed.
+    // A retry of an ordinary job would run the owner's command after it.
     const gate = (await owner('submit', 'gate')).out;
     const after = (await owner('submit', '--after', gate, ...command)).out;
     expect(await endOf(after)).toBe('dependency_failed');
-    expect(await ask({ type: 'retry', job_id: gate })).toMatchObject({ type: 'retried', revived: [] });
+    expect(await ask({ type: 'retry', job_id: gate })).toMatchObject({ error: { reason: 'owner_only' } });
 
     const { data: job } = await ask({ type: 'inspect', what: 'job', id: failed });
     expect(JSON.stringify(job)).not.toMatch(/canary|echo ran/);
@@ -125,14 +129,40 @@ test.runIf(requires('root'))(
     expect(await endOf(fired.id)).toBe('no_order');
     expect((await as(STRANGER, [build.reelhost, 'submit', '--', 'touch', 'forged'])).code).not.toBe(0);
 
-    // While the host's executor is busy, the stranger's gets the next job, and nothing with it.
+    // While the host's executor is busy, the stranger's gets an ordinary job, but not the older command.
     const busy = (await owner('submit', '--', 'sleep', '600')).out;
     const taken = (await owner('submit', ...command)).out;
-    const execute = await send('worker', '"execute"', { type: 'register_tasks', tasks: [TASK] });
-    expect(execute).toMatchObject({ job_id: taken, args: {} });
-    expect(JSON.stringify(execute)).not.toMatch(/canary|echo ran/);
+    const ordinary = (await owner('submit', 'theirs')).out;
+    const execute = await send('worker', '"execute"', { type: 'register_tasks', tasks: [TASK, 'theirs'] });
+    expect(execute).toMatchObject({ job_id: ordinary });
     await owner('cancel', busy, taken);
     expect(runs()).toBe('ran\n');
+
+    // No value of a job that the stranger has served or submitted reaches a command, and the umask stays the host's.
+    const theirs = (await ask({ type: 'enqueue', task: 'mask', args: {}, options: { umask: 0 } })).job_id;
+    expect(await endOf(theirs)).toBe('completed');
+    expect(Number.parseInt((await ask({ type: 'result', job_id: theirs })).result.stdout, 8)).toBe(process.umask());
+    await owner('cancel', ordinary);
+    const using = (id) =>
+      owner(
+        'submit',
+        '--follow',
+        '--after',
+        id,
+        '--run-if',
+        'always',
+        '--env',
+        'V={after.stdout}',
+        '--',
+        'printenv',
+        'V',
+      );
+    for (const id of [ordinary, theirs])
+      expect(await using(id)).toMatchObject({ code: 1, out: '', err: expect.stringContaining('is not trusted') });
+    expect(await using((await owner('submit', 'mask')).out)).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^0/),
+    });
 
     writeFileSync(join(home, 'open'), '');
     await endOf(gate);

@@ -16,8 +16,8 @@ import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfi
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;
-/** The most that a task can run at once. Their resources are the real limit. */
-const MAX_COMMANDS_WITH_USES = 64;
+/** The most that a task can run at once. */
+const MAX_CONCURRENCY = 64;
 
 /** The variables that every executor gets. */
 const EXECUTOR_ENVIRONMENT = [
@@ -76,7 +76,7 @@ function planCommands(host: Host): PartPlan[] {
   if (!commands.enabled || !hasOrdersFolder(stateDir)) return [];
   const defaults = Task.parse({ name: 'any', command: ['any'], cpu_priority: commands.cpu_priority });
   return (['plain', 'withUses'] as const).map((kind) => {
-    const concurrency = kind === 'plain' ? commands.concurrency : MAX_COMMANDS_WITH_USES;
+    const concurrency = kind === 'plain' ? commands.concurrency : MAX_CONCURRENCY;
     const block = { ...defaults, name: COMMAND_TASKS[kind], command: [], concurrency };
     return { ...planTask(block, host), name: COMMAND_PARTS[kind], workingDir: '/' };
   });
@@ -130,14 +130,17 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
   const base = planProcess(block, `task:${block.name}`, host);
   // Only their names, because a value may hold a secret.
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
+  // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
+  const isInPolicy = host.config.broker.enabled;
   return {
     ...base,
+    rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
     name: `task ${block.name}`,
     file: process.execPath,
     args: [
       ...builtIn('command', block, base.rules?.socket, host),
       `--task=${block.name}`,
-      ...flag('--concurrency', block.concurrency),
+      ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
       ...flag('--timeout-sec', block.timeout_sec),
       ...flag('--working-dir', block.working_dir),
       ...flag('--max-stdout-bytes', block.max_stdout_bytes),

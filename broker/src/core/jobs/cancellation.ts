@@ -7,6 +7,7 @@ import { setHeld, usedMs } from '../model/run-clock.js';
 import { after, type Core, hostTime, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { executionOf, hasEnded, stopExecution } from './executions.js';
 import { jobText } from './job-view.js';
+import { markForeign } from './ownership.js';
 import { afterTimeout, brokerError, conclude } from './settlement.js';
 
 /** Handles `cancel`. A second cancel of the same job succeeds too. */
@@ -24,6 +25,8 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   const execution = isFinal(job.state) ? lastExecutionOf(core, job) : executionOf(core, job);
   const isAway = execution?.connection === null && !hasEnded(core, execution);
   if (!isFinal(job.state)) {
+    // The moment of a cancel decides where the output ends.
+    if (peer.isForeign) markForeign(core, job, 'cancelled');
     conclude(core, job, { to: 'cancelled', error: brokerError('cancelled') });
     if (execution !== null) stopExecution(core, execution, 'cancel');
   }

@@ -11,7 +11,7 @@ import type { Core } from '../state.js';
 import { errorText } from './job-view.js';
 
 /** The longest entry without a result or an error. */
-export const DEPENDENCY_BYTES = 100;
+export const DEPENDENCY_BYTES = 128;
 /** UTF-16 units of all results and errors in one `execute`. Most jobs never read them. */
 const MAX_INCLUDED = 131_072;
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -31,9 +31,15 @@ export function afterField(core: Core, job: Job, peer: Peer): string {
     const outcome = parent.resultBytes > room ? '' : outcomeField(core, parent);
     const included = outcome.length > room ? '' : outcome;
     room -= included.length;
-    return `${head}${isSkipped(parent) ? ',"skipped":true' : ''}${included}}`;
+    return `${head}${courseOf(parent)}${included}}`;
   });
   return `,"after":[${entries.join(',')}]`;
+}
+
+function courseOf(parent: Job): string {
+  const foreign = parent.foreign === null ? '' : `,"foreign":"${parent.foreign}"`;
+  if (isSkipped(parent)) return `,"skipped":true${foreign}`;
+  return parent.attempt === parent.spentAttempts ? `,"started":false${foreign}` : foreign;
 }
 
 /** The frame must fit, and so must the unread orders for all slots of the executor, or its connection would be cut. */

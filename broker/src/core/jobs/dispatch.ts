@@ -24,6 +24,7 @@ import { afterField } from './dependency-results.js';
 import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
 import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from './job-view.js';
+import { inheritForeign, markForeign } from './ownership.js';
 import { jobDue } from './settlement.js';
 import { awaitSecrets } from './submission.js';
 
@@ -142,6 +143,8 @@ function sortByOp(core: Core, task: string): void {
 function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): void {
   const { task, queue, sessionId, timeoutMs, cwd, umask } = job.definition;
   moveJob(job, 'executing');
+  if (peer.isForeign) markForeign(core, job, 'served');
+  inheritForeign(core, job);
   job.attempt++;
   job.isClaiming = false;
   // A crash in a prefetched job could lose the report of this one, which would be charged again.
@@ -182,7 +185,9 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units });
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
-    if (umask !== undefined) tail += `,"umask":${umask}`;
+    // Another user could make the owner's files writable, and put code into them.
+    if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;
+    if (job.foreign === 'submitted') tail += ',"foreign":true';
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });

@@ -11,6 +11,7 @@ import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cleansUpAfter, failedDependency, link } from './dependencies.js';
 import { jobText } from './job-view.js';
+import { foreignAfterRetry } from './ownership.js';
 import { admit, createJob } from './submission.js';
 
 /** An id in a JSON array, with its quotes and comma. */
@@ -24,13 +25,17 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
-  const mayRun = permission(core, id);
-  if (!mayRun(old)) return refuse(core, peer, request, 'retry_rejected', OWNER_ONLY, ',"reason":"owner_only"');
+  const ordered = peer.isForeign ? firstWithOrder(core, id) : undefined;
+  // The CLI of 0.3.0 uses the shared socket, and makes a claim.
+  if (ordered !== undefined && !core.world.takeClaim(id)) {
+    const text = ordered === id ? OWNER_ONLY : `job ${ordered} of the owner depends on it, so ${OWNER_ONLY}`;
+    return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');
+  }
   const { maxLiveJobs } = core.settings;
   if (core.jobs.size >= maxLiveJobs)
     return refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
   const job = replace(core, old);
-  const revived = reviveDependents(core, id, mayRun);
+  const revived = reviveDependents(core, id);
   log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
   const listed = revived.slice(
     0,
@@ -62,32 +67,41 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
 }
 
-/** A job with an order runs the owner's command or uses the owner's variables, so only the owner's retry revives it. */
-function permission(core: Core, retriedId: string): (job: Job) => boolean {
-  let isOwners: boolean | undefined;
-  return (job) => {
-    if (!hasCommandOrder(job.id)) return true;
-    isOwners ??= core.world.takeClaim(retriedId);
-    return isOwners;
-  };
+/** Among a job and those that have failed with it: one that runs the owner's command or uses the owner's variables. */
+function firstWithOrder(core: Core, rootId: string): string | undefined {
+  const dependentsOf = dependentsFinder(core);
+  const ids = new Set([rootId]);
+  for (const id of ids) {
+    if (hasCommandOrder(id)) return id;
+    for (const job of dependentsOf(id)) if (job.error?.type === 'dependency_failed') ids.add(job.id);
+  }
+  return undefined;
 }
 
-function reviveDependents(core: Core, rootId: string, mayRun: (job: Job) => boolean): string[] {
-  // The journal does not know the jobs of the open turn yet.
-  const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
+function reviveDependents(core: Core, rootId: string): string[] {
+  const dependentsOf = dependentsFinder(core);
   const ids = [rootId];
   for (const parentId of ids) {
-    const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
-    for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
-      const job = findDurableJob(core, id);
-      if (job === null || job === 'expired') continue;
+    for (const job of dependentsOf(parentId)) {
       // One with `run_if` that has not run yet waits for the new outcome.
-      if (core.jobs.has(id)) link(core, job);
-      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null && mayRun(job))
+      if (core.jobs.has(job.id)) link(core, job);
+      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job).id);
     }
   }
   return ids.slice(1);
+}
+
+function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
+  // The journal does not know the jobs of the open turn yet.
+  const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
+  return function* (parentId) {
+    const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
+    for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
+      const job = findDurableJob(core, id);
+      if (job !== null && job !== 'expired') yield job;
+    }
+  };
 }
 
 function replace(core: Core, old: Job): Job {
@@ -98,6 +112,7 @@ function replace(core: Core, old: Job): Job {
   job.createdAt = old.createdAt;
   job.dueAt = core.now.wall;
   job.newPriority = old.newPriority;
+  job.foreign = foreignAfterRetry(old);
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

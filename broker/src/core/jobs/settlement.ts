@@ -28,6 +28,7 @@ import { isNeedless, unlink } from './dependencies.js';
 import { detachExecution, freeExecution, hasEnded } from './executions.js';
 import { oneLine, opOf, programFailure } from './job-contents.js';
 import { isLarge, settledFields } from './job-view.js';
+import { inheritForeign } from './ownership.js';
 import { flushProgress } from './subscribers.js';
 
 export type Fate =
@@ -127,6 +128,8 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   job.resultBytes = job.result?.length ?? 0;
   job.error = end.to === 'completed' ? null : end.error;
   job.failure = failureOf(end);
+  // Its message quotes that of the dependency.
+  if (job.error?.type === 'dependency_failed') inheritForeign(core, job);
   core.counters[end.to]++;
   if (job.secrets !== null && job.secrets !== 'missing') core.secretsHeld -= job.secrets.held;
   job.secrets = null;

@@ -25,6 +25,7 @@ import { after, type Core, log, loggedIds, push, refuse, refuseFull, reply } fro
 import { dependencyFault, failedDependency, isNeedless, link } from './dependencies.js';
 import { DEPENDENCY_BYTES } from './dependency-results.js';
 import { jobText, settledFields } from './job-view.js';
+import { isForeignSubmitter } from './ownership.js';
 import { weighSecrets } from './secret-places.js';
 import { afterDependency, brokerError, conclude, endOutage, jobDue, makeReady, SKIPPED } from './settlement.js';
 import { watchJob } from './subscribers.js';
@@ -59,6 +60,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
   const job = createJob(core, id, withTaskRetries(core, definition, options), args, secrets);
+  if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   admit(core, job);

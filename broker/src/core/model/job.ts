@@ -4,7 +4,7 @@
  */
 
 import type { EnqueueOptions, JobState } from '@reelhost/protocol';
-import type { ResourceUnits } from '@reelhost/protocol/internal';
+import type { DependencyView, ResourceUnits } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
 import type { Timer } from './timers.js';
@@ -145,6 +145,9 @@ export interface Secrets {
   readonly growth: number;
 }
 
+/** How another user of a shared socket took part in a job. */
+export type ForeignPart = NonNullable<DependencyView['foreign']>;
+
 /** A job that can run at once, as `enqueue` makes it and as the journal's rows change it. */
 export class Job {
   state: JobState = 'available';
@@ -176,6 +179,8 @@ export class Job {
   order = 0;
   /** From `set_priority`. It replaces the priority of the definition. */
   newPriority: number | null = null;
+  /** See ownership.ts. */
+  foreign: ForeignPart | null = null;
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;

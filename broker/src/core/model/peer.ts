@@ -42,6 +42,8 @@ export class Peer {
   extension = false;
   /** It gets the outcomes of dependencies in `execute`. */
   wantsResults = false;
+  /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
+  offeredSlots = 0;
   maxConcurrency = 0;
   /** Executions that it runs, or that wait there for a slot. */
   inFlight = 0;
@@ -69,11 +71,16 @@ export class Peer {
   /** Its supervisor has reported its exit before the connection ended. */
   hasExited = false;
 
-  /** `connectedAt`: monotonic ms. `socket`: the executor's own one, or null for the main socket. */
+  /**
+   * - `connectedAt`: monotonic ms
+   * - `socket`: the executor's own one, or null for the main socket
+   * - `isForeign`: it came through a socket that other users can open
+   */
   constructor(
     readonly id: ConnectionId,
     readonly connectedAt: number,
     readonly socket: string | null,
+    readonly isForeign: boolean,
   ) {}
 }
 

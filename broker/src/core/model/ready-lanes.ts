@@ -3,6 +3,7 @@
  * at the head of each lane, however many jobs are blocked behind it. A cancelled job stays in its lane until it reaches
  * the head, and is skipped there.
  */
+import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { Heap } from './heap.js';
 import { isSuspect, type Job, runsBefore } from './job.js';
 
@@ -89,7 +90,8 @@ export class ReadyLanes {
   #lane(job: Job, route: Route): Lane {
     const { queue, task, sessionId, needs } = job.definition;
     const { pin, large, op } = route;
-    const flags = (sessionId === null ? 0 : 1) + (large ? 2 : 0) + (isSuspect(job) ? 4 : 0);
+    const flags =
+      (sessionId === null ? 0 : 1) + (large ? 2 : 0) + (isSuspect(job) ? 4 : 0) + (hasCommandOrder(job.id) ? 8 : 0);
     const key = `${queue}\0${task}\0${pin ?? ''}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;

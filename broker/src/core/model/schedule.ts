@@ -19,6 +19,8 @@ export interface ScheduleDefinition {
   readonly overlap: 'allow' | 'skip' | 'queue';
   readonly catchUp: 'latest' | 'all';
   readonly options: EnqueueOptions;
+  /** Another user of a shared socket has declared it. */
+  readonly isForeign?: true | undefined;
 }
 
 /** A declared schedule and when it fires. */

@@ -7,6 +7,7 @@
 import type { ResumeEntry } from '@reelhost/protocol';
 import { renewTimeLimit } from '../jobs/cancellation.js';
 import { hasEnded, stopExecution } from '../jobs/executions.js';
+import { markForeign } from '../jobs/ownership.js';
 import { conclude, endExecution, interrupt, interruptedFate } from '../jobs/settlement.js';
 import { forgetWatches } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
@@ -103,6 +104,7 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   // Only its own process may take it from a connection that is still open.
   if (execution.connection !== null && execution.terms.identity !== peer.identity) return;
   if (execution.connection !== null) execution.connection.inFlight--;
+  if (peer.isForeign && execution.phase !== 'detached') markForeign(core, execution.job, 'served');
   execution.away?.cancel();
   execution.connection = peer;
   execution.awaySince = null;

@@ -16,8 +16,8 @@ import { identify } from '../sharing/policy.js';
 import { after, type Core, hangUp, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
-export function peerConnected(core: Core, id: number, socket: string | null): void {
-  const peer = new Peer(id, core.now.mono, socket);
+export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean): void {
+  const peer = new Peer(id, core.now.mono, socket, isForeign);
   core.peers.set(id, peer);
   peer.helloTimer = after(core, core.settings.helloTimeoutMs, () => {
     log(core, 'info', 'peer.hello_timeout', { connection: id });
@@ -33,8 +33,8 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.extension = request.extensions?.includes(EXTENSION) === true;
   // Never more than the executor can list when it returns. It would lose the rest.
   const most = peer.extension ? resumableExecutions(core.settings) : request.max_concurrency;
-  peer.maxConcurrency = Math.min(request.max_concurrency, most);
-  peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.maxConcurrency);
+  peer.offeredSlots = Math.min(request.max_concurrency, most);
+  peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.offeredSlots);
   peer.software = request.software ?? null;
   peer.silenceMs = request.max_silence_ms ?? 0;
   peer.wantsResults = request.after_results === true;

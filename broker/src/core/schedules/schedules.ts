@@ -28,15 +28,18 @@ const MAX_EARLIER_JOBS = 100;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
-  const definition = scheduleOf(request);
+  const definition = { ...scheduleOf(request), isForeign: peer.isForeign || undefined };
   if (definition.kind === 'cron' && parseCron(definition.cron) === null) {
     return refuse(core, peer, request, 'invalid_schedule', 'cron must have five fields: minute hour day month weekday');
   }
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
-    if (known.definition.options.explicit_retries !== request.options.explicit_retries) {
-      known.definition = definition;
+    // It is the owner's as soon as the owner has declared it.
+    const isForeign = known.definition.isForeign && definition.isForeign;
+    const { explicit_retries: explicitRetries } = known.definition.options;
+    if (explicitRetries !== request.options.explicit_retries || isForeign !== known.definition.isForeign) {
+      known.definition = { ...definition, isForeign };
       core.records.schedules.add(known);
     }
     return answer(core, peer, 'scheduled', request.request_id, known);
@@ -195,7 +198,9 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   core.counters.enqueued++;
   if (orderId !== undefined) core.world.copyOrder(orderId, id);
   const definition = withTaskRetries(core, definitionOf(task, options, null), options);
-  admit(core, createJob(core, id, definition, orderId === undefined ? args : '{}'));
+  const job = createJob(core, id, definition, orderId === undefined ? args : '{}');
+  if (schedule.definition.isForeign) job.foreign = 'submitted';
+  admit(core, job);
 }
 
 /** The next slot: `all` keeps every one, `latest` goes on in the future. */

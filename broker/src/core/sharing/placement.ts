@@ -5,6 +5,7 @@
  * while the disk has its last report.
  */
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
+import { mayServe } from '../jobs/ownership.js';
 import { pinKey } from '../model/identity.js';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -28,7 +29,8 @@ const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
 
 export function place(core: Core, job: Job, route: Route, budget: Budget): Placement {
   let best = UNSERVED;
-  for (const peer of candidates(core, job.definition.task, route)) {
+  for (const peer of candidates(core, job, route)) {
+    if (!mayServe(core, peer, job)) continue;
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
     const needs = needsOn(core, job, peer);
@@ -47,13 +49,16 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
 }
 
 /** A job whose op is listed waits for those that list it, even if they are busy. Every other job goes to the rest. */
-function candidates(core: Core, task: string, { pin, op }: Route): Iterable<Peer> {
+function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
+  const { task } = job.definition;
   const servers = core.servers.get(task);
   if (servers === undefined) return [];
   const { owners, others } = servers;
   if (op !== null && owners.size > 0) {
     // An owner keeps nothing of a session outside its directory, so it may work beside the pinned process.
-    const listing = [...owners].filter((peer) => peer.tasks.get(task)?.ops?.includes(op) === true);
+    const listing = [...owners].filter(
+      (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
+    );
     if (listing.length > 0) return listing;
   }
   return pin === null ? others : [...others].filter((peer) => pin === pinKey(peer.runtimeId, peer.identity));

@@ -31,6 +31,9 @@ export function identify(core: Core, peer: Peer): void {
     peer.name = name;
     peer.rules = rules;
   }
+  peer.maxConcurrency = Math.min(peer.offeredSlots, peer.rules.max_concurrency ?? peer.offeredSlots);
+  // It would start a prefetched job at once.
+  if (peer.maxConcurrency < peer.offeredSlots) peer.prefetch = 0;
 }
 
 export function isDraining(core: Core, peer: Peer): boolean {

@@ -16,6 +16,7 @@ from .errors import BrokerError
 from .protocol.limits import MAX_SOCKET_PATH_BYTES
 
 _STICKY_FOLDER = stat.S_IFDIR | stat.S_ISVTX
+_OWNER_SUFFIX = ".me"
 
 
 def socket_path(explicit: str | None = None) -> str:
@@ -88,6 +89,7 @@ def connect(path: str) -> socket.socket:
     link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     link.setblocking(False)
     try:
+        path = _owners_path(path)
         if not hasattr(os, "O_PATH") or not os.path.isdir("/proc/self/fd"):
             _trust(path, os.lstat(path))
             link.connect(path)
@@ -110,6 +112,17 @@ def connect(path: str) -> socket.socket:
     except BaseException:
         link.close()
         raise
+
+
+def _owners_path(path: str) -> str:
+    """The broker knows its owner by the private twin of a shared socket. It makes the twin first."""
+    if not os.lstat(path).st_mode & 0o022:
+        return path
+    try:
+        twin = os.lstat(path + _OWNER_SUFFIX)
+    except FileNotFoundError:
+        return path
+    return path + _OWNER_SUFFIX if stat.S_ISSOCK(twin.st_mode) and twin.st_uid == os.geteuid() else path
 
 
 def _trust(path: str, entry: os.stat_result) -> None:

@@ -1,0 +1,19 @@
+import os
+import socket
+import tempfile
+import unittest
+
+from reelhost.socket_place import connect
+
+
+class SharedSocket(unittest.TestCase):
+    def test_the_owner_dials_the_private_twin(self):
+        path = self.enterContext(tempfile.TemporaryDirectory()) + "/tay.sock"
+        for name in (path, path + ".me"):
+            listener = self.enterContext(socket.socket(socket.AF_UNIX))
+            listener.bind(name)
+            listener.listen()
+        for mode, wanted in ((0o600, path), (0o660, path + ".me")):
+            os.chmod(path, mode)
+            with connect(path) as link:
+                self.assertEqual(link.getpeername(), wanted)
