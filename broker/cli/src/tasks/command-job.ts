@@ -1,5 +1,5 @@
 /** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -40,9 +40,14 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobF
     remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
   const inherited = Object.entries(defined(process.env)).filter(([name]) => !OF_A_JOB.test(name));
   return {
-    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask() },
+    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask(), oomScore: ownOomScore() },
     environment: { ...env, inherited: Object.fromEntries(inherited) },
   };
+}
+
+function ownOomScore(): number | undefined {
+  const file = '/proc/self/oom_score_adj';
+  return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
 }
 
 /** A host serves commands from the first one on. @returns the job's task @throws CommandError */

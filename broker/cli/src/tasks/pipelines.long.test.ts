@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { until } from '@reelhost/fixtures/harness';
+import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 
@@ -92,6 +92,37 @@ describe('a pipeline', { timeout: 180_000 }, () => {
       err: expect.stringContaining('is skipped'),
     });
     expect(await user.ok('jobs', needless)).toContain('done: skipped');
+  });
+
+  it('starts no job with the output of one that never ran', async () => {
+    const [bad, good] = [await submit('sh', { s: 'exit 3' }), await submit('sh', { s: 'true' })];
+    const blocked = await submit('sh', { s: 'true' }, '--after', bad);
+    const skipped = await submit('sh', { s: 'true' }, '--after', good, '--run-if', 'failure');
+    const unstarted = (await user.ok('submit', '--after', good, '--', './missing')).trim();
+    for (const id of [blocked, skipped, unstarted]) {
+      const flags = ['--wait', '--after', id, '--run-if', 'always', '--env', 'DIR={after.stdout}'];
+      expect(await user.run('submit', ...flags, '--', 'touch', 'ran')).toMatchObject(refusal(`${id} is missing`, 1));
+    }
+    expect(existsSync(join(user.dir, 'ran'))).toBe(false);
+    expect(await stdoutOf('sum', '--after', bad, '--run-if', 'always')).toMatch(/^e3b0c442/);
+  });
+
+  it('applies a changed concurrency at once, beside a running command', async () => {
+    const long = (await user.ok('submit', '--', 'sh', '-c', 'echo > long; sleep 3600')).trim();
+    const short = (await user.ok('submit', '--', 'true')).trim();
+    await told('long');
+    expect(await user.ok('jobs', short)).toContain('a free command slot');
+    user.write('home/config/config.toml', `${CONFIG}\n[commands]\nconcurrency = 2\n`);
+    await user.ok('reload');
+    await user.ok('wait', short);
+    expect(await user.ok('jobs', long)).toContain('running');
+    await user.ok('cancel', long);
+  });
+
+  it.runIf(requires('linux'))("a command keeps its submitter's OOM score", async () => {
+    const submitter = `echo 321 > /proc/self/oom_score_adj; exec bin/reelhost submit --follow -- sh -c 'sleep 1; cat /proc/$$/oom_score_adj'`;
+    const nested = await user.ok('submit', '--follow', '--', 'sh', '-c', `cat /proc/$$/oom_score_adj; ${submitter}`);
+    expect(nested).toBe(`${readFileSync('/proc/self/oom_score_adj', 'utf8')}321\n`);
   });
 
   it("gives a job its task's retries, unless it names its own", async () => {

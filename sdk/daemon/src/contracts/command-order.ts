@@ -9,6 +9,7 @@ import { isForeign } from '@reelhost/protocol';
 import { readOwnedFile } from '../fs/owned-file.js';
 
 export { hasCommandOrder } from '@reelhost/protocol/internal';
+export { runScript } from '../platform/fixed-script.js';
 
 /** The tasks of `submit -- COMMAND`. Only their resources limit how many jobs of the second run at once. */
 export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;
@@ -24,6 +25,8 @@ export interface OrderedCommand {
   readonly argv: readonly string[];
   readonly cwd: string;
   readonly umask: number;
+  /** The submitter's `oom_score_adj`, on Linux. */
+  readonly oomScore?: number | undefined;
 }
 
 /** The file `env`. Every order has one, and no job with an order runs without it. */

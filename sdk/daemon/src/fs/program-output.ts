@@ -1,9 +1,8 @@
 /** Flushes what another program has written, before its job is reported as done. */
-import { execFile } from 'node:child_process';
-import { accessSync, constants, realpathSync, type Stats, statSync } from 'node:fs';
+import { constants, realpathSync, type Stats, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { dirname, isAbsolute } from 'node:path';
-import { promisify } from 'node:util';
+import { dirname, isAbsolute, resolve } from 'node:path';
+import { runScript } from '../platform/fixed-script.js';
 import { flushFile, flushFolder, ignoreNotFlushable } from '../platform/flush.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
 
@@ -11,6 +10,9 @@ import { type TreeBounds, walkTree } from './folder-tree.js';
 const STAMP_LAG_MS = 50;
 const STAMP_ROUNDING_MS = 2_000;
 const MAX_PATH_BYTES = 4_096;
+/** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
+const MAX_ARGUMENTS_BYTES = 120_000;
+const ARGUMENT_OVERHEAD_BYTES = 9;
 
 /** Whether a file or folder has changed since {@link watchChanges}. */
 export type IsChanged = (stats: Stats) => boolean;
@@ -52,46 +54,58 @@ export async function flushTree(root: string, bounds: TreeBounds, isChanged: IsC
   else await Promise.all([root, dirname(root)].map(flushFolder));
 }
 
+/** Flushes the file system of each path once. For a missing path, that of the nearest folder above it. */
+const FLUSH_FILE_SYSTEMS = `
+first= last= seen=
+for path do
+  until [ -d "$path" ] || [ -f "$path" ]; do path=\${path%/*}; path=\${path:-/}; done
+  [ -d "$path" ] || [ -L "$path" ] || path=\${path%/*}/
+  if [ "$path" -ef "$first" ] || [ "$path" -ef "$last" ]; then continue; fi
+  last=$path
+  if [ -n "$first" ]; then
+    seen=\${seen:-" $(stat -Lc %d "$first") "}
+    device=$(stat -Lc %d "$path") || exec sync
+    case $seen in *" $device "*) continue ;; esac
+    seen="$seen$device "
+  fi
+  first=\${first:-$path}
+  [ -r "$path" ] || exec sync
+  sync -f "$path" || exit
+done`;
+
 /**
  * For a program whose outputs are unknown: flushes the file system of `folder`, and each one that a word of its command
  * line points into. This also waits for what other programs have written there.
- * @throws Error if the disk fails, or with the code ENOENT if the host has no `sync`
+ * @throws Error if the disk fails or the host has no `sync`; the reason of `signal`
  */
-export async function flushFileSystems(folder: string, words: readonly string[] = []): Promise<void> {
+export async function flushFileSystems(
+  folder: string,
+  words: readonly string[] = [],
+  signal?: AbortSignal,
+): Promise<void> {
+  const root = isAbsolute(folder) ? folder : resolve(folder);
   const names = words.flatMap((word) => [word, word.replace(/^(?:[^/=]*=|file:|-\w(?=\/))/, '')]);
-  const paths = names.map((name) => (isAbsolute(name) ? name : `${folder}/${name}`));
-  const readable = new Map<number, string | undefined>();
-  for (const path of new Set([folder, ...paths.filter((path) => path.length < MAX_PATH_BYTES)])) {
-    const { place, dev } = folderAt(path);
-    readable.set(dev, readable.get(dev) ?? (isReadable(place) ? place : undefined));
+  const paths = names.map((name) => (isAbsolute(name) ? name : `${root}/${name}`));
+  // Without arguments, `sync` flushes every file system.
+  const isLinux = process.platform === 'linux';
+  const batches = isLinux ? inBatches(new Set([root, ...paths.filter((path) => path.length < MAX_PATH_BYTES)])) : [[]];
+  for (const batch of batches) {
+    const { exitCode, stderr } = await runScript(isLinux ? FLUSH_FILE_SYSTEMS : 'exec sync', batch, signal);
+    if (exitCode !== 0) throw new Error(stderr || 'sync was killed');
   }
-  const places = [...readable.values()].filter((place) => place !== undefined);
-  const isEachKnown = process.platform === 'linux' && places.length === readable.size;
-  // Node has no syncfs(2). Without arguments, `sync` flushes every file system.
-  const argv = isEachKnown ? ['-f', ...places] : [];
-  const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
-  await promisify(execFile)('sync', argv, { env });
 }
 
-/** The folder that holds a path, behind links. For a missing path, the nearest one above it. */
-function folderAt(path: string): { place: string; dev: number } {
-  for (let at = path; ; at = dirname(at)) {
-    try {
-      const stats = statSync(at, { throwIfNoEntry: false });
-      if (stats?.isDirectory()) return { place: at, dev: stats.dev };
-      if (stats?.isFile()) return folderAt(dirname(realpathSync.native(at)));
-    } catch (error) {
-      // Most words are not paths.
-      if (dirname(at) === at) throw error;
+function inBatches(paths: Iterable<string>): string[][] {
+  const batches: string[][] = [];
+  let room = 0;
+  for (const path of paths) {
+    const bytes = Buffer.byteLength(path) + ARGUMENT_OVERHEAD_BYTES;
+    if (bytes > room) {
+      batches.push([]);
+      room = MAX_ARGUMENTS_BYTES;
     }
+    batches.at(-1)?.push(path);
+    room -= bytes;
   }
-}
-
-function isReadable(folder: string): boolean {
-  try {
-    accessSync(folder, constants.R_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  return batches;
 }

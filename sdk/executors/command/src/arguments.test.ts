@@ -1,7 +1,7 @@
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { sessionTaskKey } from '@reelhost/sdk';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { fillArguments, parseValues } from './arguments.js';
 import { readInvocation } from './options.js';
 import { StderrLog } from './stderr-log.js';
@@ -77,4 +77,20 @@ test('the log has the last state of a progress bar, and both ends of a flood', (
   log.end();
   expect(lines).toHaveLength(601);
   expect([lines[0], lines[1].length, lines[500], lines[600]]).toEqual(['grün', 1_000, '[400 lines omitted]', 'last']);
+});
+
+test.each(['\n', '\r', '\r\n', ' \n', 'x\r', 'x\r \n'])('a flood of %j takes a bounded number of steps', (unit) => {
+  const lines = [];
+  const log = new StderrLog((line) => lines.push(line));
+  const flood = Buffer.from(unit.repeat(30_000));
+  log.feed(Buffer.concat([Buffer.from('first\n'), flood]));
+  // Each step trims a string.
+  const trim = vi.spyOn(String.prototype, 'trim');
+  log.feed(flood);
+  const steps = trim.mock.calls.length;
+  trim.mockRestore();
+  expect(steps).toBeLessThan(1_000);
+  log.feed(Buffer.from(`\rlast${'\n'.repeat(50)}`));
+  log.end();
+  expect([lines[0], lines.at(-1), log.latest]).toEqual(['first', 'last', 'last']);
 });

@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
-import { demandsOf, watchChanges } from '@reelhost/daemon/internal';
+import { demandsOf } from '@reelhost/daemon/internal';
 import {
   type JsonObject,
   type ProgressReport,
@@ -15,6 +15,7 @@ import { Capture } from './capture.js';
 import { type CommandTemplate, launchOf } from './launch.js';
 import { flushRun } from './output-flush.js';
 import { type CommandHost, runProgram } from './program-run.js';
+import { NO_DIRECTORY } from './start-command.js';
 
 export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
@@ -63,7 +64,6 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
     isHeld = report.held === true;
     job.progress(report);
   };
-  const isChanged = watchChanges();
   const outcome = await runProgram(host, job, progress, launch, {
     onStdout: (chunk) => capture.stdout(chunk),
     onStderr(chunk) {
@@ -74,6 +74,11 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
   });
   capture.end();
   if (outcome.kind === 'not_started') {
+    if (outcome.code === NO_DIRECTORY)
+      throw new TaskError(
+        'command_failed',
+        `${name} cannot start: its working directory ${launch.cwd} is not accessible`,
+      );
     const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
     throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`);
   }
@@ -81,7 +86,7 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
-    await flushRun({ ...launch, isChanged }, job);
+    await flushRun(launch, job);
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;

@@ -1,11 +1,18 @@
 /** Reads what a placeholder names of a dependency. A value is whole, or the job fails: nothing is cut or replaced. */
 import { dirname } from 'node:path';
-import { type AfterPlaceholder, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import { type AfterPlaceholder, hasCommandOrder, outputDirOf, readOutput } from '@reelhost/daemon/internal';
 import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseValues, type Values } from './arguments.js';
 
 /** Linux starts no program with a longer argument or variable. */
 const MAX_VALUE_BYTES = 131_071;
+/** Without an exit code, these errors say that the program was never started. */
+const START_ERRORS = ['command_failed', 'invalid_args', 'no_order', 'unsupported_op'];
+const FOREIGN_PARTS: Readonly<Record<string, string>> = {
+  submitted: 'submitted that job',
+  served: 'served that job',
+  cancelled: 'cancelled that job',
+};
 
 /** The value of an argument or variable. @throws TaskError `invalid_args` */
 export async function dependencyText(from: Dependency, wanted: AfterPlaceholder, job: TaskContext): Promise<string> {
@@ -30,6 +37,11 @@ export async function* dependencyBytes(
   wanted: AfterPlaceholder,
   job: TaskContext,
 ): AsyncGenerator<Uint8Array> {
+  if (from.foreign !== undefined && hasCommandOrder(job.jobId) && wanted.field !== 'id' && wanted.field !== 'state') {
+    const part = FOREIGN_PARTS[from.foreign] ?? 'had a part in a job before it';
+    const fix = 'if that was a program of yours, add ".me" to the path of its socket';
+    throw invalid(from, wanted, `is not trusted: a user of the shared socket ${part}; ${fix}`);
+  }
   if (wanted.field === 'stdout') yield* stdoutOf(from, wanted, job);
   else yield Buffer.from(`${await fieldOf(from, wanted)}\n`);
 }
@@ -44,6 +56,7 @@ async function fieldOf(from: Dependency, wanted: AfterPlaceholder): Promise<stri
     return memberOf(errorOf(outcome), path, from, wanted);
   }
   if (outcome.state !== 'completed') throw invalid(from, wanted, `is missing: that job ended as ${outcome.error.type}`);
+  if (from.skipped && wanted.path[0] !== 'skipped') throw invalid(from, wanted, 'is missing: that job was skipped');
   const json = outcome.resultJson.trim();
   // Line breaks in JSON text are only white space.
   if (wanted.path.length === 0 && !json.startsWith('"')) return json.replace(/[\r\n]/g, ' ');
@@ -83,9 +96,14 @@ function isWhole(result: Values | null): boolean {
 }
 
 async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskContext): AsyncGenerator<Uint8Array> {
-  if (from.skipped) return;
+  if (from.skipped) throw invalid(from, wanted, 'is missing: that job was skipped');
   const outcome = await from.outcome();
   const known = (outcome.state === 'completed' ? outcome.result : outcome.error.details) as Values | null | undefined;
+  if (outcome.state !== 'completed') {
+    const { type } = outcome.error;
+    if (from.started === false || (START_ERRORS.includes(type) && known?.['exitCode'] === undefined))
+      throw invalid(from, wanted, `is missing: that job never ran (${type})`);
+  }
   const stdout = known?.['stdout'];
   if (outcome.state === 'completed') {
     if (typeof stdout !== 'string') throw invalid(from, wanted, 'is missing: it ran no command; use {after.result}');

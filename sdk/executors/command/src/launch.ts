@@ -1,8 +1,7 @@
 /** Decides how a job's program starts: arguments, directory and environment. */
-import { realpath, stat } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { isAbsolute } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
-import { type AfterPlaceholder, type OrderedCommand, TWO_INPUTS } from '@reelhost/daemon/internal';
+import { type AfterPlaceholder, type OrderedCommand, runScript, TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
@@ -30,6 +29,8 @@ export interface Launch {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
   readonly umask: number | undefined;
+  /** The `oom_score_adj` of a queued command, or null for that of this process. Default: by the task's priority. */
+  readonly oomScore?: number | null;
   /** The path of the standard input, or its bytes. Default: empty. */
   readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
   /** The arguments and the values in them. Any may be a path. */
@@ -40,23 +41,24 @@ export interface Launch {
 
 type Program = Omit<Launch, 'env' | 'stdin'>;
 
-/** @throws TaskError `invalid_args`, `no_order`, `command_failed` */
+const OWN_UMASK = process.umask();
+
+/** @throws TaskError `invalid_args`, `no_order` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
   // `submit` refuses this too, but a reload may have changed the task since.
   if (order?.stdin !== undefined && task.stdin !== undefined)
     throw new TaskError('invalid_args', TWO_INPUTS, { final: true });
   const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
-  const { program, cwd } = start;
-  if (!(await stat(cwd).catch(() => undefined))?.isDirectory()) {
-    const problem = `its working directory ${cwd} is not accessible`;
-    throw new TaskError('command_failed', `${basename(program)} cannot start: ${problem}`);
-  }
+  const { cwd } = start;
   const given = order === undefined ? env : orderedVariables(env, order);
   const variables = await jobEnvironment(given, variableTemplates(task, order), job, job.cwd ?? cwd);
   // A shell's PWD keeps the links by which the user came there.
-  const logical = order?.command && variables['PWD'];
-  const isSame = logical !== undefined && (await realpath(logical).catch(() => undefined)) === cwd;
+  const logical = (order?.command && variables['PWD']) ?? cwd;
+  const isSame =
+    logical !== cwd &&
+    isAbsolute(logical) &&
+    (await runScript('[ "$1" -ef "$2" ]', [logical, cwd], job.signal)).exitCode === 0;
   return {
     ...start,
     env: { ...variables, PWD: isSame ? logical : cwd, REELHOST_JOB_ID: job.jobId },
@@ -80,10 +82,12 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const argv = fillArguments(templates, values, job.cwd ?? cwd);
   const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
-  return { program, argv, cwd, umask: job.umask, words, outputs };
+  // The broker has applied its own umask, but this process may have a stricter one.
+  const umask = job.isForeign && job.umask !== undefined ? job.umask | OWN_UMASK : job.umask;
+  return { program, argv, cwd, umask, words, outputs };
 }
 
 /** Nothing is filled in. */
-function asOrdered({ argv: [program = '', ...argv], cwd, umask }: OrderedCommand): Program {
-  return { program, argv, cwd, umask, words: argv, outputs: undefined };
+function asOrdered({ argv: [program = '', ...argv], cwd, umask, oomScore }: OrderedCommand): Program {
+  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs: undefined };
 }

@@ -1,6 +1,6 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { statSync } from 'node:fs';
-import { flushFileSystems, flushOutput, type IsChanged } from '@reelhost/daemon/internal';
+import { flushFileSystems, runScript } from '@reelhost/daemon/internal';
+import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 
 /** A run that has ended with exit code 0. */
@@ -10,41 +10,67 @@ export interface FinishedRun {
   readonly words: readonly string[];
   /** Absolute paths. Undefined if the task declares none. */
   readonly outputs: readonly string[] | undefined;
-  readonly isChanged: IsChanged;
 }
 
 /** A flush of a whole file system also waits for the data of other programs. */
 const SHOWN_AFTER_MS = 1_000;
+/** The work is done, so a flush may still finish after a stop or timeout. The SDK gives a stopping handler 3 s. */
+const ABORT_GRACE_MS = 2_000;
 
-/** @throws TaskError `flush_failed` */
+/** Flushes a file, and each folder above it in which the program could make a name, also behind links. */
+const FLUSH_FILE = `
+[ -e "$1" ] || exit 10
+[ -r "$1" ] || exit 11
+[ -f "$1" ] || exit 12
+real=$(readlink -f "$1")
+[ "$real" != "$1" ] || real=
+for path in "$1" "$real"; do
+  while [ -n "$path" ]; do
+    path=\${path%/*}
+    if [ -w "$path/" ] && [ -r "$path/" ]; then set -- "$@" "$path/"; fi
+  done
+done
+exec sync "$@"`;
+const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
+const NO_FILE = 12;
+/** What `sync` says where a file system cannot flush single files or folders. */
+const NOT_FLUSHABLE = /(?:Invalid argument|not supported|not implemented|not permitted|Bad file descriptor)$/;
+
+/** @throws TaskError `flush_failed`, or the reason of the job's signal */
 export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void> {
   const shown = setTimeout(() => job.progress({ stage: 'flushing to disk' }), SHOWN_AFTER_MS);
+  const late = new AbortController();
+  const onAbort = (): unknown => setTimeout(() => late.abort(job.signal.reason), ABORT_GRACE_MS).unref();
+  job.signal.addEventListener('abort', onAbort, { once: true });
+  if (job.signal.aborted) onAbort();
   try {
-    await flush(run, job.log.warn);
+    await flush(run, job.log.warn, late.signal);
   } catch (cause) {
-    const { message, syscall } = cause as NodeJS.ErrnoException;
-    const why =
-      syscall === 'spawn sync' ? `${message}; install coreutils, or set the task's "outputs"` : message.trim();
+    late.signal.throwIfAborted();
+    const why = (cause as Error).message;
     throw new TaskError('flush_failed', `the program succeeded, but its files may not be on disk: ${why}`, { cause });
   } finally {
     clearTimeout(shown);
+    job.signal.removeEventListener('abort', onAbort);
   }
 }
 
-async function flush({ cwd, words, outputs, isChanged }: FinishedRun, warn: (text: string) => void): Promise<void> {
-  if (outputs === undefined) return await flushFileSystems(cwd, words);
+async function flush(run: FinishedRun, warn: (text: string) => void, signal: AbortSignal): Promise<void> {
+  const { cwd, words, outputs } = run;
+  if (outputs === undefined) return await flushFileSystems(cwd, words, signal);
   const others: string[] = [];
   for (const path of outputs) {
-    try {
-      if (statSync(path).isFile()) await flushOutput(path, isChanged);
-      else others.push(path);
-    } catch (error) {
-      const { code, syscall } = error as NodeJS.ErrnoException;
-      if (syscall === 'fsync' && code !== 'EINVAL') throw error;
+    const { exitCode, stderr } = await runScript(FLUSH_FILE, [path], signal);
+    const problem = OUTPUT_PROBLEMS[exitCode ?? 0];
+    if (exitCode === 0) {
+      // There `sync` leaves the data in the drive's cache.
+      if (process.platform === 'darwin') await flushFile(path);
+    } else if (problem !== undefined) {
       // A typo in the declaration must not cost the real output.
-      warn(`the output ${path} cannot be flushed (${code}), so its whole file system is`);
+      warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is`);
       others.push(path, ...words);
-    }
+    } else if (exitCode === NO_FILE || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line))) others.push(path);
+    else throw new Error(stderr || 'sync was killed');
   }
-  if (others.length > 0) await flushFileSystems(cwd, others);
+  if (others.length > 0) await flushFileSystems(cwd, others, signal);
 }

@@ -1,13 +1,13 @@
 /** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
 import { basename } from 'node:path';
-import { NICE, niced } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
-import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import { type Priority, setOomScore, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
+import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
 import { openStdin } from './stdin.js';
 
 /** What all jobs of a task share. */
@@ -29,8 +29,6 @@ const KILL_AFTER_STOPPING_MS = 2_000;
 /** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
 const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
-/** How `nice` exits when it cannot start the program. */
-const NICE_FAILURES: Readonly<Record<number, string>> = { 126: 'EACCES', 127: 'ENOENT' };
 
 export async function runProgram(
   host: CommandHost,
@@ -39,12 +37,11 @@ export async function runProgram(
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
 ): Promise<ProgramOutcome> {
-  const { cwd, env, umask } = launch;
+  const { cwd, env, umask, oomScore } = launch;
   const { priority } = host;
-  // Only where this process has a higher priority, for the sake of another task.
-  const [program, argv] =
-    priority === undefined ? [launch.program, launch.argv] : niced(launch.program, launch.argv, priority);
-  const isNiced = argv !== launch.argv;
+  const start = await startCommand(launch, priority, job.signal);
+  if (start === undefined) return { kind: 'not_started', code: NO_DIRECTORY, message: '', warnings: [] };
+  const { program, argv, isNiced } = start;
   let firstWords = '';
   const onStderr = (chunk: Buffer): void => {
     if (firstWords.length < 1_000) firstWords += chunk.toString('utf8', 0, 1_000);
@@ -59,7 +56,7 @@ export async function runProgram(
     onStderr,
     program,
     argv,
-    cwd,
+    cwd: start.cwd,
     env,
     umask,
     marker: host.nextMarker(),
@@ -70,8 +67,9 @@ export async function runProgram(
     },
     leftovers: { graceMs: LEFTOVER_GRACE_MS, isHeld: () => isHeld && !job.signal.aborted },
     onStarted(pid, _stop, tree) {
+      if (typeof oomScore === 'number') setOomScore(pid, oomScore);
       if (priority !== undefined) {
-        yieldToOthers(pid, priority, isNiced);
+        yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
       release = host.hold.attend(tree, {
@@ -89,10 +87,8 @@ export async function runProgram(
   await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
   if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
-  const code = NICE_FAILURES[outcome.exitCode];
-  if (isNiced && code !== undefined && firstWords.startsWith(`${NICE}: `) && firstWords.includes(launch.program)) {
-    return { kind: 'not_started', code, message: firstWords, warnings: [] };
-  }
+  const code = argv === launch.argv ? undefined : startFailure(launch, outcome.exitCode, firstWords);
+  if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);
   for (const warning of warnings) job.log.warn(warning);
   return { ...outcome, warnings };

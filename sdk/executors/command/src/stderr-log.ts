@@ -7,13 +7,18 @@ export const HEAD_LINES = 500;
 /** Of the further lines, the last ones are logged when the program ends. */
 export const TAIL_LINES = 100;
 export const MAX_LINE_CHARACTERS = 1_000;
+/** After so many lines that a program has written and wiped again, it counts as noisy too. */
+const MAX_WIPED_LINES = 5_000;
 const LINE_FEED = 10;
+const CARRIAGE_RETURN = 13;
+const NOT_BLANK = /\S/g;
 
 export class StderrLog {
   readonly #decoder = new StringDecoder('utf8');
   readonly #log: (line: string) => void;
   readonly #tail: string[] = [];
   #lines = 0;
+  #wiped = 0;
   #line = '';
   #latest = '';
   /** After a carriage return the next text replaces the line, as a progress bar does on a terminal. */
@@ -28,16 +33,17 @@ export class StderrLog {
     return printable(this.#latest).trim();
   }
 
+  /** The steps do not grow with the number of blank lines or carriage returns: all tasks share this thread. */
   feed(chunk: Buffer): void {
-    for (const piece of this.#decoder.write(this.#skipMiddle(chunk)).split(/([\r\n])/)) {
-      if (piece === '\n') this.#endLine();
-      else if (piece === '\r') this.#isRewound = true;
-      else if (piece !== '') {
-        this.#line = ((this.#isRewound ? '' : this.#line) + piece).slice(0, MAX_LINE_CHARACTERS);
-        this.#isRewound = false;
-        if (this.#line.trim() !== '') this.#latest = this.#line;
-      }
+    const text = this.#decoder.write(this.#skipMiddle(chunk));
+    let at = 0;
+    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', at)) {
+      this.#add(text.slice(at, end));
+      this.#endLine();
+      NOT_BLANK.lastIndex = end;
+      at = text.lastIndexOf('\n', NOT_BLANK.exec(text)?.index ?? text.length) + 1;
     }
+    this.#add(text.slice(at));
   }
 
   end(): void {
@@ -49,7 +55,7 @@ export class StderrLog {
 
   /** Only counts the lines that can be in neither head nor tail. Decoding them would slow a noisy program down. */
   #skipMiddle(chunk: Buffer): Buffer {
-    if (this.#lines < HEAD_LINES) return chunk;
+    if (this.#lines < HEAD_LINES && this.#wiped < MAX_WIPED_LINES) return chunk;
     let start = chunk.length;
     for (let kept = 0; kept <= TAIL_LINES && start > 0; kept++) start = chunk.lastIndexOf(LINE_FEED, start - 1);
     if (start <= 0) return chunk;
@@ -58,6 +64,29 @@ export class StderrLog {
     this.#line = '';
     this.#tail.length = 0;
     return chunk.subarray(start + 1);
+  }
+
+  /** `text` has no line feed. Its blank end comes apart, so that it does not hide the latest status. */
+  #add(text: string): void {
+    const visible = text.trimEnd();
+    this.#write(visible);
+    this.#write(text.slice(visible.length));
+    if (visible !== '' && this.#line.trim() === '') this.#wiped += 1;
+  }
+
+  #write(text: string): void {
+    let end = text.length;
+    while (end > 0 && text.charCodeAt(end - 1) === CARRIAGE_RETURN) end--;
+    if (end > 0) {
+      const start = text.lastIndexOf('\r', end - 1) + 1;
+      this.#line = ((this.#isRewound || start > 0 ? '' : this.#line) + text.slice(start, end)).slice(
+        0,
+        MAX_LINE_CHARACTERS,
+      );
+      this.#isRewound = false;
+      if (this.#line.trim() !== '') this.#latest = this.#line;
+    }
+    if (end < text.length) this.#isRewound = true;
   }
 
   #endLine(): void {

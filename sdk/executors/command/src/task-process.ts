@@ -1,6 +1,6 @@
 /** Serves tasks. Each has its own connection, environment and priority; they share the guard and the watch of the gate. */
 import type { Logger } from '@reelhost/daemon';
-import { programProblem } from '@reelhost/daemon/internal';
+import { programProblem, runScript } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
@@ -43,8 +43,17 @@ export class TaskProcess {
       Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
     );
     // It is served all the same: the program may be installed later, or lie on a disk that is not mounted yet.
-    const problem = programProblem(task.program, env['PATH'], task.workingDir);
-    if (problem !== null) log.warn({ event: 'task.unrunnable', task: name, reason: problem });
+    const check = new AbortController();
+    // The script goes first, because a place may be on a hung mount.
+    if (task.program !== '')
+      runScript(
+        'cd "$1" && PATH=$2 command -v -- "$3"',
+        [task.workingDir ?? '/', env['PATH'] ?? '', task.program],
+        check.signal,
+      )
+        .then(() => programProblem(task.program, env['PATH'], task.workingDir))
+        .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
+        .catch(() => undefined);
     const host: CommandHost = {
       env,
       priority: options.priority,
@@ -68,7 +77,7 @@ export class TaskProcess {
     const finished = executor.start().then(() => {
       if (executor.state === 'ready')
         log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
-      return executor.finished;
+      return executor.finished.finally(() => check.abort());
     });
     return { finished, stop: () => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}) };
   }

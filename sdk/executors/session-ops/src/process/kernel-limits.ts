@@ -37,18 +37,27 @@ export function limited<C extends Command>(command: C, fileBytes: number, thread
 }
 
 /**
- * Makes a program that was just started give way to all others, and the first to be ended when the computer runs out of
- * memory. `isNiced`: it starts under `nice`, whose increment would add to a priority that is set here.
+ * Makes a program that was just started give way to all others, and, if `isExpendable`, the first to be ended when the
+ * computer runs out of memory. `isNiced`: it starts under `nice`, whose increment would add to a priority that is set here.
  */
-export function yieldToOthers(pid: number, priority: Priority, isNiced = false): void {
+export function yieldToOthers(pid: number, priority: Priority, isNiced = false, isExpendable = true): void {
   try {
     if (!isNiced) setPriority(pid, NICENESS[priority]);
-    if (process.platform === 'linux') writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
   } catch {
     // It has ended already.
   }
+  if (isExpendable) setOomScore(pid, 1000);
   if (process.platform === 'darwin' && priority === 'lowest') {
     execFile('/usr/sbin/taskpolicy', ['-b', '-p', String(pid)], () => undefined);
+  }
+}
+
+/** Sets `oom_score_adj`, which its later children inherit. */
+export function setOomScore(pid: number, score: number): void {
+  try {
+    if (process.platform === 'linux') writeFileSync(`/proc/${pid}/oom_score_adj`, String(score));
+  } catch {
+    // It has ended already, or only root may go that low.
   }
 }
 

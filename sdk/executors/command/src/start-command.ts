@@ -1,0 +1,53 @@
+/**
+ * The command line that starts a job's program. Node blocks until a child has entered its directory and loaded its
+ * program, which on a hung mount would stop all tasks. So `env` does both, where it has `-C`.
+ */
+import { NICE, niced, runScript } from '@reelhost/daemon/internal';
+import type { Priority } from '@reelhost/session-ops/process/kernel-limits';
+import type { Launch } from './launch.js';
+
+export interface StartCommand {
+  readonly program: string;
+  readonly argv: readonly string[];
+  readonly cwd: string;
+  readonly isNiced: boolean;
+}
+
+/** In place of an error code: the working directory cannot be entered. */
+export const NO_DIRECTORY = 'NO_DIRECTORY';
+const ENV = '/usr/bin/env';
+/** How `env` and `nice` exit when they cannot start the program. */
+const FAILURES: Readonly<Record<number, string>> = { 125: NO_DIRECTORY, 126: 'EACCES', 127: 'ENOENT' };
+
+let canEnvEnter: boolean | undefined;
+
+/** Undefined if the working directory is known to be inaccessible. @throws the reason of `signal` */
+export async function startCommand(
+  launch: Launch,
+  priority: Priority | undefined,
+  signal: AbortSignal,
+): Promise<StartCommand | undefined> {
+  const { cwd } = launch;
+  // Only where this process has a higher priority, for the sake of another task.
+  const [program, argv] =
+    priority === undefined ? [launch.program, launch.argv] : niced(launch.program, launch.argv, priority);
+  const isNiced = argv !== launch.argv;
+  canEnvEnter ??= NICE !== undefined && (await runScript(`exec ${ENV} -C / ${ENV}`, [], signal)).exitCode === 0;
+  if (!canEnvEnter || NICE === undefined) {
+    const { exitCode } = await runScript('cd "$1" && { command -v "$2" || :; }', [cwd, launch.program], signal);
+    return exitCode === 0 ? { program, argv, cwd, isNiced } : undefined;
+  }
+  // `env` would take such a name for a variable or an option.
+  const shield = /=|^-$/.test(program) ? [NICE, '-n', '0', '--'] : [];
+  return { program: ENV, argv: ['-C', cwd, '--', ...shield, program, ...argv], cwd: '/', isNiced };
+}
+
+/** The error code, if a run has ended before its program started. `stderr` is the beginning of that stream. */
+export function startFailure({ program }: Launch, exitCode: number, stderr: string): string | undefined {
+  const code = FAILURES[exitCode];
+  if (code === NO_DIRECTORY) return stderr.startsWith(`${ENV}: `) && program !== ENV ? code : undefined;
+  const isOurs = [ENV, NICE].some((wrapper) => stderr.startsWith(`${wrapper}: `));
+  // Depending on the locale, the message escapes other characters.
+  const plainStart = /^[\w./ =+-]*/.exec(program)?.[0] ?? '';
+  return isOurs && program !== ENV && stderr.includes(plainStart) ? code : undefined;
+}
