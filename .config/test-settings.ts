@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vitest/node';
+import type { TestUserConfig } from 'vitest/node';
 
 const beside = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
@@ -19,18 +19,3 @@ export const TEST_SETTINGS = {
   globalSetup: [beside('global-setup.ts')],
   setupFiles: ['file-cost.ts', 'no-leaks.ts', 'property-seed.ts'].map(beside),
 } satisfies TestUserConfig;
-
-/**
- * Vitest starts with the largest files. This starts with the slow ones, so that none is left to run alone at the end.
- * The files of `last` follow all others, in their order.
- */
-export function slowFirst(slow: RegExp, last: readonly string[] = []): typeof BaseSequencer {
-  // A file that is neither slow nor last gets -1.
-  const rank = ({ moduleId }: TestSpecification): number =>
-    slow.test(moduleId) ? -2 : last.findIndex((file) => moduleId.endsWith(`/${file}`));
-  return class extends BaseSequencer {
-    override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-      return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
-    }
-  };
-}

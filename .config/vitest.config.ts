@@ -1,36 +1,19 @@
 import { defineConfig } from 'vitest/config';
-import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
+import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
-/** Tests of pure code share workers: starting one and loading the modules takes longer than most of them. */
-const PURE = ['**/core/**/*.test.ts', '{bridge/protocols,sdk/media}/**/*.test.ts'];
-
-const { reporters, globalSetup, ...settings } = TEST_SETTINGS;
-const project = {
-  ...settings,
-  exclude: [...NOT_TESTS, '**/*.long.test.ts'],
-  testTimeout: 60_000,
-  hookTimeout: 60_000,
-};
-
-/** The suite of `npm test`. It takes less than five minutes on two cores. */
+/** The suite of `npm test`. */
 export default defineConfig({
   test: {
-    root: settings.root,
-    reporters,
-    globalSetup,
+    ...TEST_SETTINGS,
+    include: ['**/*.test.ts'],
+    exclude: [...NOT_TESTS, '**/*.long.test.ts'],
+    // Starting a worker and loading the packages takes longer than most files.
+    isolate: false,
+    restoreMocks: true,
+    setupFiles: ['.config/fresh-modules.ts', ...TEST_SETTINGS.setupFiles],
     // Many tests wait for processes and timers, so two cores keep more than two workers busy.
     maxWorkers: 4,
-    sequence: { sequencer: slowFirst(/\/(go|python|tay-client)\//) },
-    projects: [
-      {
-        test: {
-          ...project,
-          name: 'isolated',
-          include: ['**/*.test.ts', '.config/**/*.test.ts'],
-          exclude: [...project.exclude, ...PURE],
-        },
-      },
-      { test: { ...project, name: 'pure', include: PURE, isolate: false, restoreMocks: true } },
-    ],
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
   },
 });

@@ -1,23 +1,33 @@
 import { defineConfig } from 'vitest/config';
-import { HEAVY_FILES } from './heavy-files.ts';
-import { NOT_TESTS, slowFirst, TEST_SETTINGS } from './test-settings.ts';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
-/** Files that take about a minute or more in CI, except the heavy ones. */
+/** Files that take about a minute or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
-  chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces power-cuts
-  replica-deaths sandbox-corpus slow-upload`
+  packed-install chunk-recipe real-media remotion workflow demo parity inputs grammar workspace-session large-transfers
+  fleet-day real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
+  hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
+  power-cuts replica-deaths sandbox-corpus slow-upload`
   .trim()
   .split(/\s+/);
 
-/** The suite of `npm run test:long`: crash matrices, real deadlines, fuzzing and soak runs. */
+class SlowFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number =>
+      SLOW.some((name) => moduleId.endsWith(`/${name}.long.test.ts`)) ? 0 : 1;
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+/** The suite of `npm run test:long`: whole programs, crash matrices, real deadlines, fuzzing and soak runs. */
 export default defineConfig({
   test: {
     ...TEST_SETTINGS,
     include: ['{,.config/}**/*.long.test.ts'],
     exclude: NOT_TESTS,
-    maxWorkers: 3,
-    sequence: { sequencer: slowFirst(new RegExp(`/(?:${SLOW.join('|')})\\.long\\.`), HEAVY_FILES) },
-    runner: '.config/deadline-runner.ts',
+    // Many files mostly wait. More workers would starve those with real deadlines.
+    maxWorkers: 4,
+    sequence: { sequencer: SlowFirst },
     testTimeout: 900_000,
     hookTimeout: 300_000,
   },
