@@ -27,7 +27,7 @@ export const WRITTEN_BY = 'Written by "reelhost service install", which replaces
  * Node (203). `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much memory. systemd before
  * 252 ignores the second `CPUWeight`. A weight counts only among siblings, so the unit sits in the manager's root slice,
  * beside the slices of all other programs. Units stop in reverse order, so `After` keeps the network and the container
- * engine up during the drain at a reboot.
+ * engine up during the drain at a reboot. It orders only units of the same manager: for a user, a rootless engine.
  */
 export function systemdUnit({ command, reload, env, stopWithinSec }: Service): string {
   return `# ${WRITTEN_BY}
