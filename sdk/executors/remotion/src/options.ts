@@ -43,14 +43,12 @@ export const OPTIONS = {
   },
   'op-memory-bytes': {
     value: 'N',
-    help: 'memory of one command',
-    initial: String(2 * 1024 ** 3),
+    help: 'memory of one command (default: 2 GiB; on a paired host 4 GiB,\nat most 80 % of the memory)',
     read: wholeNumber(64 * 1024 ** 2),
   },
   'op-processes': {
     value: 'N',
-    help: 'maximum number of processes and threads of one command',
-    initial: '256',
+    help: 'maximum number of processes and threads of one command\n(default: 256; on a paired host 512)',
     read: wholeNumber(16),
   },
   'stall-sec': {

@@ -6,6 +6,7 @@ import type { BoxSession as LabelledSession } from '@reelhost/containers/labels'
 import type { Logger } from '@reelhost/daemon';
 import type { SessionFiles } from '@reelhost/session-ops/session/session-files';
 import type { Dialect } from '../core/dialect.js';
+import type { ConfiguredLimits } from '../core/command-limits.js';
 import type { Pairing } from '../core/image-layout.js';
 import type { Quota } from './agent/protocol.js';
 
@@ -27,15 +28,12 @@ export type Containment =
   | { readonly container: 'none'; readonly containerReason: string };
 
 /** What the executor's options say about containers. */
-export interface BoxOptions extends Quota {
+export interface BoxOptions extends Quota, ConfiguredLimits {
   /** Socket of the engine. Undefined: the usual places. */
   readonly engine: string | undefined;
   /** Name or digest of the runtime image. */
   readonly image: string;
   readonly pairing: Pairing;
-  /** Memory and processes of one command. */
-  readonly memoryBytes: number;
-  readonly processes: number;
   /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
   readonly guardsCommands?: true;
   readonly log: Logger;

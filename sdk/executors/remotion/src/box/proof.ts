@@ -16,6 +16,7 @@ import { Removals } from '@reelhost/containers/removals';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ImageInspectInfo } from 'dockerode';
+import { commandLimits } from '../core/command-limits.js';
 import { announcedDigest } from '../core/image-digest.js';
 import { judgeImage, LANDMARKS, type Landmarks, missingImage } from '../core/image-layout.js';
 import type { Quota } from './agent/protocol.js';
@@ -146,8 +147,7 @@ export class Proof {
       image: known.Id,
       landmarks,
       quota: { workspaceBytes, workspaceFiles, reserveBytes },
-      memoryBytes: this.options.memoryBytes,
-      processes: this.options.processes,
+      ...commandLimits(this.options, pairing, found.memoryBytes),
       cores: found.cores,
     };
     const unfit = memoryProblem(found, proven) ?? enforcementProblem(found, 'CpuCfsQuota');

@@ -1,0 +1,25 @@
+/** The memory and processes of one command. ReelBolt's engine sizes renders for the limits of its desktop runner. */
+import type { Pairing } from './image-layout.js';
+
+export interface CommandLimits {
+  readonly memoryBytes: number;
+  readonly processes: number;
+}
+
+/** Undefined where the owner has set no limit. */
+export type ConfiguredLimits = { readonly [Name in keyof CommandLimits]: number | undefined };
+
+const GIB = 1024 ** 3;
+const UNPAIRED: CommandLimits = { memoryBytes: 2 * GIB, processes: 256 };
+const PAIRED: CommandLimits = { memoryBytes: 4 * GIB, processes: 512 };
+const PAIRED_MEMORY_SHARE = 0.8;
+
+/** `engineBytes` is the memory of the container engine's machine, or 0 if it is unknown. */
+export function commandLimits(configured: ConfiguredLimits, pairing: Pairing, engineBytes: number): CommandLimits {
+  const share = Math.floor(engineBytes * PAIRED_MEMORY_SHARE) || Number.POSITIVE_INFINITY;
+  const defaults = pairing === 'no' ? UNPAIRED : { ...PAIRED, memoryBytes: Math.min(PAIRED.memoryBytes, share) };
+  return {
+    memoryBytes: configured.memoryBytes ?? defaults.memoryBytes,
+    processes: configured.processes ?? defaults.processes,
+  };
+}
