@@ -2,8 +2,9 @@
  * A file that only takes space. On a full disk the broker deletes it, so that it can write the results of running jobs
  * and clean up. When space returns, the broker creates the file again. Only then it accepts new work.
  */
-import { closeSync, fsyncSync, openSync, renameSync, statfsSync, statSync, unlinkSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, renameSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { diskSpaceSync } from '@reelhost/daemon/internal';
 
 const BLOCK_BYTES = 1_048_576;
 
@@ -37,8 +38,7 @@ export class SpaceReserve {
   /** Bytes that this user can still write to the disk of the state directory. @throws ErrnoException */
   freeBytes(): number {
     const laggingBytes = this.reclaim();
-    const { bavail, bsize } = statfsSync(this.directory);
-    return bavail * bsize + laggingBytes;
+    return diskSpaceSync(this.directory).freeBytes + laggingBytes;
   }
 
   /** Bytes missing until the reserve can be held with its margin; 0 when it can, or is. */

@@ -4,8 +4,9 @@
  * A client that can produce a file again marks it as evictable. Such files never block the store: neither the
  * inputs of a long queue nor what a killed client left behind.
  */
-import { rmSync, statfsSync, statSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { diskSpaceSync } from '@reelhost/daemon/internal';
 import type { FileIndex, FileRow } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
 import type { Grant } from './signed-url.js';
@@ -38,8 +39,8 @@ export class Room {
   usage(claims: Iterable<Claim>): Usage {
     const { maxTotalBytes, spareDiskBytes } = this.options;
     const used = this.index.bytesByOrg();
-    const { bavail, bsize } = statfsSync(this.blobs);
-    const maxBytes = Math.max(0, Math.min(maxTotalBytes, sum(used.values()) + bavail * bsize - spareDiskBytes));
+    const { freeBytes } = diskSpaceSync(this.blobs);
+    const maxBytes = Math.max(0, Math.min(maxTotalBytes, sum(used.values()) + freeBytes - spareDiskBytes));
     for (const { org, bytes } of claims) used.set(org, (used.get(org) ?? 0) + bytes);
     const bytes = sum(used.values());
     const organisations = [...used].map(([orgId, own]) => ({

@@ -1,7 +1,6 @@
 /** Checks of this computer: platform, places, disk, identity. They change nothing. */
-import { statfs } from 'node:fs/promises';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
-import { SourceCacheFolder } from '@reelhost/daemon/internal';
+import { diskSpace, SourceCacheFolder } from '@reelhost/daemon/internal';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
 import { type Fields, fieldsOf } from '../client/json-fields.js';
 import { COMMAND_FILE } from '../command-file.js';
@@ -55,11 +54,11 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
 }
 
 async function checkDisk(stateDir: string): Promise<CheckResult> {
-  const { bavail, bsize } = await statfs(nearestFolder(stateDir));
+  const { freeBytes } = await diskSpace(nearestFolder(stateDir));
   const cachedBytes = new SourceCacheFolder(stateDir).bytesOnDiskOf(stateDir);
   const cached = cachedBytes === 0 ? '' : `, and ${formatBytes(cachedBytes)} in the source cache`;
-  const found = `${stateDir}, ${formatBytes(bavail * bsize)} free${cached}`;
-  const roomBytes = bavail * bsize + cachedBytes;
+  const found = `${stateDir}, ${formatBytes(freeBytes)} free${cached}`;
+  const roomBytes = freeBytes + cachedBytes;
   const cure = 'free some space: a job needs room for its media';
   if (roomBytes < NO_DISK_BYTES) return fail('state_dir', found, cure);
   return roomBytes < LOW_DISK_BYTES ? warn('state_dir', found, cure) : pass('state_dir', found);

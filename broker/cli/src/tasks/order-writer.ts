@@ -3,11 +3,12 @@
  * hard links. An id is claimed before its first file exists, so the broker removes what a killed `submit` leaves.
  */
 import { randomBytes } from 'node:crypto';
-import { copyFileSync, existsSync, linkSync, rmSync, statfsSync, statSync } from 'node:fs';
+import { copyFileSync, existsSync, linkSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import {
   type Claim,
   claimJob,
+  diskSpaceSync,
   ORDER_FILES,
   type OrderedCommand,
   type OrderedEnvironment,
@@ -16,6 +17,7 @@ import {
   orderFile,
   ordersFolder,
   SourceCacheFolder,
+  settleDisk,
 } from '@reelhost/daemon/internal';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
@@ -133,17 +135,19 @@ class OrderWriter {
 
   async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const cache = new SourceCacheFolder(this.stateDir);
-    const { bavail, bsize } = statfsSync(this.stateDir);
-    const room = Math.max(0, bavail * bsize + cache.bytesOnDiskOf(this.stateDir) - this.reserveBytes);
+    const roomNow = (): number =>
+      Math.max(0, cache.bytesOnDiskOf(this.stateDir) + diskSpaceSync(this.stateDir).freeBytes - this.reserveBytes);
+    let room = roomNow();
     let size = 0;
     for await (const chunk of chunks) {
       size += chunk.length;
       if (size > MAX_STDIN_BYTES) throw stdinTooLarge();
+      if (size > room && (await settleDisk(this.stateDir))) room = size - chunk.length + roomNow();
       if (size > room) {
         const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(room)}`;
         throw new CommandError(ExitCode.unhealthy, message);
       }
-      cache.giveWay(this.reserveBytes, chunk.length);
+      await cache.makeRoom(this.reserveBytes, chunk.length);
       yield chunk;
     }
   }

@@ -1,4 +1,5 @@
 /** Free space and durability. A full disk is never a reason for one piece, which would discard the finished chunks. */
+import type { StatsFs } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';
 import { failureReason } from '@reelhost/media';
 import { NotChunkable } from '../not-chunkable.js';
@@ -16,10 +17,11 @@ class NoSpace extends Error {
 
 /** @throws Error with the code ENOSPC */
 export async function expectSpace(folder: string, bytes: number): Promise<void> {
-  const { bavail, bsize, blocks } = await statfs(folder);
+  const { bavail, bsize, frsize, blocks }: StatsFs & { frsize?: number } = await statfs(folder);
+  const freeBytes = bavail * (frsize || bsize);
   // Some network file systems report no size.
-  if (blocks === 0 || bavail * bsize > bytes) return;
-  const [needed, free] = [Math.ceil(bytes / MIB) || 1, Math.floor((bavail * bsize) / MIB)];
+  if (blocks === 0 || freeBytes > bytes) return;
+  const [needed, free] = [Math.ceil(bytes / MIB) || 1, Math.floor(freeBytes / MIB)];
   throw new NoSpace(`${folder} needs at least ${needed} MiB of free space and has ${free} MiB`);
 }
 

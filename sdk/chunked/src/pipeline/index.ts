@@ -37,7 +37,7 @@ export interface PipelineOrder extends ChunkRequest {
   /** `stamp` changes with the command and the input. */
   runner(plan: ChunkPlan, stamp: string): PipelineRunner;
   /** Space on the disk of a folder that is given back when it is needed, such as a cache's. */
-  reclaimableBytes?(folder: string): number;
+  reclaimableBytes?(folder: string, wantedBytes?: number): number | Promise<number>;
   /** May throw to reject a step. */
   checkLog?(log: string): void;
   onPlan?(plan: ChunkPlan): void;
@@ -112,11 +112,8 @@ class Pipeline {
     const finished = [...recorded, ...((await runner.recover?.(recorded)) ?? [])];
     const reused = new Set(finished.map(({ index }) => index)).size;
     const sourceBytes = plan.chunks.reduce((sum, { part }) => sum + part.bytes, 0);
-    await expectSpace(
-      folder.path,
-      Math.min(sourceBytes, plan.durationSec * ASSUMED_BYTES_PER_SEC) * (1 - reused / plan.chunks.length) -
-        (this.order.reclaimableBytes?.(folder.path) ?? 0),
-    );
+    const bytes = Math.min(sourceBytes, plan.durationSec * ASSUMED_BYTES_PER_SEC) * (1 - reused / plan.chunks.length);
+    await expectSpace(folder.path, bytes - ((await order.reclaimableBytes?.(folder.path, bytes)) ?? 0));
     order.onPlan?.(plan);
     const both = [this.#encodeVideo(runner, finished).finally(() => runner.close?.()), this.#encodeAudio()] as const;
     const [chunks, audioLog] = await Promise.all(both).catch(async (error: unknown) => {
@@ -161,7 +158,7 @@ class Pipeline {
     for (const { file } of chunks) bytes += (await stat(join(folder.path, file))).size;
     // An interrupted join must not take the space of this one.
     await rm(path, { force: true });
-    await expectSpace(dirname(path), bytes - (this.order.reclaimableBytes?.(dirname(path)) ?? 0));
+    await expectSpace(dirname(path), bytes - ((await this.order.reclaimableBytes?.(dirname(path), bytes)) ?? 0));
     // The join may be a durable job, which starts again after a power cut before this code does.
     await writeFile(resolve(cwd, list), concatList(plan, chunks), { flush: true });
     const log = await this.#step('join', joinArgv(plan, { input, list, audio, output }));

@@ -2,11 +2,12 @@
  * The folder in which executors keep staged objects, as all processes of a host see it: its size, and what goes when.
  *
  * It has no index and no lock. An entry is one file, and its modification time is its last use. Any process may remove
- * any file at any time: a reader keeps its open file, and a writer notices the removal. All calls are synchronous, so
- * that no check of the free space in this process overtakes an eviction.
+ * any file at any time: a reader keeps its open file or notices that it was cut, and a writer notices the removal.
+ * Evictions are synchronous, so that no check of the free space in this process overtakes one.
  */
-import { accessSync, constants, lstatSync, readdirSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
+import { accessSync, constants, lstatSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { diskSpaceSync, settleDisk } from '../platform/disk-space.js';
 import { type BridgeStatusFile, readHostFile } from './host-files.js';
 
 const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
@@ -35,6 +36,9 @@ interface Entry {
 /** Only `empty` throws. A folder that is missing or cannot be read counts as empty. */
 export class SourceCacheFolder {
   readonly path: string;
+  /** Set from an eviction until the file system reports its space, which it then does to all processes. */
+  #settling: Promise<void> | undefined;
+  #laggingBytes = 0;
 
   constructor(private readonly stateDir: string) {
     this.path = join(stateDir, 'source-cache');
@@ -112,33 +116,60 @@ export class SourceCacheFolder {
   giveWay(reserveBytes: number, comingBytes = 0): number {
     const disk = this.#disk();
     if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
+    // The same shortfall would be evicted twice. But a fast writer must not reach the reserve meanwhile.
+    if (this.#settling !== undefined && disk.freeBytes >= reserveBytes + disk.headroomBytes / 2) {
+      return this.#laggingBytes;
+    }
     const entries = this.#entries();
     const canFit = disk.freeBytes + usageOf(entries).bytes >= reserveBytes + comingBytes;
     const wantedBytes = reserveBytes + disk.headroomBytes + (canFit ? comingBytes : 0);
     let { freeBytes } = disk;
     for (const entry of entries) {
-      if (freeBytes < wantedBytes && evict(entry)) freeBytes += entry.diskBytes;
+      if (freeBytes < wantedBytes && evict(entry, { fromReaders: true })) freeBytes += entry.diskBytes;
     }
-    return freeBytes === disk.freeBytes ? 0 : Math.max(0, freeBytes - (this.#disk()?.freeBytes ?? freeBytes));
+    if (freeBytes > disk.freeBytes) this.#settle(freeBytes);
+    return this.#laggingBytes;
+  }
+
+  /** Like {@link giveWay}, but resolves only when the file system reports the space, or nothing is left to evict. */
+  async makeRoom(reserveBytes: number, comingBytes: number): Promise<void> {
+    const isShort = (): boolean => (this.#disk()?.freeBytes ?? Number.POSITIVE_INFINITY) < reserveBytes + comingBytes;
+    // An entry frees nothing while a session has a reflink of it.
+    while (this.giveWay(reserveBytes, comingBytes) > 0 && isShort()) await this.#settling;
   }
 
   /** Removes everything. Running jobs go on. @returns what was there @throws the error of the file system */
   empty(): { objects: number; bytes: number } {
     const entries = this.#entries();
+    const freeBytes = this.#disk()?.freeBytes ?? 0;
     // Unlike the listing, this reports a folder that the user may not change.
     if (statSync(this.path, { throwIfNoEntry: false })?.isDirectory()) accessSync(this.path, constants.W_OK);
     for (const entry of entries) if (!evict(entry)) rmSync(entry.path, { force: true });
     // A download may have finished, and changed its name, since the listing.
     for (const entry of this.#entries()) evict(entry);
+    if (entries.length > 0) this.#settle(freeBytes + usageOf(entries).bytes);
     return usageOf(entries);
+  }
+
+  /** Makes the file system report evicted space, unless it shows `expectedBytes` as free already. */
+  #settle(expectedBytes: number): void {
+    const laggingBytes = expectedBytes - (this.#disk()?.freeBytes ?? expectedBytes);
+    if (laggingBytes <= 0) return;
+    this.#laggingBytes += laggingBytes;
+    this.#settling ??= (async () => {
+      while (this.#laggingBytes > 0) {
+        const bytes = this.#laggingBytes;
+        await settleDisk(this.path);
+        this.#laggingBytes -= bytes;
+      }
+      this.#settling = undefined;
+    })();
   }
 
   #disk(): { freeBytes: number; headroomBytes: number } | undefined {
     try {
-      const { bavail, bsize, blocks } = statfsSync(this.path);
-      // Some network file systems report no size.
-      if (blocks === 0) return undefined;
-      return { freeBytes: bavail * bsize, headroomBytes: Math.min(MAX_HEADROOM_BYTES, (blocks * bsize) / 8) };
+      const { freeBytes, totalBytes } = diskSpaceSync(this.path);
+      return totalBytes === 0 ? undefined : { freeBytes, headroomBytes: Math.min(MAX_HEADROOM_BYTES, totalBytes / 8) };
     } catch {
       return undefined;
     }
@@ -174,10 +205,11 @@ function isRunning(entry: Entry): boolean {
   return entry.isUnfinished && !isStalled(entry);
 }
 
-function evict({ path, isUnfinished }: Entry): boolean {
+/** `fromReaders` frees the space at once. A job that is copying the entry then downloads the object. */
+function evict({ path, isUnfinished }: Entry, { fromReaders = false } = {}): boolean {
   try {
-    // Its writer keeps it open, and may be waiting for the network.
-    if (isUnfinished) truncateSync(path);
+    // An open file keeps its space, and a writer may be waiting for the network.
+    if (isUnfinished || fromReaders) truncateSync(path);
     rmSync(path, { force: true });
     return true;
   } catch (error) {

@@ -5,7 +5,8 @@
  * It never throws, flushes, or keeps a file open, and touches no file before the first byte. It leaves the host's
  * reserve of free space alone, so output cannot starve the journal.
  */
-import { closeSync, constants, mkdirSync, openSync, rmSync, statfsSync, statSync, writevSync } from 'node:fs';
+import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
+import { diskSpaceSync } from '../platform/disk-space.js';
 import {
   type GapReason,
   HEADER_BYTES,
@@ -135,8 +136,7 @@ export class OutputWriter {
 
   #requireSpace(): void {
     if (this.#unmeasured < MEASURE_EVERY_BYTES) return;
-    const { bavail, bsize } = statfsSync(this.#folder);
-    if (bavail * bsize < this.limits.hostReserveBytes + MARGIN_BYTES) throw noSpace();
+    if (diskSpaceSync(this.#folder).freeBytes < this.limits.hostReserveBytes + MARGIN_BYTES) throw noSpace();
     this.#unmeasured = 0;
   }
 

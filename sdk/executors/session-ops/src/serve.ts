@@ -196,10 +196,16 @@ function sourceCacheOf(
 ): NonNullable<Services['sourceCache']> {
   // The limit may be lower than at the last start.
   if (stateDir !== undefined && limitBytes !== undefined) new SourceCacheFolder(stateDir).trim(limitBytes);
+  // Ops share one, because it remembers evictions that are under way and stores whose ETags are no digests.
+  let cache: SourceCache | undefined;
   return ({ sessionsDir, hostReserveBytes }) => {
     if (sessionsDir === undefined) return undefined;
     const reserveBytes = Math.max(hostReserveBytes, diskReserveBytes);
-    return new SourceCache(new SourceCacheFolder(stateDir ?? dirname(sessionsDir)), { limitBytes, reserveBytes, log });
+    const folder = new SourceCacheFolder(stateDir ?? dirname(sessionsDir));
+    if (cache?.folder.path !== folder.path || cache.options.reserveBytes !== reserveBytes) {
+      cache = new SourceCache(folder, { limitBytes, reserveBytes, log });
+    }
+    return cache;
   };
 }
 

@@ -27,6 +27,7 @@ import {
 import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { Plan } from '@reelhost/media';
 import type { JsonObject } from '@reelhost/sdk';
+import { hostRoom } from '@reelhost/session-ops/session/disk-usage';
 import type { PreparedCommand } from '../local/own-command.js';
 import { otherProgram } from '../local/refusals.js';
 import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../preset/preset-run.js';
@@ -88,7 +89,12 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     const workDir = this.#place.folder;
     this.coordinator.job.context.progress({ stage: 'planning chunks' });
     const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
-    const reclaimableBytes = (folder: string): number => this.command.run.cache?.folder.bytesOnDiskOf(folder) ?? 0;
+    const { cache } = this.command.run;
+    const reclaimableBytes = async (folder: string, wantedBytes?: number): Promise<number> => {
+      // Waits for the space of entries that were just evicted.
+      await hostRoom(folder, 0, cache, wantedBytes);
+      return cache?.folder.bytesOnDiskOf(folder) ?? 0;
+    };
     return { workDir, output: join(workDir, `joined${extname(this.#output)}`), alsoReads, reclaimableBytes };
   }
 

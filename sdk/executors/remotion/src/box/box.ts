@@ -5,8 +5,8 @@ import type { Command } from '@reelhost/containers/container-run';
 import type { BoxSession as LabelledSession } from '@reelhost/containers/labels';
 import type { Logger } from '@reelhost/daemon';
 import type { SessionFiles } from '@reelhost/session-ops/session/session-files';
-import type { Dialect } from '../core/dialect.js';
 import type { ConfiguredLimits } from '../core/command-limits.js';
+import type { Dialect } from '../core/dialect.js';
 import type { Pairing } from '../core/image-layout.js';
 import type { Quota } from './agent/protocol.js';
 

@@ -1,7 +1,7 @@
 /**
  * Decides which URLs name the same object, and which answers may be kept. Neither grants anything: each use needs the
  * store's answer to the job's own request. But an ETag is unique only within one resource, so two URLs share an entry
- * only if they differ in nothing but their signature.
+ * only if they differ in nothing but their signature, or if the ETag is unique across resources.
  */
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -11,34 +11,65 @@ const SIGNING = /^(?:x-(?:amz|goog)-(?:date|expires|signature|security-token)|ex
 /** The same of Azure, whose short names count only together. */
 const AZURE_SIGNING = /^(?:st|se|skt|ske)$/;
 const CREDENTIAL = /^x-(?:amz|goog)-credential$/i;
+const ACCESS_KEY = /^(?:x-amz-credential|awsaccesskeyid)=/i;
+const SESSION_TOKEN = /^x-amz-security-token=./i;
 /** Our engine client uploads a source under a new name for each execution. */
 const ENGINE_UPLOAD = /\/projects\/[^/]{1,3000}\/sources\/[^/]{1,3000}\/[0-9a-f-]{36}$/;
-const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
 
+const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
+/** A digest, S3's digest of the parts of an upload, or as many random bits. */
+const UNIQUE_ETAG = /^"[0-9a-f]{32,128}(?:-\d{1,5})?"$/i;
+/** The form of an MD5 or a SHA-256. */
+const DIGEST_ETAG = /^"([0-9a-f]{32}|[0-9a-f]{64})"$/i;
+/** The second of the last write, and the size. Apache's ends with a longer number, a time in microseconds. */
+const NGINX_ETAG = /^"([0-9a-f]{1,9})-[0-9a-f]{1,10}"$/;
+/** Nix, npm and zip files give every version of a file one fixed, earlier time. */
+const EARLIEST_REAL_MTIME_MS = Date.UTC(2001, 0, 1);
+
+/** Names are 64 hex digits, from which neither path nor query can be read. */
 export interface SourceKey {
-  /** 64 hex digits, from which neither path nor query can be read. */
   readonly name: string;
+  /** The name that all temporary S3 credentials share, for an ETag that {@link isUniqueEtag}. */
+  readonly sharedName: string | undefined;
   /** Several paths share it. Then the ETag must be a digest of the content, which is unique across resources. */
   readonly isByContent: boolean;
+  /** Equal for objects whose ETags are made in the same way: the uploads to one bucket, or else one object. */
+  readonly group: string;
 }
 
 /** `sha256` is the digest that the op expects, in lower case. */
 export function sourceKey(url: URL, sha256: string | undefined): SourceKey {
   const isAzure = url.searchParams.has('sig') && url.searchParams.has('sv');
+  const isCloudFront = url.searchParams.has('Key-Pair-Id') && url.searchParams.has('Signature');
   // As written, because decoding would make different bytes equal.
-  const selectors = url.search
-    .slice(1)
-    .split('&')
-    .flatMap((pair) => {
-      const [name = ''] = pair.split('=', 1);
-      if (pair === '' || SIGNING.test(name) || (isAzure && AZURE_SIGNING.test(name))) return [];
-      // Some stores resolve a bucket's name per access key. The rest of a credential changes daily.
-      return CREDENTIAL.test(name) ? pair.split(/%2F|\//i, 1) : [pair];
-    });
+  const pairs = url.search.slice(1).split('&');
+  const selectors = pairs.flatMap((pair) => {
+    const [name = ''] = pair.split('=', 1);
+    if (pair === '' || SIGNING.test(name)) return [];
+    if ((isAzure && AZURE_SIGNING.test(name)) || (isCloudFront && name === 'Policy')) return [];
+    // Some stores resolve a bucket's name per access key. The rest of a credential changes daily.
+    return CREDENTIAL.test(name) ? pair.split(/%2F|\//i, 1) : [pair];
+  });
   const upload = sha256 === undefined ? null : ENGINE_UPLOAD.exec(url.pathname);
-  const place = upload === null ? [url.pathname] : [url.pathname.slice(0, upload.index), sha256];
-  const text = JSON.stringify([url.origin, place, selectors]);
-  return { name: createHash('sha256').update(text).digest('hex'), isByContent: upload !== null };
+  const path = url.pathname.slice(0, upload?.index);
+  const place = upload === null ? [path] : [path, sha256];
+  const isTemporary = pairs.some((pair) => SESSION_TOKEN.test(pair));
+  const shared = selectors.map((pair) => (ACCESS_KEY.test(pair) ? null : pair));
+  return {
+    name: nameOf([url.origin, place, selectors]),
+    sharedName: isTemporary && shared.includes(null) ? nameOf([url.origin, place, shared]) : undefined,
+    isByContent: upload !== null,
+    group: nameOf([url.origin, path, shared]),
+  };
+}
+
+function nameOf(parts: readonly unknown[]): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+}
+
+/** Whether no other content has this ETag, even in another tenant's bucket of the same name. */
+export function isUniqueEtag(etag: string): boolean {
+  return UNIQUE_ETAG.test(etag);
 }
 
 /** The ETag under which the body of a 200 may be kept, if any. */
@@ -48,15 +79,52 @@ export function keepableEtag(headers: IncomingHttpHeaders): string | undefined {
   const hasEnd = headers['content-length'] !== undefined || /chunked$/i.test(headers['transfer-encoding'] ?? '');
   const isPlain = encoding.toLowerCase() === 'identity' && !vary.includes('*');
   const isKeepable = STRONG_ETAG.test(etag) && hasEnd && isPlain && !forbidsKeeping(headers);
-  return isKeepable && !mayChangeUnseen(etag, headers.date) ? etag : undefined;
+  return isKeepable && !mayChangeUnseen(etag, headers, 0) ? etag : undefined;
 }
 
 export function forbidsKeeping(headers: IncomingHttpHeaders): boolean {
   return /no-store/i.test(headers['cache-control'] ?? '');
 }
 
-/** nginx's ETag is the second of the last write and the size. It misses another write in that second. */
-function mayChangeUnseen(etag: string, date: string | undefined): boolean {
-  const writtenAt = /^"([0-9a-f]{8})-[0-9a-f]{1,16}"$/.exec(etag)?.[1];
-  return writtenAt !== undefined && Date.parse(date ?? '') === Number.parseInt(writtenAt, 16) * 1_000;
+/**
+ * An ETag that is made from the modification time misses another write with that time. So the time must be real, and
+ * a second must have passed on the store's clock (RFC 9110, 8.8.2.2) when the body was sent, `ageMs` before `headers`.
+ */
+export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageMs: number): boolean {
+  if (isUniqueEtag(etag)) return false;
+  const writtenSec = Number.parseInt(NGINX_ETAG.exec(etag)?.[1] ?? '', 16);
+  const sentMs = Date.parse(headers.date ?? '') - ageMs;
+  return [writtenSec * 1_000, Date.parse(headers['last-modified'] ?? '')].some(
+    (writtenMs) => !Number.isNaN(writtenMs) && !(writtenMs >= EARLIEST_REAL_MTIME_MS && sentMs >= writtenMs + 1_000),
+  );
+}
+
+/** The MD5, or the SHA-256 or its first half, that the ETag claims for the content. In lower case. */
+export function claimedDigest(etag: string, headers: IncomingHttpHeaders): string | undefined {
+  // With a key of KMS or of the customer, S3's ETag only looks like an MD5.
+  const isEncrypted =
+    String(headers['x-amz-server-side-encryption']).startsWith('aws:kms') ||
+    headers['x-amz-server-side-encryption-customer-algorithm'] !== undefined;
+  return isEncrypted ? undefined : DIGEST_ETAG.exec(etag)?.[1]?.toLowerCase();
+}
+
+/** Compares content with a {@link claimedDigest}. It computes an MD5 only if that can decide. */
+export class DigestCheck {
+  readonly #md5;
+
+  constructor(
+    private readonly claimed: string,
+    knownSha256: string | undefined,
+  ) {
+    this.#md5 = claimed.length === 32 && !knownSha256?.startsWith(claimed) ? createHash('md5') : undefined;
+  }
+
+  update(piece: Buffer): void {
+    this.#md5?.update(piece);
+  }
+
+  /** Call it once, after the last piece. */
+  matches(sha256: string): boolean {
+    return sha256.startsWith(this.claimed) || this.#md5?.digest('hex') === this.claimed;
+  }
 }

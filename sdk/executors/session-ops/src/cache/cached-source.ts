@@ -1,14 +1,18 @@
 /** Reads an entry into a session. The session gets a copy or a reflink, never the entry's own file. */
 import { constants, lstatSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import type { IncomingHttpHeaders } from 'node:http';
 import { basename } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { IncomingFile, OutgoingFile, TargetFile } from '../session/session-files.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';
+import { type DigestCheck, mayChangeUnseen } from './cache-rules.js';
 import { readTrailer, type SourceFacts, TRAILER_BYTES } from './entry-trailer.js';
 
 /** The op flushes the copy in the end. Flushing on the way lets the disk work during the copy, not after it. */
 const BLOCKS_PER_FLUSH = 16;
+/** An entry's file is created a moment after the store has answered. */
+const CREATION_DELAY_MS = 2_000;
 
 class DamagedEntry extends Error {
   readonly code = 'damaged';
@@ -20,6 +24,7 @@ export class CachedSource {
     private readonly path: string,
     private readonly file: FileHandle,
     private readonly inode: number,
+    private readonly createdMs: number,
     readonly facts: SourceFacts,
   ) {}
 
@@ -27,16 +32,23 @@ export class CachedSource {
   static async open(path: string): Promise<CachedSource> {
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     try {
-      const { size, ino } = await file.stat();
+      const { size, ino, birthtimeMs, mtimeMs } = await file.stat();
       const trailer = Buffer.alloc(TRAILER_BYTES);
       await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
       const facts = readTrailer(basename(path), trailer);
       if (facts?.bytes !== size - TRAILER_BYTES) throw new DamagedEntry();
-      return new CachedSource(path, file, ino, facts);
+      return new CachedSource(path, file, ino, Math.min(birthtimeMs, mtimeMs), facts);
     } catch (error) {
       await file.close();
       throw error;
     }
+  }
+
+  /** Whether the store's answer, a 304 or a 200, shows that the object still has these bytes. */
+  isConfirmedBy(headers: IncomingHttpHeaders): boolean {
+    const { etag, isValidated } = this.facts;
+    if ((headers.etag ?? etag) !== etag) return false;
+    return isValidated ?? !mayChangeUnseen(etag, headers, Math.max(0, Date.now() - this.createdMs) + CREATION_DELAY_MS);
   }
 
   touch(): Promise<void> {
@@ -44,15 +56,19 @@ export class CachedSource {
   }
 
   /**
-   * Reads, checks and writes in one pass. The target gets its name only if the checksum is right.
+   * Reads, checks and writes in one pass. The target gets its name only if the checksum and `check` agree.
    * `onBytes` may throw to end the copy. @throws DamagedEntry, or the error of either file
    */
-  async copyTo(target: Pick<TargetFile, 'create' | 'clone'>, onBytes: (bytes: number) => Promise<void>): Promise<void> {
+  async copyTo(
+    target: Pick<TargetFile, 'create' | 'clone'>,
+    check: DigestCheck | undefined,
+    onBytes: (bytes: number) => Promise<void>,
+  ): Promise<void> {
     const clone = this.#isInPlace() ? await target.clone?.(this.path, this.facts.bytes) : undefined;
     const copy = clone ?? (await target.create());
     try {
-      const checksum = await this.#pass(clone ?? this.file, clone ? undefined : copy, onBytes);
-      if (checksum !== this.facts.crc32) throw new DamagedEntry();
+      const checksum = await this.#pass(clone ?? this.file, clone ? undefined : copy, check, onBytes);
+      if (checksum !== this.facts.crc32 || check?.matches(this.facts.sha256) === false) throw new DamagedEntry();
       await copy.finish();
     } finally {
       await copy.close();
@@ -79,6 +95,7 @@ export class CachedSource {
   async #pass(
     from: Pick<OutgoingFile, 'read'>,
     to: IncomingFile | undefined,
+    check: DigestCheck | undefined,
     onBytes: (bytes: number) => Promise<void>,
   ): Promise<number> {
     const { bytes } = this.facts;
@@ -98,6 +115,7 @@ export class CachedSource {
         if (turn % BLOCKS_PER_FLUSH === 0) flushed = Promise.all([flushed, written]).then(() => to?.flush?.());
         for (const pending of [written, flushed]) pending.catch(() => undefined);
         checksum = crc32(piece, checksum);
+        check?.update(piece);
         await onBytes(at);
         at += bytesRead;
       }

@@ -13,6 +13,8 @@ export interface SourceFacts {
   readonly sha256: string;
   /** What each use checks. It only has to find damage, and SHA-256 would take longer than the copy. */
   readonly crc32: number;
+  /** The ETag passed the rules for times and digests when it was kept. Entries of 0.3.0 lack it; each use checks them. */
+  readonly isValidated?: true;
 }
 
 export function writeTrailer(name: string, facts: SourceFacts): Buffer {

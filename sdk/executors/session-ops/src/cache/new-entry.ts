@@ -2,11 +2,11 @@
  * Writes an entry from the bytes of a download as they arrive, never from the session's file. Its unfinished file also
  * tells other jobs that the object is on its way. After any failure it gives up, and the download goes on alone.
  */
-import { createHash, type Hash } from 'node:crypto';
 import { fstatSync, renameSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { crc32 } from 'node:zlib';
+import type { DigestCheck } from './cache-rules.js';
 import { markUsed } from './cached-source.js';
 import { TRAILER_BYTES, writeTrailer } from './entry-trailer.js';
 
@@ -15,8 +15,9 @@ export interface EntryPlan {
   readonly unfinishedPath: string;
   readonly etag: string;
   readonly declaredBytes: number | undefined;
-  /** If set, the entry is kept only if the ETag is this SHA-256, its beginning, or the content's MD5. */
-  readonly etagMustFit: string | undefined;
+  /** If set, the entry is kept only if its content passes. */
+  readonly check: DigestCheck | undefined;
+  onChecked(hasPassed: boolean): void;
   /** Makes room for a file of this length, which it has already. False if there is none. */
   admit(bytes: number): boolean;
   onFailure(error: unknown): void;
@@ -30,7 +31,6 @@ export class NewEntry {
   #bytes = 0;
   #admittedBytes = 0;
   #crc32 = 0;
-  #md5: Hash | undefined;
 
   private constructor(
     private readonly plan: EntryPlan,
@@ -43,7 +43,6 @@ export class NewEntry {
   static async begin(plan: EntryPlan): Promise<NewEntry> {
     const entry = new NewEntry(plan, await open(plan.unfinishedPath, 'wx', 0o600));
     await entry.#whileWanted(async (file) => {
-      if (plan.etagMustFit !== undefined && !isStartOf(plan.etagMustFit, plan.etag)) entry.#md5 = createHash('md5');
       await entry.#grow(file, plan.declaredBytes ?? 0);
     });
     return entry;
@@ -54,7 +53,7 @@ export class NewEntry {
     return this.#whileWanted(async (file) => {
       if (position < this.#bytes) return;
       for (const piece of pieces) {
-        this.#md5?.update(piece);
+        this.plan.check?.update(piece);
         this.#crc32 = crc32(piece, this.#crc32);
         this.#bytes += piece.length;
       }
@@ -67,10 +66,13 @@ export class NewEntry {
   /** Publishes it. `sha256` is that of the whole download. */
   async keep(sha256: string): Promise<void> {
     await this.#whileWanted(async (file) => {
-      const { path, unfinishedPath, etag } = this.plan;
-      if (this.#md5 !== undefined && etag.toLowerCase() !== `"${this.#md5.digest('hex')}"`) return;
+      const { path, unfinishedPath, etag, check } = this.plan;
+      const hasPassed = check?.matches(sha256) ?? true;
+      this.plan.onChecked(hasPassed);
+      if (!hasPassed) return;
       if (this.#bytes > this.#admittedBytes && !(await this.#grow(file, this.#bytes))) return;
-      const trailer = writeTrailer(basename(path), { etag, bytes: this.#bytes, sha256, crc32: this.#crc32 });
+      const facts = { etag, bytes: this.#bytes, sha256, crc32: this.#crc32, isValidated: true } as const;
+      const trailer = writeTrailer(basename(path), facts);
       await file.write(trailer, 0, TRAILER_BYTES, this.#bytes);
       await markUsed(file);
       if (!isLinked(file)) return;
@@ -117,9 +119,4 @@ export class NewEntry {
 /** False once it was evicted or taken over. */
 function isLinked(file: FileHandle): boolean {
   return fstatSync(file.fd).nlink > 0;
-}
-
-function isStartOf(sha256: string, etag: string): boolean {
-  const digits = etag.slice(1, -1).toLowerCase();
-  return digits.length >= 32 && sha256.startsWith(digits);
 }

@@ -42,10 +42,18 @@ export async function openCacheKit(scope: Scope, place?: string) {
   const transport = scope.use(createTransport({ variables: {}, allowStores: [parseStoreEntry('http://127.0.0.1:*')] }));
   const note = (event: object): void => void events.push(event);
   let count = 0;
+  const cache: SourceCache = new SourceCache(folder, {
+    get limitBytes() {
+      return kit.limitBytes;
+    },
+    reserveBytes: 0,
+    log: { info: note, warn: note },
+  });
 
   const kit = {
     stateDir,
     folder,
+    cache,
     origin,
     objects,
     requests,
@@ -64,11 +72,6 @@ export async function openCacheKit(scope: Scope, place?: string) {
       const sessionsDir = join(stateDir, 'sessions');
       const dir = join(sessionsDir, String(count));
       mkdirSync(dir, { recursive: true, mode: 0o700 });
-      const cache = new SourceCache(folder, {
-        limitBytes: kit.limitBytes,
-        reserveBytes: 0,
-        log: { info: note, warn: note },
-      });
       const services = { transport, sessionQuotaBytes: 1 << 30, sessionMaxFiles: 100, sourceCache: () => cache };
       const url = `${origin}${target}${target.includes('?') ? '&' : '?'}sig=good${count}`;
       const result = await runSessionOp(

@@ -202,7 +202,7 @@ describe('a failure of the cache fails no job', () => {
     ["another object's entry", (path, other) => writeFileSync(path, readFileSync(other))],
     ['a folder', (path) => [rmSync(path), mkdirSync(path)]],
   ])('an entry that is %s is replaced in the same op', async (_name, damage) => {
-    kit.put('/b', B, { etag: ETAG });
+    kit.put('/b', B, { etag: ETAG, 'x-amz-server-side-encryption': 'aws:kms' });
     await kit.stage('/b');
     const [other] = kit.files();
     await kit.stage('/a');

@@ -2,7 +2,7 @@
  * The host's cache of staged objects, as one op uses it. It knows no network: download.ts asks the store before each
  * use. No failure of the cache leaves this file; the object is then downloaded as if there were no cache.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { lstatSync, rmSync } from 'node:fs';
 import type { IncomingHttpHeaders } from 'node:http';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { type SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
+import { claimedDigest, DigestCheck, isUniqueEtag, keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
 import { CachedSource } from './cached-source.js';
 import { TRAILER_BYTES } from './entry-trailer.js';
 import { NewEntry } from './new-entry.js';
@@ -33,8 +33,12 @@ const FOLLOW_MS = 25;
 /** The disk is looked at again before a program that writes this fast has used up the slack. */
 const FASTEST_BYTES_PER_MS = 4e6;
 const LOOK_MS = { least: 10, most: 500 };
+const MAX_DOUBTED = 1_000;
 
 export class SourceCache {
+  /** The key groups whose last download contradicted its ETag. The next may not be kept either. */
+  readonly doubted = new Set<string>();
+
   constructor(
     readonly folder: SourceCacheFolder,
     readonly options: SourceCacheOptions,
@@ -46,16 +50,16 @@ export class SourceCache {
     return limitBytes === 0 ? undefined : new SourceSlot(this, limitBytes, sourceKey(url, sha256), sha256);
   }
 
-  /** See {@link SourceCacheFolder.giveWay}. */
-  giveWay(comingBytes = 0): number {
-    return this.folder.giveWay(this.options.reserveBytes, comingBytes);
+  /** See {@link SourceCacheFolder.makeRoom}. */
+  makeRoom(comingBytes: number): Promise<void> {
+    return this.folder.makeRoom(this.options.reserveBytes, comingBytes);
   }
 
   /** Gives way for as long as `work` runs. The broker does so too, but less often and only for its own reserve. */
   async givingWayTo<T>(work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const look = (): void => {
-      const laggingBytes = this.giveWay();
+      const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
       // Still below the mark: the cache is empty, or the file system has not yet counted what was evicted.
       const ms = slackBytes < 0 ? (laggingBytes > 0 ? LOOK_MS.least : LOOK_MS.most) : slackBytes / FASTEST_BYTES_PER_MS;
@@ -89,27 +93,35 @@ export class SourceCache {
 
 /** One object's place in the cache. */
 export class SourceSlot {
-  readonly #path: string;
-
   constructor(
     private readonly cache: SourceCache,
     private readonly limitBytes: number,
     private readonly key: SourceKey,
     private readonly sha256: string | undefined,
-  ) {
-    this.#path = join(cache.folder.path, key.name);
-  }
+  ) {}
 
   /** The entry, unless the op expects another digest. The caller closes it. */
   async open(): Promise<CachedSource | undefined> {
+    const { name, sharedName } = this.key;
+    return (sharedName === undefined ? undefined : await this.#open(sharedName)) ?? this.#open(name);
+  }
+
+  /** What a use of an entry of 0.3.0 must check, because nothing has compared its content with its ETag. */
+  checkOf({ facts }: CachedSource, headers: IncomingHttpHeaders): DigestCheck | undefined {
+    const claimed = facts.isValidated || this.sha256 !== undefined ? undefined : claimedDigest(facts.etag, headers);
+    return claimed === undefined ? undefined : new DigestCheck(claimed, facts.sha256);
+  }
+
+  async #open(name: string): Promise<CachedSource | undefined> {
+    const path = join(this.cache.folder.path, name);
     try {
-      const source = await CachedSource.open(this.#path);
+      const source = await CachedSource.open(path);
       if (source.facts.sha256 === (this.sha256 ?? source.facts.sha256)) return source;
       await source.close();
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       this.cache.noteFailure(error);
-      this.#remove(this.#path);
+      this.#remove(path);
     }
     return undefined;
   }
@@ -121,18 +133,26 @@ export class SourceSlot {
   ): Promise<NewEntry | OtherDownload | undefined> {
     const etag = keepableEtag(headers);
     if (etag === undefined || (declaredBytes ?? 0) + TRAILER_BYTES > this.limitBytes) return undefined;
-    const version = createHash('sha256').update(etag).digest('hex').slice(0, 16);
-    const unfinishedPath = `${this.#path}.${version}${UNFINISHED_SOURCE}`;
+    const { name, sharedName = name, isByContent, group } = this.key;
+    // The op's own digest shows damage in transit. Then the ETag matters only if it must stand for the content.
+    const claimed = isByContent || this.sha256 === undefined ? claimedDigest(etag, headers) : undefined;
+    if (isByContent && (claimed === undefined || (claimed.length > 32 && claimed !== this.sha256))) return undefined;
+    const isDoubted = claimed !== undefined && this.cache.doubted.has(group);
+    // Under a name of its own, nobody waits for it.
+    const version = isDoubted ? randomUUID() : createHash('sha256').update(etag).digest('hex').slice(0, 16);
+    const path = join(this.cache.folder.path, isUniqueEtag(etag) ? sharedName : name);
+    const unfinishedPath = `${path}.${version}${UNFINISHED_SOURCE}`;
     try {
       makePrivateFolder(this.cache.folder.path, { flush: false });
       if (progressOf(unfinishedPath) === 'stalled') this.#remove(unfinishedPath);
       return await NewEntry.begin({
-        path: this.#path,
+        path,
         unfinishedPath,
         etag,
         declaredBytes,
-        etagMustFit: this.key.isByContent ? this.sha256 : undefined,
-        admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0),
+        check: claimed === undefined ? undefined : new DigestCheck(claimed, this.sha256),
+        onChecked: (hasPassed) => this.#remember(hasPassed),
+        admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0, !isDoubted),
         onFailure: (error) => this.cache.noteFailure(error),
       });
     } catch (error) {
@@ -146,10 +166,19 @@ export class SourceSlot {
   }
 
   /** The disk must hold the session's file too. Nothing is evicted for an entry that could not stay. */
-  #admit(bytes: number, comingBytes: number): boolean {
+  #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
-    const fitsDisk = folder.slackBytes(options.reserveBytes) + folder.usage().bytes >= comingBytes * 2;
-    return bytes <= this.limitBytes && fitsDisk && folder.trim(this.limitBytes);
+    const cachedBytes = folder.usage().bytes;
+    const fitsDisk = folder.slackBytes(options.reserveBytes) + (mayEvict ? cachedBytes : 0) >= comingBytes * 2;
+    const fitsLimit = bytes + (mayEvict ? 0 : cachedBytes) <= this.limitBytes;
+    return fitsLimit && fitsDisk && folder.trim(this.limitBytes);
+  }
+
+  #remember(hasPassed: boolean): void {
+    const { doubted } = this.cache;
+    if (doubted.size >= MAX_DOUBTED) doubted.clear();
+    if (hasPassed) doubted.delete(this.key.group);
+    else doubted.add(this.key.group);
   }
 
   #remove(path: string): void {

@@ -6,9 +6,10 @@
  * disk, so neither holes nor tiny files are free. Folders count too.
  */
 import { randomUUID } from 'node:crypto';
-import { rm, rmdir, statfs, writeFile } from 'node:fs/promises';
+import { rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { diskSpace, settleDisk } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
 import { RESERVED_PREFIX } from './session-path.js';
@@ -38,6 +39,8 @@ export interface DiskUsage {
 export const MAX_DEPTH = 512;
 /** How often a session is looked at while a program runs. */
 export const WATCH_MS = 500;
+/** Btrfs needs two commits to free a file that was being written. */
+const MAX_SETTLES = 2;
 
 /** Walks the session directory. */
 export async function measure(root: string, maxEntries: number): Promise<DiskUsage> {
@@ -52,11 +55,21 @@ export async function measure(root: string, maxEntries: number): Promise<DiskUsa
   return usage;
 }
 
-/** Bytes that may still be written to the disk before the host's reserve is touched. `cache` counts as free. */
-export async function hostRoom(root: string, hostReserveBytes: number, cache?: SourceCache): Promise<number> {
-  const cachedBytes = cache?.folder.bytesOnDiskOf(root) ?? 0;
-  const { bavail, bsize } = await statfs(root);
-  return bavail * bsize + cachedBytes - hostReserveBytes;
+/**
+ * Bytes that may still be written to the disk before the host's reserve is touched. `cache` counts as free. Before it
+ * returns less than `wantedBytes`, it waits for the space of files that any process has just removed.
+ */
+export async function hostRoom(
+  root: string,
+  hostReserveBytes: number,
+  cache?: SourceCache,
+  wantedBytes = 1,
+): Promise<number> {
+  for (let settled = 0; ; settled += 1) {
+    const cachedBytes = cache?.folder.bytesOnDiskOf(root) ?? 0;
+    const roomBytes = (await diskSpace(root)).freeBytes + cachedBytes - hostReserveBytes;
+    if (roomBytes >= wantedBytes || settled === MAX_SETTLES || !(await settleDisk(root))) return roomBytes;
+  }
 }
 
 /** Whether the disk refuses one more MiB. Only a write shows it, because `statfs` ignores the user's own disk quota. */

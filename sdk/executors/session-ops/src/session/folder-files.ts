@@ -7,6 +7,7 @@ import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { copyFile, type FileHandle, open, rename, truncate, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
+import { diskSpace } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
 import type { IncomingFile, OutgoingFile, SessionFiles } from './session-files.js';
@@ -14,6 +15,8 @@ import { RESERVED_PREFIX, resolveFile, resolveSessionPath, resolveTarget } from 
 
 /** Exists at the top of a session while a download runs, so that no op has to search the session for partial files. */
 const DOWNLOAD_MARK = `${RESERVED_PREFIX}pending`;
+/** How far the length of a file on XFS is set ahead of its data. */
+const LENGTH_STEP_BYTES = 64 * 1024 ** 2;
 
 /** The bounds of a session's folder. */
 export interface FolderBounds {
@@ -66,7 +69,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
         throw new TaskError('disk_full', `the session has more than ${bounds.sessionMaxFiles} files and folders`);
       return {
         quotaBytes: bounds.sessionQuotaBytes - usage.bytes,
-        diskBytes: () => hostRoom(folder, bounds.hostReserveBytes),
+        diskBytes: (wantedBytes) => hostRoom(folder, bounds.hostReserveBytes, undefined, wantedBytes),
       };
     },
     clear: () => emptyFolder(folder),
@@ -117,7 +120,32 @@ export async function openFile(path: string): Promise<OutgoingFile> {
 export async function newFile(path: string): Promise<IncomingFile> {
   const partial = partialBeside(path);
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  return incoming(await open(partial, flags, 0o600), partial, path);
+  const { isXfs } = await diskSpace(dirname(path));
+  const file = await open(partial, flags, 0o600);
+  return isXfs ? withoutPreallocation(file, incoming(file, partial, path)) : incoming(file, partial, path);
+}
+
+/**
+ * A write at the end of a file makes XFS reserve as much again, which counts as used until the file is closed. A write
+ * into a hole takes only its own blocks.
+ */
+function withoutPreallocation(file: FileHandle, plain: IncomingFile): IncomingFile {
+  let [length, end] = [0, 0];
+  return {
+    ...plain,
+    async writev(pieces, position) {
+      const upTo = pieces.reduce((at, piece) => at + piece.length, position);
+      if (upTo > length) {
+        const longer = Math.ceil(upTo / LENGTH_STEP_BYTES) * LENGTH_STEP_BYTES;
+        await file.truncate(longer);
+        length = longer;
+      }
+      const written = await plain.writev(pieces, position);
+      end = Math.max(end, position + written.bytesWritten);
+      return written;
+    },
+    finish: () => file.truncate(end).then(plain.finish),
+  };
 }
 
 async function newClone(path: string, from: string, bytes: number): Promise<IncomingFile & Pick<OutgoingFile, 'read'>> {

@@ -12,8 +12,8 @@ export interface SessionFiles {
   source(path: unknown): Promise<SourceFile>;
   /** A file that will be written, with the folders above it. */
   target(path: unknown): Promise<TargetFile>;
-  /** Bytes that still fit: into the session's quota, and on its disk at this moment. */
-  room(): Promise<{ quotaBytes: number; diskBytes(): Promise<number> }>;
+  /** Bytes that still fit: into the session's quota, and on its disk at this moment, as `hostRoom` counts them. */
+  room(): Promise<{ quotaBytes: number; diskBytes(wantedBytes?: number): Promise<number> }>;
   /** Removes everything. */
   clear(): Promise<void>;
 }

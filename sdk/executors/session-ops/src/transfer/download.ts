@@ -12,7 +12,7 @@
  *
  * A transfer needs a few MiB of memory, whatever the size of the object. The op flushes the file, not the download.
  */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { TaskError } from '@reelhost/sdk';
 import { forbidsKeeping } from '../cache/cache-rules.js';
 import type { CachedSource } from '../cache/cached-source.js';
@@ -39,7 +39,7 @@ export interface DownloadRequest {
   /** What the session's quota leaves; more is `disk_full`. */
   roomBytes?: number;
   /** What the disk can take now. It is read again while data comes in, because others use the same disk. */
-  spareBytes?: () => Promise<number>;
+  spareBytes?: (wantedBytes: number) => Promise<number>;
   /** Lower-case hex; another digest is an error. */
   sha256?: string;
   cache?: SourceCache | undefined;
@@ -119,10 +119,10 @@ class Download {
       const { statusCode: status, headers: said } = response;
       if (cached !== undefined && (status === 304 || MAY_REFUSE_CONDITION.has(status))) {
         await remark(response);
-        const isConfirmed = status === 304 && (said.etag ?? cached.facts.etag) === cached.facts.etag;
+        const isConfirmed = status === 304 && cached.isConfirmedBy(said);
         this.#mayUseEntry = false;
         if (status === 304 && (!isConfirmed || forbidsKeeping(said))) cached.remove();
-        return isConfirmed ? await this.#copy(cached) : undefined;
+        return isConfirmed ? await this.#copy(cached, said) : undefined;
       }
       // The object has changed or is gone.
       if (status === 200 || status === 404 || status === 410) cached?.remove();
@@ -154,7 +154,7 @@ class Download {
     if (entry instanceof NewEntry) this.#entry = entry;
     else if (entry !== undefined && this.#mayUseEntry && this.#waits < MAX_WAITS) {
       response.destroy();
-      return this.#follow(entry, response.headers.etag, declared);
+      return this.#follow(entry, response.headers, declared);
     }
     // A weak ETag does not promise equal bytes.
     this.#etag = response.headers.etag?.startsWith('"') ? response.headers.etag : undefined;
@@ -181,7 +181,7 @@ class Download {
   /** Waits for another job's download. The store has just given this request a 200 with the same ETag. */
   async #follow(
     other: OtherDownload,
-    etag: string | undefined,
+    headers: IncomingHttpHeaders,
     declared: number | undefined,
   ): Promise<TransferResult | undefined> {
     const { signal, onBytes } = this.request;
@@ -189,14 +189,14 @@ class Download {
     await other.ended(signal, (bytes) => onBytes?.(Math.min(bytes, declared ?? bytes), declared));
     const cached = await this.#slot?.open();
     try {
-      return cached !== undefined && cached.facts.etag === etag ? await this.#copy(cached) : undefined;
+      return cached?.isConfirmedBy(headers) ? await this.#copy(cached, headers) : undefined;
     } finally {
       await cached?.close();
     }
   }
 
   /** Undefined after a failure. If that was not the entry's fault, the download meets it too. */
-  async #copy(cached: CachedSource): Promise<TransferResult | undefined> {
+  async #copy(cached: CachedSource, headers: IncomingHttpHeaders): Promise<TransferResult | undefined> {
     const { target, signal, cache } = this.request;
     const { bytes, sha256 } = cached.facts;
     await cached.touch();
@@ -205,7 +205,7 @@ class Download {
       if (!(error instanceof TransferError && error.retryable)) throw error;
     });
     try {
-      await cached.copyTo(target, (done) => {
+      await cached.copyTo(target, this.#slot?.checkOf(cached, headers), (done) => {
         signal.throwIfAborted();
         return this.#count(done, bytes);
       });
@@ -226,7 +226,7 @@ class Download {
     checkSize(bytes ?? 0, this.request);
     this.#claim.bytes = bytes ?? 0;
     this.transport.incoming.add(this.#claim);
-    await this.#checkDisk();
+    await unlessAborted(this.#checkDisk(), this.request.signal);
   }
 
   #count(bytes: number, totalBytes: number | undefined): Promise<void> {
@@ -277,12 +277,25 @@ class Download {
       comingBytes += claim.bytes;
       if (claim === this.#claim) break;
     }
-    const laggingBytes = this.request.cache?.giveWay(comingBytes) ?? 0;
-    if (((await this.request.spareBytes?.()) ?? Number.POSITIVE_INFINITY) + laggingBytes >= comingBytes) return;
+    const { cache, spareBytes } = this.request;
+    // The cache evicts nothing for bytes that cannot fit. They may fit once `spareBytes` has waited for freed space.
+    for (let pass = cache === undefined ? 1 : 0; pass < 2; pass += 1) {
+      await cache?.makeRoom(comingBytes);
+      if (((await spareBytes?.(comingBytes)) ?? Number.POSITIVE_INFINITY) >= comingBytes) return;
+    }
     throw new TransferError('disk_full', 'the disk of this host has too little free space for the object', {
       retryable: true,
     });
   }
+}
+
+/** A flush of the file system can take seconds, and a cancel must not wait for it. */
+function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    signal.addEventListener('abort', abort, { once: true });
+    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
 }
 
 function declaredLength(response: IncomingMessage): number | undefined {

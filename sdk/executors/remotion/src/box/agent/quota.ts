@@ -11,6 +11,7 @@ import {
   opendirSync,
   openSync,
   type Stats,
+  type StatsFs,
   statfsSync,
   truncateSync,
 } from 'node:fs';
@@ -36,8 +37,8 @@ export class Ledger {
   constructor(private readonly quota: Quota) {}
 
   disk(): Disk {
-    const { bavail, bsize, ffree } = statfsSync(ROOT);
-    return { diskBytes: bavail * bsize - this.quota.reserveBytes, diskFiles: ffree };
+    const { bavail, bsize, frsize, ffree }: StatsFs & { frsize?: number } = statfsSync(ROOT);
+    return { diskBytes: bavail * (frsize || bsize) - this.quota.reserveBytes, diskFiles: ffree };
   }
 
   measure(): Usage {
