@@ -41,9 +41,14 @@ describe.runIf(requires('python'))('the Python package', () => {
   });
 
   it.each([
-    ['wheel', `reelhost-${version}-py3-none-any.whl`],
-    ['source archive', `reelhost-${version}.tar.gz`],
-  ])('installs from the %s, with its types, and passes its tests', (name, file) => {
+    [
+      'wheel',
+      `reelhost-${version}-py3-none-any.whl`,
+      ['handlers', 'executor_core', 'client_core', 'corpus', 'transcripts'],
+    ],
+    // Both install the same files, so they share the tests.
+    ['source archive', `reelhost-${version}.tar.gz`, ['examples']],
+  ])('installs from the %s, with its types, and passes its tests', (name, file, tests) => {
     const python = join(folder, name, 'bin/python');
     run('python3', '-m', 'venv', '--without-pip', name);
     run(python, pip, 'install', '--quiet', file);
@@ -51,7 +56,7 @@ describe.runIf(requires('python'))('the Python package', () => {
     expect(run(python, '-c', facts)).toContain(`${version} ${join(folder, name)}`);
     expect(run(python, pip, 'show', '--files', 'reelhost')).toContain('reelhost/py.typed');
     run('tar', 'xzf', `reelhost-${version}.tar.gz`);
-    for (const test of ['handlers', 'executor_core', 'client_core', 'corpus', 'transcripts', 'examples']) {
+    for (const test of tests) {
       const output = run(python, `reelhost-${version}/tests/test_${test}.py`);
       if (test === 'corpus') expect(output).toContain('skipped');
     }

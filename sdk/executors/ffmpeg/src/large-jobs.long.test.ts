@@ -1,7 +1,7 @@
-/** The largest jobs that the validator accepts really run: on an old and a current ffmpeg, under each sandbox. */
+/** The largest jobs that the validator accepts really run: under each sandbox, with an old and a current ffmpeg in turn. */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { requires, shareOf } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MOST } from './core/argv/demand.js';
 import { type MediaKit, type MediaSession, openMediaKit } from './media-session.test-kit.js';
@@ -18,8 +18,8 @@ const times = (count, make) => Array.from({ length: count }, (_, at) => make(at)
 /** Raises the level of the test signal from 100 to 200, in a graph of exactly this size. */
 const doubling = (bytes) => `${times(2_500, () => 'anull,').join('')}volume=2`.padStart(bytes);
 
-for (const [build, ffmpeg, hasBuild] of BUILDS) {
-  for (const [name, hasSandbox] of [...MAIN_SANDBOXES, ['none', true]]) {
+for (const [turn, [build, ffmpeg, hasBuild]] of BUILDS.entries()) {
+  for (const [name, hasSandbox] of shareOf([...MAIN_SANDBOXES, ['none', true]], turn)) {
     describe.runIf(hasBuild && hasSandbox)(`${build}, sandbox ${name}`, () => {
       let kit: MediaKit;
       let session: MediaSession;

@@ -1,11 +1,11 @@
 /**
  * Whole pipelines with a real ffmpeg, validator and (where there is one) sandbox in force: what an engine does in a
- * video.analyze.extract and in a video.compile session. They run with the ffmpeg of the tests, and again with a current
- * one where REELHOST_CURRENT_FFMPEG names it.
+ * video.analyze.extract and in a video.compile session. They run with a current ffmpeg if
+ * REELHOST_CURRENT_FFMPEG names one, and else with that of the tests.
  */
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { IS_WHOLE_MATRIX, requires } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type MediaKit, type MediaSession, openMediaKit } from './media-session.test-kit.js';
 
@@ -14,8 +14,9 @@ const SOURCE =
   "-f lavfi -i color=c=red:size=320x180:rate=25:duration=4,drawbox=c=blue:t=fill:enable='mod(floor(t),2)' -f lavfi -i sine=frequency=440:sample_rate=48000:duration=4 " +
   "-af volume=0:enable='between(t,1,2.5)' -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 25 -c:a aac -shortest";
 
-describe('with the ffmpeg of the tests', () => describePipelines({}));
-describe.runIf(requires('current-ffmpeg'))('with a current ffmpeg', () =>
+const hasCurrent = requires('current-ffmpeg');
+if (IS_WHOLE_MATRIX || !hasCurrent) describe('with the ffmpeg of the tests', () => describePipelines({}));
+describe.runIf(hasCurrent)('with a current ffmpeg', () =>
   describePipelines({ REELHOST_FFMPEG: process.env['REELHOST_CURRENT_FFMPEG'] }),
 );
 
