@@ -122,3 +122,41 @@ it('an unknown resource and a second id are refused', () => {
   hold();
   expect(ask({ hold_id: 'h2' }).error.code).toBe('invalid_request');
 });
+
+it.each([
+  ['a resource', GPU, {}],
+  ['the host', { exclusive: true }, { uses: [] }],
+])('a client that waits for %s gets it after the earlier jobs and before later ones', (_what, options, wish) => {
+  const { h, hold, release } = host();
+  const wait = () => hold({ ...wish, waits: true });
+  const [running, earlier] = [h.submit('t', options), h.submit('t', options)];
+  expect([h.started(), wait()]).toEqual([[running], 'refused']);
+  const later = h.submit('t', options);
+  expect([h.finish(running), wait()]).toEqual([[earlier], 'refused']);
+  expect([h.finish(earlier), wait(), wait()]).toEqual([[], 'held', 'wanted']);
+  release();
+  expect(h.started()).toEqual([later]);
+});
+
+it('a client that always waits starves no job of low priority', () => {
+  const { h, hold, release } = host();
+  hold({ waits: true });
+  const job = h.submit('t', { ...GPU, priority: -5 });
+  expect(hold({ waits: true })).toBe('wanted');
+  release();
+  expect(h.started()).toEqual([job]);
+});
+
+it.each([
+  ['says so', ({ hold }) => hold()],
+  ['asks no more', ({ h }) => h.pass(5_000)],
+])('a waiting client gives up its place when it %s', (_how, giveUp) => {
+  const rig = host();
+  const { h, hold } = rig;
+  const running = h.submit('t', GPU);
+  hold({ waits: true });
+  const later = h.submit('t', GPU);
+  expect([h.started(), h.finish(running)]).toEqual([[running], []]);
+  giveUp(rig);
+  expect(h.started()).toEqual([later]);
+});

@@ -6,7 +6,7 @@
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';
 import { type Effect, noRecords } from './effects.js';
 import type { Execution } from './model/execution.js';
-import type { Hold } from './model/hold.js';
+import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
 import { Outages } from './model/outages.js';
@@ -65,6 +65,8 @@ export class Core {
   readonly executions = new Map<string, Execution>();
   /** By execution id. */
   readonly holds = new Map<string, Hold>();
+  /** The clients that wait for a hold, by its key in `holds`. */
+  readonly holdWaiters = new Map<string, HoldWaiter>();
   /** The executions that only wait for other jobs. */
   readonly coordinators = new Set<Execution>();
   /** What waiting jobs kept from later ones in the last round of dispatching. */

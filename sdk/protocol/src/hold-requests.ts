@@ -30,6 +30,8 @@ export function readHoldRequest(envelope: Envelope): RequestResult {
   if (pid_namespace !== undefined && !isBoundedText(pid_namespace, MAX_ID_BYTES)) {
     return invalid(`pid_namespace must have 1 to ${MAX_ID_BYTES} bytes without NUL`);
   }
+  const waits = envelope.value('waits') ?? undefined;
+  if (waits !== undefined && typeof waits !== 'boolean') return invalid('waits must be true or false');
   const fields = { hold_id, name, timeout_ms, uses, units: units as ResourceUnits, pid, pid_namespace };
-  return accept({ type: 'hold', request_id, ...fields });
+  return accept({ type: 'hold', request_id, ...fields, ...(waits === true && { waits }) });
 }

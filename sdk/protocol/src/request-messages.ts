@@ -244,6 +244,7 @@ export type Request =
       readonly uses: ResourceCounts;
       readonly units: ResourceUnits;
       readonly timeout_ms: number;
+      readonly waits?: boolean;
       readonly pid: number | undefined;
       readonly pid_namespace: string | undefined;
     })

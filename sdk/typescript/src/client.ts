@@ -95,6 +95,8 @@ export interface HoldRequest {
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The hold ends after this time unless it is extended. */
   readonly timeoutMs: number;
+  /** If the answer is not `held`, later jobs queue behind this client, as long as it repeats the request. */
+  readonly waits?: boolean;
 }
 
 /** `message` says what is in the way. */
@@ -260,10 +262,10 @@ export class BrokerClient implements ConnectionOwner {
    * @throws BrokerError `unknown_message` from a broker before 0.3.0
    */
   async hold(request: HoldRequest): Promise<HoldReply> {
-    const { id, name, uses, units, timeoutMs } = request;
+    const { id, name, uses, units, timeoutMs, waits } = request;
     this.#process ??= processFields();
     const { pid, pid_namespace } = this.#process;
-    const fields = { hold_id: id, name, uses, units, timeout_ms: timeoutMs, pid, pid_namespace };
+    const fields = { hold_id: id, name, uses, units, timeout_ms: timeoutMs, waits, pid, pid_namespace };
     const reply = await this.#extended('hold', fields, { repeatable: false });
     const state = reply.value('state');
     return {

@@ -40,6 +40,11 @@ export class ReadyLanes {
     return this.#byTask;
   }
 
+  /** That of the job which became available last. */
+  get lastOrder(): number {
+    return this.#order;
+  }
+
   /** Adds a job behind all others of its priority, or at the place of the job that it is a part of. */
   append(job: Job, route: Route, whole?: Job): void {
     if (job.isInLane) return;

@@ -2,6 +2,8 @@
  * What is left of the host in one round of dispatching. Running work and earlier waiters both take from it. So a later
  * job gets only what no earlier one waits for, and a large request cannot starve.
  */
+import { type HoldWaiter, isAhead } from '../model/hold.js';
+import type { Job } from '../model/job.js';
 import { countOf, type Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
@@ -17,6 +19,7 @@ export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
+  readonly #passed = new Set<HoldWaiter>();
   #isHostTaken = false;
 
   constructor(private readonly core: Core) {
@@ -29,10 +32,19 @@ export class Budget {
     for (const [name, count] of Object.entries(needs.uses)) this.#taken.set(name, (this.#taken.get(name) ?? 0) + count);
   }
 
+  /** Takes what the clients need that wait for a hold ahead of this job. */
+  advanceTo(job: Job): void {
+    for (const waiter of this.core.holdWaiters.values()) {
+      if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
+      this.#passed.add(waiter);
+      this.take(waiter.needs);
+    }
+  }
+
   lack(needs: Needs | null): 'host' | 'resource' | null {
     if (this.#isHostTaken) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && hasRunningWork(this.core)) return 'host';
+    if (needs.exclusive && (this.#passed.size > 0 || hasRunningWork(this.core))) return 'host';
     return this.scarce(needs).length > 0 ? 'resource' : null;
   }
 

@@ -1,6 +1,7 @@
 /**
- * A client's hold: resources for work that is no job, such as a request to a model server. It never waits and never goes
- * before a job. Asking again extends it, and tells the client when a job wants it.
+ * A client's hold: resources for work that is no job, such as a request to a model server. It never goes before a job
+ * that was waiting for them. Asking again extends it, and tells the client when a job wants it. A client that `waits`
+ * keeps a place in the queue while it goes on asking, so that later jobs cannot starve it.
  *
  * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
  * the disk. A restarted broker therefore counts it as held until the client is back or dead.
@@ -8,9 +9,9 @@
 import { usesFault } from '@reelhost/protocol';
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { dispatch } from '../jobs/dispatch.js';
-import { Hold, NO_JOB } from '../model/hold.js';
+import { Hold, type HoldWaiter, isAhead, NO_JOB } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
-import { type Needs, unitsOf } from '../model/needs.js';
+import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
 import { Budget } from './budget.js';
@@ -19,6 +20,11 @@ import { freeUnits } from './units.js';
 
 type Request = RequestOf<'hold'>;
 type Wish = { readonly needs: Needs; readonly units: ResourceUnits | undefined };
+
+type Place = Pick<HoldWaiter, 'priority' | 'order'>;
+
+/** A waiting client loses its place if it does not ask again within this time. */
+const PLACE_MS = 5_000;
 
 const keyOf = (holdId: string): string => `hold.${holdId}`;
 
@@ -33,7 +39,11 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const wish = wishOf(core, request);
   core.holds.delete(key);
-  const obstacle = obstacleOf(core, wish);
+  const place = request.waits === true ? (core.holdWaiters.get(key) ?? lastPlace(core, wish.needs)) : null;
+  const obstacle = obstacleOf(core, wish, place);
+  // A wish that no end of a job can meet must keep no job waiting.
+  const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
+  keepPlace(core, key, obstacle !== null && isPossible ? place : null, wish.needs);
   if (obstacle === null) keep(core, peer, request, wish, present);
   else if (present !== undefined) {
     const { needs, units } = present.run.terms;
@@ -76,12 +86,31 @@ function wishOf({ policy }: Core, request: Request): Wish {
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
-function obstacleOf(core: Core, { needs, units = {} }: Wish): string | null {
+/** Behind every job that waits for the same resources, whatever its priority. */
+function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
+  const isRival = (other: Needs): boolean =>
+    other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
+  const priority = claims.reduce(
+    (least, { job, needs }) => (isRival(needs) ? Math.min(least, job.priority) : least),
+    0,
+  );
+  return { priority, order: lanes.lastOrder };
+}
+
+function keepPlace(core: Core, key: string, place: Place | null, needs: Needs): void {
+  core.holdWaiters.get(key)?.timer.cancel();
+  if (place !== null) {
+    const timer = after(core, PLACE_MS, () => keepPlace(core, key, null, needs));
+    core.holdWaiters.set(key, { priority: place.priority, order: place.order, needs, timer });
+  } else if (core.holdWaiters.delete(key)) core.dispatchWanted = true;
+}
+
+function obstacleOf(core: Core, { needs, units = {} }: Wish, place: Place | null): string | null {
   if (core.draining || core.degraded !== null) return 'the broker takes no work now';
   const fault = usesFault(needs.uses, core.policy.resources);
   if (fault !== undefined) return fault;
   const budget = new Budget(core);
-  for (const claim of core.claims) budget.take(claim.needs);
+  for (const claim of core.claims) if (place === null || isAhead(claim.job, place)) budget.take(claim.needs);
   if (budget.lack(needs) === 'host') return 'a job needs the whole host';
   const [scarce] = budget.scarce(needs);
   if (scarce !== undefined) return `a job needs resource ${scarce}`;

@@ -29,6 +29,7 @@ const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
 
 export function place(core: Core, job: Job, route: Route, budget: Budget): Placement {
   let best = UNSERVED;
+  budget.advanceTo(job);
   for (const peer of candidates(core, job, route)) {
     if (!mayServe(core, peer, job)) continue;
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
