@@ -405,3 +405,28 @@ describe('pause', () => {
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(0);
   });
 });
+
+describe('a planned fail of a busy session', () => {
+  function draining() {
+    const rig = new Rig({ drainLimitMs: 5_000 }).atReelBolt().answered().held().running('a');
+    rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(4_900).settled('a');
+    return rig.mark().advance(100).sessionGone();
+  }
+  const told = (rig) => rig.types.filter((type) => type === 'op.response' || type === 'fail');
+
+  it('follows the answer to the op that was under way', () => {
+    const rig = draining().advance(1_000).op('b');
+    expect(told(rig)).toEqual(['op.response', 'fail']);
+    expect(rig.of('op.response').at(-1).payload).toMatchObject({ opId: 'b', error: { code: 'op_expired' } });
+  });
+
+  it('waits for that op until 2 s after the last answer', () => {
+    const rig = draining().advance(1_850);
+    expect(told(rig)).toEqual([]);
+    expect(told(rig.advance(50))).toEqual(['fail']);
+  });
+
+  it('does not wait after a second signal', () => {
+    expect(told(draining().input({ kind: 'stopRequested', reason: 'shutdown' }))).toEqual(['fail']);
+  });
+});

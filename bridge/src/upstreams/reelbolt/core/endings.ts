@@ -6,7 +6,8 @@
  *
  * A gateway releases a waiting op at a cancel, but ReelBolt's does not at `fail`. So such ops are answered with
  * `op_expired`, on which an engine rebuilds the session. That happens right before the `fail`: by then the op has
- * stopped here, and the job is over before the engine opens the next.
+ * stopped here, and the job is over before the engine opens the next. An answer after the `fail` is discarded, so the
+ * `fail` of a busy session without a waiting op waits a moment for the next one.
  */
 import { CANCEL_GRACE_SEC, type Cancel, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
@@ -32,6 +33,8 @@ const REPLAY_MS = 2_000;
  * gateway may still wait for it.
  */
 const LATE_COMPLETE_MS = 6_000;
+/** A session that was answered this recently is busy: its engine's next op may be under way. */
+const NEXT_OP_MS = 2_000;
 /** More ops than this of an ending job are answered at once. */
 const MAX_CUT_OFF = 16;
 /** After this many requests to close a session, its slot is given back with an error in the log. */
@@ -128,12 +131,16 @@ export function deliverEndings(turn: Turn): void {
     const due = turn.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
     const link = openLink(turn.state);
     if (!due || link === null) continue;
-    if (ending.terminal.type === 'fail' && turn.now < link.resendsUntil) continue;
+    if (ending.terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;
     for (const asked of ending.cutOff ?? []) expire(turn, job, ending.terminal, asked);
     ending.cutOff = undefined;
     sendTerminal(turn, job, ending.terminal);
     ending.sent = link.seq;
   }
+}
+
+function nextOpBy({ state }: Turn, { ending, lastOpAt }: Assignment): number {
+  return (ending?.cutOff ?? []).length > 0 || state.drain?.fast === true ? 0 : lastOpAt + NEXT_OP_MS;
 }
 
 /** The connection is lost. Its unconfirmed messages are owed again. A job that is owed nothing is forgotten. */
