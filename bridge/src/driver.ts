@@ -110,6 +110,7 @@ export class Driver {
       case 'destroyLink':
         return link.destroy(order.generation);
       case 'listModels':
+      case 'unloadModel':
       case 'callModel':
       case 'pauseCall':
       case 'resumeCall':

@@ -6,6 +6,7 @@
 /** An upstream numbers its calls. Nothing is reported of one after its end, its failure or `abortCall`. */
 export type ModelOrder =
   | { readonly kind: 'listModels' }
+  | { readonly kind: 'unloadModel'; readonly timeoutMs: number }
   | {
       readonly kind: 'callModel';
       readonly call: number;
@@ -16,11 +17,14 @@ export type ModelOrder =
     }
   | { readonly kind: 'pauseCall' | 'resumeCall' | 'abortCall'; readonly call: number };
 
+export const UNKNOWN_SERVER = 'openai-compatible';
+
 export type ModelList = { readonly serverKind: string; readonly models: readonly string[] };
 
 export type ModelEvent =
   | ({ readonly kind: 'modelsListed' } & ModelList)
   | { readonly kind: 'listingFailed'; readonly reason: string }
+  | { readonly kind: 'modelUnloaded'; readonly problem: string | null }
   | {
       readonly kind: 'callAnswered';
       readonly call: number;

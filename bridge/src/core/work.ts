@@ -39,6 +39,8 @@ export type HoldRequest = {
   /** The named units that it needs of a resource. */
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly timeoutMs: number;
+  /** Work waits for the hold, so later jobs queue behind it. */
+  readonly waits: boolean;
 };
 
 /**

@@ -1,12 +1,12 @@
 /** Asks the model server what it serves. */
-import type { ModelList } from '../core/model-server.js';
-import { ModelError, requestModel } from './model-request.js';
+import { type ModelList, UNKNOWN_SERVER } from '../core/model-server.js';
+import { ModelError, refuseKey, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
 
 const LIST_MS = 10_000;
 const MAX_LIST_BYTES = 4 * 1024 * 1024;
 
-/** The kind of a server by the `owned_by` that it gives its models. */
+/** The kind of a server by the `owned_by` that it gives its models. Ollama's is a namespace, so it comes first. */
 const KINDS: ReadonlyMap<unknown, string> = new Map([
   ['library', 'ollama'],
   ['llamacpp', 'llamacpp'],
@@ -21,8 +21,9 @@ export async function listModels(target: ModelTarget, abort = new AbortControlle
   const late = setTimeout(() => abort.abort(new ModelError(`it lists no models within ${LIST_MS / 1_000} s`)), LIST_MS);
   try {
     const entries = entriesOf(await readList(target, abort.signal));
+    const owners = new Set(entries.map((entry) => entry?.owned_by));
     return {
-      serverKind: KINDS.get(entries[0]?.owned_by) ?? 'openai-compatible',
+      serverKind: [...KINDS].find(([owner]) => owners.has(owner))?.[1] ?? UNKNOWN_SERVER,
       models: entries.map((entry) => entry?.id).filter((id) => typeof id === 'string'),
     };
   } catch (error) {
@@ -36,7 +37,7 @@ export async function listModels(target: ModelTarget, abort = new AbortControlle
 async function readList(target: ModelTarget, signal: AbortSignal): Promise<string> {
   const response = await requestModel(target, { path: '/v1/models', body: null, isStream: false }, signal);
   const { statusCode } = response;
-  if (statusCode === 401 || statusCode === 403) throw new ModelError(`it wants a valid API key (HTTP ${statusCode})`);
+  refuseKey(response);
   if (statusCode !== 200) throw new ModelError(`it answers /v1/models with HTTP ${statusCode}`);
   const chunks: Buffer[] = [];
   let bytes = 0;

@@ -62,6 +62,11 @@ function faultOf({ statusCode = 0, headers }: http.IncomingMessage): string | nu
   return (headers['content-encoding'] ?? 'identity') === 'identity' ? null : 'it sends a compressed response';
 }
 
+/** @throws ModelError if the server has refused the API key, or its absence */
+export function refuseKey({ statusCode }: http.IncomingMessage): void {
+  if (statusCode === 401 || statusCode === 403) throw new ModelError(`it wants a valid API key (HTTP ${statusCode})`);
+}
+
 /** Why a request failed. Of a foreign error only the code is used: its message may quote the response. */
 export function reasonOf(error: unknown): string {
   if (error instanceof ModelError || error instanceof ConfigError) return error.message;

@@ -5,12 +5,14 @@ import type { ModelEvent, ModelOrder } from '../core/model-server.js';
 import { listModels } from './model-list.js';
 import { type ModelRequest, reasonOf, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
+import { runUnload } from './model-unload.js';
 
 type Call = { readonly abort: AbortController; response: IncomingMessage | null };
 
 export class ModelServer {
   readonly #calls = new Map<number, Call>();
   #listing: AbortController | null = null;
+  readonly #stopped = new AbortController();
 
   constructor(
     private readonly target: ModelTarget,
@@ -21,6 +23,10 @@ export class ModelServer {
     switch (order.kind) {
       case 'listModels':
         return this.#list();
+      case 'unloadModel':
+        return void runUnload(this.target.unload ?? [], order.timeoutMs, this.#stopped.signal).then((problem) =>
+          this.emit({ kind: 'modelUnloaded', problem }),
+        );
       case 'callModel':
         return this.#call(order.call, order);
       case 'pauseCall':
@@ -33,6 +39,7 @@ export class ModelServer {
   }
 
   stop(): void {
+    this.#stopped.abort();
     this.#listing?.abort();
     for (const call of this.#calls.keys()) this.#abort(call);
   }

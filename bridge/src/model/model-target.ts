@@ -11,6 +11,8 @@ export type ModelTarget = {
   readonly allowsRemote: boolean;
   /** Called for each request, so a new key needs no restart. @throws ConfigError */
   readonly apiKey: () => string | null;
+  /** The command that makes the server free its GPU memory. */
+  readonly unload?: readonly string[] | undefined;
 };
 
 const REMOTE_FIX = 'to use a server on another host, set allow_remote in [model] (--model-allow-remote)';

@@ -14,6 +14,7 @@ type Raw = {
   modelConcurrency?: number;
   modelUses?: RelaySettings['uses'];
   modelUnit?: RelaySettings['units'];
+  modelUnload?: string[];
 };
 
 const DEFAULT_CONCURRENCY = 2;
@@ -29,7 +30,12 @@ export function declareRelay(command: Command): void {
       wholeNumber(1, LLM_LIMITS.concurrent),
     )
     .option('--model-uses <name[=n]>', 'a resource that relayed requests hold (repeatable)', addUse)
-    .option('--model-unit <name=unit>', 'the named unit of it that the server runs on (repeatable)', addUnit);
+    .option('--model-unit <name=unit>', 'the named unit of it that the server runs on (repeatable)', addUnit)
+    .option(
+      '--model-unload <arg>',
+      'one word of the command that unloads the model before a job (repeatable)',
+      addWord,
+    );
 }
 
 function addUse(text: string, others: RelaySettings['uses'] = {}): RelaySettings['uses'] {
@@ -41,6 +47,10 @@ function addUnit(text: string, others: RelaySettings['units'] = {}): RelaySettin
   const [name, unit] = splitResource(text);
   if (!unit) throw new InvalidArgumentError('a resource and its unit, such as gpu=0');
   return { ...others, [name]: [...(Object.hasOwn(others, name) ? (others[name] ?? []) : []), unit] };
+}
+
+function addWord(word: string, others: readonly string[] = []): string[] {
+  return [...others, word];
 }
 
 function splitResource(text: string): [name: string, value: string | undefined] {
@@ -64,6 +74,7 @@ export function relayOf(
     throw new ConfigError('--model-url: only a paired device can share a model, not a pool worker');
   const unused = Object.keys(units).find((name) => !Object.hasOwn(uses, name));
   if (unused !== undefined) throw new ConfigError(`--model-unit: ${unused} is missing in --model-uses`);
-  const target = modelTarget(raw.modelUrl, raw.modelAllowRemote === true, raw.modelKeyFile);
-  return { target, settings: { url: target.base, concurrency, uses, units } };
+  const { modelUnload: unload } = raw;
+  const target = { ...modelTarget(raw.modelUrl, raw.modelAllowRemote === true, raw.modelKeyFile), unload };
+  return { target, settings: { url: target.base, concurrency, uses, units, canUnload: unload !== undefined } };
 }

@@ -138,9 +138,11 @@ function readModel(model: Unread<ModelRelayView>): ModelRelayView {
     problem: textOf(model.problem),
     concurrency: numberOf(model.concurrency) ?? 0,
     active: numberOf(model.active) ?? 0,
+    waiting: numberOf(model.waiting) ?? 0,
     served: numberOf(model.served) ?? 0,
     failed: numberOf(model.failed) ?? 0,
     refused: numberOf(model.refused) ?? 0,
+    ...(typeof model.unloadProblem === 'string' && { unloadProblem: model.unloadProblem }),
     ...(model.isUnused === true && { isUnused: true }),
   };
 }

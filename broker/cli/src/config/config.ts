@@ -93,7 +93,11 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       ...(bridge.ca_file !== undefined && { ca_file: absolute(bridge.ca_file) }),
     },
     bencher: bencher && withAbsolutePaths(bencher, absolute),
-    model: model && { ...model, api_key_file: model.api_key_file && absolute(model.api_key_file) },
+    model: model && {
+      ...model,
+      api_key_file: model.api_key_file && absolute(model.api_key_file),
+      unload: model.unload?.map((word, at) => (at === 0 && word.includes('/') ? absolute(word) : word)),
+    },
     watch: watch.map((one) => ({
       ...one,
       folder: absolute(one.folder),

@@ -11,6 +11,9 @@ test('the table becomes flags of the bridge, and is valid without a bridge', () 
   expect(flagsOf(`${MODEL}allow_remote = true\napi_key_file = "key"\nuses = { cpu = 2 }\n[resources]\ncpu = 4`)).toBe(
     '--model-url http://127.0.0.1:11434 --model-allow-remote --model-key-file /etc/reelhost/key --model-uses cpu=2',
   );
+  expect(flagsOf(`${MODEL}unload = ["./stop", "a/b"]`)).toContain(
+    '--model-unload /etc/reelhost/stop --model-unload a/b',
+  );
   expect(flagsOf(`${POOL}${MODEL}enabled = false`)).toBe('');
 });
 
@@ -18,6 +21,8 @@ test.each([
   ['[model]\nurl = "localhost:11434"', 'model.url: must be an address such as'],
   ['[model]\nurl = "http://u:SECRET@127.0.0.1"', /^(?!.*SECRET).*model\.url: must not hold a user name/s],
   [`${MODEL}concurency = 3`, 'did you mean concurrency?'],
+  [`${MODEL}unload = "ollama stop a"`, 'model.unload: must be a list of the program'],
+  [`${MODEL}unload = []`, 'model.unload: must be a list of the program'],
   [POOL + MODEL, 'model: only a paired device'],
   [`${MODEL}uses = ["gpu"]`, 'model.uses: there is no resource gpu'],
   [`${MODEL}units = { gpu = ["0"] }`, 'model.units.gpu: is not in uses'],

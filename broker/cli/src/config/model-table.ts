@@ -3,7 +3,7 @@ import { unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { flag } from './part.js';
 import { type ResourceTable, usesProblem } from './resource-table.js';
-import { Executor } from './work-tables.js';
+import { Argument, Executor } from './work-tables.js';
 
 const Url = z
   .url({ protocol: /^https?$/, error: 'must be an address such as http://127.0.0.1:11434', abort: true })
@@ -11,6 +11,9 @@ const Url = z
   .refine((text) => !/[?#]/.test(text) && !new URL(text).username && !new URL(text).password, {
     error: 'must not hold a user name, a password or a query; put a key in a file and name that in api_key_file',
   });
+
+const UNLOAD =
+  'must be a list of the program and its arguments, such as ["ollama", "stop", "llama3.2"]; there is no shell';
 
 export const ModelTable = z.strictObject({
   enabled: z.boolean().default(true),
@@ -21,6 +24,10 @@ export const ModelTable = z.strictObject({
   uses: Executor.shape.uses,
   /** Of a resource with named units: those that the server runs on. */
   units: z.record(z.string(), z.array(z.string(), 'must be a list of units, such as ["0"]')).default({}),
+  unload: z
+    .array(Argument, UNLOAD)
+    .refine(([program]) => Boolean(program), UNLOAD)
+    .optional(),
 });
 
 export type ModelConfig = z.infer<typeof ModelTable>;
@@ -64,5 +71,6 @@ export function modelFlags(model: ModelConfig | undefined): string[] {
     ...Object.entries(model.units).flatMap(([name, units]) =>
       units.flatMap((unit) => flag('--model-unit', `${name}=${unit}`)),
     ),
+    ...(model.unload ?? []).flatMap((word) => flag('--model-unload', word)),
   ];
 }

@@ -12,7 +12,7 @@ import { placeholderProblem, processVariableProblem, type ResourceTable, usesPro
 const DAY_SEC = 86_400;
 const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
 
-const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
+export const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
 const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable');
 const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';

@@ -105,6 +105,7 @@ const DETAILS: Readonly<Record<string, string>> = {
   'drain.began': 'takes no new job, and finishes those it has within {limitMs}',
   'drain.hurried': 'ends its jobs without waiting',
   'model.listed': 'models that the model server offers: {models}',
+  'model.unloaded': 'the unload command of [model] has run',
   'model.answered': 'the model server answered {path} with HTTP {status}, {bytes} bytes in {ms}',
   'clock.napped': 'this computer slept for {ms}',
   'space.low': 'takes no new job: only {freeBytes} bytes are free',

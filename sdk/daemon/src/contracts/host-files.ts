@@ -69,7 +69,11 @@ export interface ModelRelayView {
   readonly problem: string | null;
   readonly concurrency: number;
   readonly active: number;
-  /** Requests since the bridge started. `failed` includes the server's own errors; `refused` ones never reached it. */
+  /** Requests that wait for their turn. Since 0.4.0. */
+  readonly waiting?: number;
+  /** Why the unload command failed the last time. */
+  readonly unloadProblem?: string;
+  /** Requests since the bridge started. `failed` includes the server's own errors; `refused` ones were turned away. */
   readonly served: number;
   readonly failed: number;
   readonly refused: number;

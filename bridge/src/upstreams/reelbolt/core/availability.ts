@@ -29,6 +29,8 @@ const GAIN_MS = 1_000;
 const LOSS_MS = 5_000;
 /** Shortest time between two such renewals. */
 const RENEW_MS = 3_000;
+/** If the gaps between relayed requests have been too short for a dial this long, it begins during a request. */
+const EARLY_DIAL_MS = 30_000;
 
 /** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. */
 export function announceDrain(turn: Turn): void {
@@ -73,19 +75,17 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (link.successor !== null || now < link.renewAfter) return;
   const isRecovered = now >= recoveredAt(state, link);
-  if (!isRecovered && now < Math.min(outdatedAt(state, link), modelsOutdatedAt(state, link))) {
+  const isNeeded = isRecovered || now >= outdatedAt(state, link);
+  if (!isNeeded && now < modelsOutdatedAt(state, link)) {
     link.renewalWaitsSince = null;
     return;
   }
-  // A relayed answer cannot move to another connection.
-  if (hasCalls(state)) {
-    link.renewalWaitsSince ??= now;
-    return;
-  }
+  link.renewalWaitsSince ??= now;
+  if (hasCalls(state) && now < link.renewalWaitsSince + EARLY_DIAL_MS) return;
   if (!isRecovered) log(turn, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
   const { obstacle, last } = state.availability;
   if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
-  if (state.jobs.size + usedSlots(state) > 0) beginHandover(turn, link);
+  if (state.jobs.size + usedSlots(state) > 0 || isRelaying(state)) beginHandover(turn, link, !isNeeded);
   else leave(turn, isRecovered ? 'resumed' : 'capabilities_changed', 0);
 }
 
@@ -102,9 +102,13 @@ function outdatedAt({ broker, capabilities, capabilitiesSince, declared }: Bridg
 }
 
 function modelsOutdatedAt(state: BridgeState, link: OpenLink): number {
-  // Our own gateway relays nothing.
-  if (state.relay === null || isOwnGateway(state)) return Number.POSITIVE_INFINITY;
+  if (state.relay === null || !isRelaying(state)) return Number.POSITIVE_INFINITY;
   return Math.max(modelsChangedAt(state.relay), link.openedAt + RENEW_MS);
+}
+
+/** Our own gateway relays nothing. */
+function isRelaying(state: BridgeState): boolean {
+  return state.relay !== null && !isOwnGateway(state);
 }
 
 /** Tells the gateway when it has a wrong number of free slots. */

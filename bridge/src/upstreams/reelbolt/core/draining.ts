@@ -75,6 +75,7 @@ function endOn(turn: Turn, drain: Drain): void {
   // The broker continues to close a session that did not stop. It does not delay the end.
   const stuck = [...turn.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
   const isBusy = usedSlots(turn.state) > stuck || hasCalls(turn.state);
+  if (turn.now < drain.deadline && holdsModel(turn)) return;
   const link = openLink(turn.state);
   if (link === null) {
     if (turn.state.link.phase === 'closing') return;
@@ -94,6 +95,11 @@ function endOn(turn: Turn, drain: Drain): void {
     if (turn.now < drain.finishBy) return;
   }
   leave(turn, drain.reason, Number.POSITIVE_INFINITY);
+}
+
+/** The hold ends with this process, so the server must have stopped and unloaded its model before. */
+function holdsModel({ state: { relay } }: Turn): boolean {
+  return relay !== null && (relay.abandoned.size > 0 || relay.model !== 'unloaded');
 }
 
 function abandonAt(turn: Turn, drain: Drain, isRunning: boolean, lastOpAt: number): number {

@@ -1,33 +1,51 @@
 /**
- * Moves held jobs to a new connection without a gap, because ReelBolt's gateway reports a session as lost when an op
- * finds its runner disconnected.
+ * Moves to a new connection without a gap, because ReelBolt's gateway reports a session as lost, or fails a model request,
+ * when it finds the runner disconnected.
  *
  * Order: dial while the old connection works on → retire the old one when the new one is upgraded → `hello` → destroy
  * the old one at the next `welcome`. A retired connection stays open and unread. The gateway repeats its ops after the
  * resume, and its 4409 is not taken for another host.
+ *
+ * A relayed request cannot be resumed, and the `hello` ends it. So the `hello` waits for a gap between requests.
  */
 import type { Auth } from '@reelhost/reelbolt-protocol';
 import { backoffMs } from '../../../core/back-off.js';
 import { DIAL_MS, detach, upgraded } from './connection.js';
 import { declineAll } from './offers.js';
-import type { OpenLink } from './state.js';
-import { log, type Turn } from './turn.js';
+import type { OpenLink, Successor } from './state.js';
+import { hasCalls, log, openLink, type Turn } from './turn.js';
 
 const MIN_RETRY_MS = 1_000;
+/** How long a new connection waits for a gap. A gateway wants its `hello` within 10 s. */
+const GAP_TIMEOUT_MS = 7_000;
+/** After this time without a relayed request, the next one is no more likely now than later. */
+const QUIET_MS = 2_000;
 
-export function beginHandover(turn: Turn, link: OpenLink): void {
+export function beginHandover(turn: Turn, link: OpenLink, isOptional: boolean): void {
   const { state, now, orders } = turn;
   state.dials += 1;
-  link.successor = { generation: state.dials, giveUpAt: now + DIAL_MS };
+  link.successor = { generation: state.dials, isOptional, giveUpAt: now + DIAL_MS };
   orders.push({ kind: 'dial', generation: state.dials, keep: state.generation });
 }
 
 export function successorUpgraded(turn: Turn, link: OpenLink, skewMs: number | null, auth: Auth | null): void {
-  const { state, now } = turn;
   if (link.successor === null) return;
   if (auth === null) return successorFailed(turn, link, 'the identity file cannot be read any more');
+  link.successor.upgrade = { at: turn.now, skewMs, auth };
+  link.successor.giveUpAt = turn.now + GAP_TIMEOUT_MS;
+  handOverWhenDue(turn);
+}
+
+export function handOverWhenDue(turn: Turn): void {
+  const { state, now } = turn;
+  const link = openLink(state);
+  if (link?.successor?.isOptional === true && hasCalls(state)) return dropSuccessor(turn, link, 0);
+  if (link?.successor?.upgrade === undefined) return;
+  const { generation, giveUpAt } = link.successor;
+  const { at, skewMs, auth } = link.successor.upgrade;
   if (state.drain !== null) return successorFailed(turn, link, 'this runner is shutting down');
-  const { generation } = link.successor;
+  if (now >= giveUpAt) return dropSuccessor(turn, link, MIN_RETRY_MS);
+  if (!isGap(turn, link.successor, at)) return;
   link.successor = null;
   declineAll(turn, { reason: 'busy', message: 'this runner reconnects' });
   detach(turn);
@@ -37,13 +55,35 @@ export function successorUpgraded(turn: Turn, link: OpenLink, skewMs: number | n
   upgraded(turn, skewMs, auth);
 }
 
+/**
+ * A request that crosses the `hello` is lost. That is least likely right after an answer, once a pong shows that the
+ * gateway has read it.
+ */
+function isGap({ state, now, orders }: Turn, successor: Successor, upgradedAt: number): boolean {
+  const { relay, generation } = state;
+  if (hasCalls(state)) return false;
+  if (relay === null || now >= relay.activeAt + QUIET_MS) return true;
+  if (relay.activeAt < upgradedAt) return false;
+  // The marks of the send window are positive.
+  const mark = -relay.lastNumber;
+  if (successor.pingMark !== mark) orders.push({ kind: 'ping', generation, mark });
+  successor.pingMark = mark;
+  return successor.pongMark === mark;
+}
+
 /** The old connection goes on, and the next try follows after a back-off of at least `waitSec`. */
 export function successorFailed(turn: Turn, link: OpenLink, reason: string, waitSec = 0): void {
   if (link.successor === null) return;
   log(turn, 'warn', 'link.failed', { reason });
-  turn.orders.push({ kind: 'destroyLink', generation: link.successor.generation });
-  link.successor = null;
   link.failedHandovers += 1;
+  // Refusing relayed requests would not help this renewal.
+  link.renewalWaitsSince = null;
   const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, turn.random, false));
+  dropSuccessor(turn, link, waitMs);
+}
+
+function dropSuccessor(turn: Turn, link: OpenLink, waitMs: number): void {
+  if (link.successor !== null) turn.orders.push({ kind: 'destroyLink', generation: link.successor.generation });
+  link.successor = null;
   link.renewAfter = turn.now + waitMs;
 }

@@ -1,4 +1,5 @@
 /** What the machine knows of its connection. Times are those of state.ts. */
+import type { Auth } from '@reelhost/reelbolt-protocol';
 import { SendWindow } from './relay/send-window.js';
 
 /** A heartbeat without an answer. */
@@ -6,6 +7,19 @@ export type Ask = {
   readonly at: number;
   readonly seq: number;
   readonly epochs: ReadonlyMap<string, number>;
+};
+
+/** A connection that is to replace the open one. See handover.ts. */
+export type Successor = {
+  readonly generation: number;
+  /** It is not worth the risk of losing a relayed request, and is dropped if one comes. */
+  readonly isOptional: boolean;
+  giveUpAt: number;
+  /** Set while it is open and its `hello` waits for a gap between relayed requests. */
+  upgrade?: { readonly at: number; readonly skewMs: number | null; readonly auth: Auth };
+  /** The mark of the ping that follows the last relayed answer. */
+  pingMark?: number;
+  pongMark?: number | undefined;
 };
 
 /** A connection after `welcome`. */
@@ -35,8 +49,7 @@ export class OpenLink {
   hasMilliseconds = false;
   /** Until then the gateway may still repeat the ops of resumed jobs. */
   resendsUntil = 0;
-  /** The connection that is being dialled to replace this one. See handover.ts. */
-  successor: { readonly generation: number; readonly giveUpAt: number } | null = null;
+  successor: Successor | null = null;
   failedHandovers = 0;
   renewAfter = 0;
   /** Since when a due renewal has waited for relayed requests. */

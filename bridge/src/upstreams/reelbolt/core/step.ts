@@ -13,7 +13,7 @@ import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
-import { successorFailed, successorUpgraded } from './handover.js';
+import { handOverWhenDue, successorFailed, successorUpgraded } from './handover.js';
 import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
@@ -59,12 +59,15 @@ function isStale(state: BridgeState, input: Input): boolean {
 function followSuccessor(turn: Turn, input: Input): void {
   const link = openLink(turn.state);
   if (link?.successor == null) return;
-  const { generation, giveUpAt } = link.successor;
+  const { generation, giveUpAt, upgrade } = link.successor;
   if (input.kind === 'linkUpgraded' && input.generation === generation) {
     successorUpgraded(turn, link, input.skewMs, input.auth);
   } else if (input.kind === 'linkFailed' && input.generation === generation) {
     successorFailed(turn, link, input.message, input.rateLimitedSec ?? 0);
-  } else if (turn.now >= giveUpAt) successorFailed(turn, link, 'the gateway does not answer');
+  } else if (input.kind === 'linkClosed' && input.generation === generation) {
+    successorFailed(turn, link, `the gateway closed the new connection (${input.code})`);
+  } else if (input.kind === 'pongReceived') link.successor.pongMark = input.mark;
+  else if (upgrade === undefined && turn.now >= giveUpAt) successorFailed(turn, link, 'the gateway does not answer');
 }
 
 function apply(turn: Turn, input: Input): void {
@@ -181,6 +184,7 @@ function conclude(turn: Turn): void {
   const link = openLink(turn.state);
   if (link !== null && turn.now >= link.nextBeatAt) leases.beat(turn);
   if (turn.state.relay !== null) relayOn(turn, turn.state.relay);
+  handOverWhenDue(turn);
   draining.drainOn(turn);
   endings.deliverEndings(turn);
   announceSlots(turn);

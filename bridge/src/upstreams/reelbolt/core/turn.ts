@@ -117,7 +117,8 @@ export function stopReasonOf(state: BridgeState): Refusal | null {
   if (state.lowSpace !== null) return { reason: 'busy', message: lowSpaceText(state.lowSpace) };
   if (state.broker !== 'ready') return { reason: 'busy', message: 'the local broker is not available' };
   if (state.isHostTaken) return { reason: 'busy', message: 'another job needs the whole host' };
-  if (link?.drainSent === true || link?.successor != null) return { reason: 'busy', message: 'this runner reconnects' };
+  const isMoving = link?.successor != null && !hasCalls(state);
+  if (link?.drainSent === true || isMoving) return { reason: 'busy', message: 'this runner reconnects' };
   return null;
 }
 

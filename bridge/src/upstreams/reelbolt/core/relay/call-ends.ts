@@ -2,13 +2,15 @@
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { LlmErrorCode } from '@reelhost/reelbolt-protocol/internal';
 import { log, nextId, send, type Turn } from '../turn.js';
-import { type Call, needsHold, type Relay } from './relay-state.js';
+import { type Call, callsIn, hasUses, type Relay } from './relay-state.js';
 
 /** Both texts are our own. `cause` may name files of this host, so only the log gets it. */
 export type Fault = { readonly code: LlmErrorCode; readonly message: string; readonly cause?: string };
 
 /** A server notices a closed connection only at its next token or its next check, and works on until then. */
 const ABORT_HOLD_MS = 1_000;
+/** The longest wait for the first output of an ended call. Until then a server may read the prompt, and not stop. */
+export const SERVER_STOP_MS = 120_000;
 
 /** Answers a request that has not reached the server. */
 export function refuseRequest(turn: Turn, requestId: string, fault: Fault): void {
@@ -27,15 +29,39 @@ export function completeCall(turn: Turn, relay: Relay, call: Call): void {
 export function failCall(turn: Turn, relay: Relay, call: Call, fault: Fault): void {
   const { requestId, phase } = call;
   const isHeard = call.generation === turn.state.generation;
-  if (phase === 'asking') {
-    relay.calls.delete(requestId);
-    if (isHeard) refuseRequest(turn, requestId, fault);
-    return;
-  }
-  if (phase === 'running') turn.orders.push({ kind: 'abortCall', call: call.number });
-  if (needsHold(call)) relay.holdUntil = turn.now + ABORT_HOLD_MS;
+  if (phase === 'running') stopServer(turn, relay, call);
   if (isHeard) sendError(turn, requestId, fault);
   forget(turn, relay, call, fault);
+}
+
+/**
+ * A closed connection does not tell when the server has stopped, but the first output does. Without a stream that comes
+ * only with the whole answer, which is worth waiting for only if jobs share a resource with the server.
+ */
+function stopServer(turn: Turn, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
+  if (route.method === 'GET') turn.orders.push({ kind: 'abortCall', call: number });
+  else if (hasOutput || !(isStream || hasUses(relay))) closeCall(turn, relay, number);
+  else relay.abandoned.set(number, turn.now + SERVER_STOP_MS);
+}
+
+/** Closes the connection to the server. */
+export function closeCall({ now, orders }: Turn, relay: Relay, call: number): void {
+  orders.push({ kind: 'abortCall', call });
+  relay.abandoned.delete(call);
+  relay.hold.keepUntil = now + ABORT_HOLD_MS;
+}
+
+/** Closes the abandoned calls whose limit is not after `until`; by default all. */
+export function closeAbandoned(turn: Turn, relay: Relay, until = Number.POSITIVE_INFINITY): void {
+  for (const [call, limit] of relay.abandoned) if (limit <= until) closeCall(turn, relay, call);
+}
+
+/** Refuses the calls that have not reached the server. */
+export function refuseWaiting(turn: Turn, relay: Relay, fault: Fault): void {
+  for (const { requestId } of callsIn(relay, 'waiting')) {
+    relay.calls.delete(requestId);
+    refuseRequest(turn, requestId, fault);
+  }
 }
 
 function sendError(turn: Turn, requestId: string, { code, message }: Fault): void {

@@ -1,58 +1,114 @@
 /**
  * The relay's hold at the broker. All requests share one, but each asks for it, and the broker says no as soon as a job
  * waits. So overlapping requests cannot starve a job. Without `uses` the hold still keeps exclusive jobs apart.
+ *
+ * The broker announces nothing, so the relay polls while a request waits. With an unload command it also keeps the hold
+ * and polls while the model may be loaded, and runs the command before it releases the hold.
  */
 import type { HoldState } from '../../../../core/work.js';
 import { log, type Turn } from '../turn.js';
-import { failCall } from './call-ends.js';
-import { type Call, callOf, needsHold, type Relay } from './relay-state.js';
+import { closeAbandoned, failCall, SERVER_STOP_MS } from './call-ends.js';
+import { type Call, callsIn, hasUses, type Relay, serverLoad } from './relay-state.js';
 
-/** The hold of a frozen bridge ends this long after its last request would have. */
+const POLL_MS = 200;
+/** The hold of a frozen bridge ends this long after its work would have. */
 const MARGIN_MS = 5_000;
-/** The ticket of a question that no call waits for. */
-const NO_CALL = 0;
+/** The unload command is killed after this time. */
+const UNLOAD_TIMEOUT_MS = 30_000;
+/** An unused model is unloaded after this time, because a host with a hold never counts as idle. */
+const UNLOAD_IDLE_MS = 300_000;
 
-export function askHold({ now, orders }: Turn, relay: Relay, ticket: number): void {
-  const { uses, units } = relay.settings;
-  const deadlines = [...relay.calls.values()].filter(needsHold).map(({ deadline }) => deadline);
-  const timeoutMs = Math.round(Math.max(now, ...deadlines) - now) + MARGIN_MS;
-  relay.mayHold = true;
-  orders.push({ kind: 'takeHold', ticket, request: { name: 'model relay', uses, units, timeoutMs } });
+/** Unloads the model, releases the hold or asks for it, whichever is due. */
+export function holdOn(turn: Turn, relay: Relay): void {
+  const { state, now, orders } = turn;
+  const { hold } = relay;
+  if (relay.model === 'unloading') return;
+  const load = serverLoad(relay);
+  const isIdle = load === 0 && now >= hold.keepUntil;
+  const isNeeded = load < relay.settings.concurrency && callsIn(relay, 'waiting').length > 0;
+  const isKept = isIdle && relay.model === 'loaded';
+  if (isKept && (hold.isWanted || state.drain !== null || now >= relay.activeAt + UNLOAD_IDLE_MS)) {
+    relay.model = 'unloading';
+    orders.push({ kind: 'unloadModel', timeoutMs: UNLOAD_TIMEOUT_MS });
+    return;
+  }
+  if (hold.question !== null) return;
+  if (hold.mayExist && isIdle && !isKept && (hold.isWanted || !isNeeded)) {
+    hold.mayExist = false;
+    orders.push({ kind: 'releaseHold' });
+  }
+  if (state.broker === 'ready' && now >= hold.askAt && (isNeeded || isKept || hold.mustAsk)) ask(turn, relay, isNeeded);
+}
+
+function ask({ now, orders }: Turn, relay: Relay, waits: boolean): void {
+  const { hold, settings } = relay;
+  const { uses, units } = settings;
+  const deadlines = [...relay.calls.values()].map(({ deadline }) => deadline);
+  const afterMs = SERVER_STOP_MS + UNLOAD_TIMEOUT_MS + MARGIN_MS;
+  const timeoutMs = Math.round(Math.max(now, ...deadlines) - now) + afterMs;
+  hold.tickets += 1;
+  hold.question = { lastCall: relay.lastNumber, waits };
+  hold.mayExist = true;
+  const request = { name: 'model relay', uses, units, timeoutMs, waits };
+  orders.push({ kind: 'takeHold', ticket: hold.tickets, request });
 }
 
 export function holdAnswered(turn: Turn, relay: Relay, ticket: number, state: HoldState, message: string): void {
+  const { hold } = relay;
+  if (hold.question === null || ticket !== hold.tickets) return;
+  const { lastCall, waits } = hold.question;
+  const isGranted = state === 'held' || (state === 'unsupported' && !hasUses(relay));
+  hold.question = null;
+  hold.isWanted = state === 'wanted' || state === 'refused';
+  hold.obstacle = isGranted ? null : message;
+  // The broker keeps our place in its queue until a question says that nothing waits any more.
+  hold.mustAsk = state === 'unknown' ? hold.mustAsk : waits && hold.isWanted;
   if (state === 'refused') {
     // The broker counts no hold of ours, so a job may have the resources.
-    for (const call of running(relay)) failCall(turn, relay, call, { code: 'busy', message });
+    const running = callsIn(relay, 'running').filter(({ route }) => route.method === 'POST');
+    for (const call of running) failCall(turn, relay, call, { code: 'busy', message });
+    closeAbandoned(turn, relay);
+    hold.mayExist = false;
   }
-  const call = callOf(relay, ticket);
-  if (call?.phase !== 'asking') return;
-  if (state === 'held') return startCall(turn, call);
-  if (state !== 'unsupported') return failCall(turn, relay, call, { code: 'busy', message });
-  if (Object.keys(relay.settings.uses).length === 0) return startCall(turn, call);
-  log(turn, 'error', 'model.hold_failed', { reason: message });
-  failCall(turn, relay, call, { code: 'disabled', message });
+  for (const call of callsIn(relay, 'waiting')) {
+    if (isGranted) {
+      // The timeout of the hold does not cover a call that came after the question.
+      if (call.number <= lastCall && mayStart(turn, relay, call)) startCall(turn, relay, call);
+    } else if (state === 'unsupported') {
+      log(turn, 'error', 'model.hold_failed', { reason: message });
+      failCall(turn, relay, call, { code: 'disabled', message });
+    }
+  }
+  hold.askAt = turn.now + (isGranted && callsIn(relay, 'waiting').length > 0 ? 0 : POLL_MS);
 }
 
-export function startCall({ orders }: Turn, call: Call): void {
+function mayStart(turn: Turn, relay: Relay, call: Call): boolean {
+  const { state, now } = turn;
+  const isWanted = state.link.phase === 'open' && state.generation === call.generation && now < call.deadline;
+  return isWanted && relay.model !== 'unloading' && serverLoad(relay) < relay.settings.concurrency;
+}
+
+export function startCall({ orders }: Turn, relay: Relay, call: Call): void {
   const { number, route, body, isStream } = call;
   orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
   call.phase = 'running';
   call.body = null;
+  if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';
+}
+
+/** The job starts even if the command failed: it may well fit beside the model. */
+export function unloaded(turn: Turn, relay: Relay, problem: string | null): void {
+  relay.model = 'unloaded';
+  relay.unloadProblem = problem;
+  if (problem === null) log(turn, 'info', 'model.unloaded');
+  else log(turn, 'warn', 'model.unload_failed', { reason: `the unload command of [model] ${problem}` });
 }
 
 /** A restarted broker counts the hold until it hears from us, whether we had it or not. */
-export function brokerReturned(turn: Turn, relay: Relay): void {
-  if (running(relay).length > 0) askHold(turn, relay, NO_CALL);
-  else relay.mayHold = relay.lastNumber > 0;
-}
-
-export function releaseWhenDue({ now, orders }: Turn, relay: Relay): void {
-  if (!relay.mayHold || now < relay.holdUntil || [...relay.calls.values()].some(needsHold)) return;
-  relay.mayHold = false;
-  orders.push({ kind: 'releaseHold' });
-}
-
-function running(relay: Relay): Call[] {
-  return [...relay.calls.values()].filter((call) => needsHold(call) && call.phase === 'running');
+export function brokerReturned(relay: Relay): void {
+  const { hold } = relay;
+  hold.question = null;
+  hold.askAt = 0;
+  hold.mustAsk = serverLoad(relay) > 0;
+  hold.mayExist = hold.tickets > 0;
 }

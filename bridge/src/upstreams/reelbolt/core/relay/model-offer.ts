@@ -4,13 +4,15 @@
  */
 import { printable } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
-import type { ModelList } from '../../../../core/model-server.js';
+import { type ModelList, UNKNOWN_SERVER } from '../../../../core/model-server.js';
 import { log, type TurnOf } from '../../../../core/turn.js';
 import type { Relay } from './relay-state.js';
 
 const LIST_EVERY_MS = 30_000;
 /** While the server is down or has no model. */
 const RETRY_MS = 3_000;
+/** The gateway relays any model name, so a new list can wait until no request has come for this long. */
+const QUIET_MS = 60_000;
 
 export function listWhenDue({ now, orders }: TurnOf<unknown>, relay: Relay): void {
   if (now < relay.listAt) return;
@@ -23,7 +25,9 @@ export function listSoon({ now }: TurnOf<unknown>, relay: Relay): void {
   if (Number.isFinite(relay.listAt) && relay.problem === null) relay.listAt = now;
 }
 
-export function listed(turn: TurnOf<unknown>, relay: Relay, { serverKind, models }: ModelList): void {
+export function listed(turn: TurnOf<unknown>, relay: Relay, { serverKind: shown, models }: ModelList): void {
+  // Only the owners of its models reveal the kind of a server, and the telling ones may have been removed.
+  const serverKind = shown === UNKNOWN_SERVER ? (relay.list?.serverKind ?? shown) : shown;
   // Sorted, because some servers list the last used model first.
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
   const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
@@ -53,7 +57,7 @@ export function declareModels(relay: Relay) {
   return { enabled: true, models: [], ...relay.list, maxConcurrent: relay.settings.concurrency };
 }
 
-/** Since when the last `hello` has been outdated. Infinity if it is not. */
-export function modelsChangedAt({ list, declared, listedAt }: Relay): number {
-  return list === declared ? Number.POSITIVE_INFINITY : listedAt;
+/** From when the list is a reason for a new connection. Infinity if it is none. */
+export function modelsChangedAt({ list, declared, listedAt, activeAt }: Relay): number {
+  return list === declared ? Number.POSITIVE_INFINITY : Math.max(listedAt, activeAt + QUIET_MS);
 }

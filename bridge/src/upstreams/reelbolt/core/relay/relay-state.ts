@@ -3,11 +3,14 @@ import type { ModelRelayView } from '@reelhost/daemon/host-files';
 import type { LlmRoute } from '@reelhost/reelbolt-protocol/internal';
 import type { ModelList } from '../../../../core/model-server.js';
 import type { HoldRequest } from '../../../../core/work.js';
+import type { Completion } from './completion.js';
 
 export type RelaySettings = Pick<HoldRequest, 'uses' | 'units'> & {
   /** For `status` only. */
   readonly url: string;
   readonly concurrency: number;
+  /** The owner has named an unload command. */
+  readonly canUnload?: boolean;
 };
 
 /** A relayed request, from `llm.request` to its last message. */
@@ -20,12 +23,16 @@ export type Call = {
   readonly isStream: boolean;
   readonly since: number;
   readonly deadline: number;
-  /** `asking` the broker for the hold → `running` at the server → `flushing` what is left of the response. */
-  phase: 'asking' | 'running' | 'flushing';
+  /** `waiting` for a free place and the hold → `running` at the server → `flushing` what is left of the response. */
+  phase: 'waiting' | 'running' | 'flushing';
   /** The prompt, until the server has it. Null for GET. */
   body: string | null;
   /** The server's, once `llm.response.start` has left. */
   status: number | null;
+  /** The server has read the prompt. */
+  hasOutput: boolean;
+  /** Null unless the response is a successful chat completion. */
+  completion: Completion | null;
   /** Text of the server that waits for room in the window. */
   unsent: string;
   isPaused: boolean;
@@ -36,13 +43,37 @@ export type Call = {
   failure: string | null;
 };
 
+/** See hold.ts. */
+class Hold {
+  /** The broker may count a hold of ours. */
+  mayExist = false;
+  keepUntil = 0;
+  /** The last answer was that a job has the resources or waits for them. */
+  isWanted = false;
+  /** The broker's reason for its last no. */
+  obstacle: string | null = null;
+  /** The number of questions so far, which is the ticket of the last. */
+  tickets = 0;
+  /** The one unanswered question. */
+  question: { readonly lastCall: number; readonly waits: boolean } | null = null;
+  askAt = 0;
+  /** A question is due even if no call waits. */
+  mustAsk = false;
+}
+
 export class Relay {
   /** By request id, in the order of their next turn to send. */
   readonly calls = new Map<string, Call>();
   lastNumber = 0;
-  /** The broker may count a hold of ours. It is released when no call needs it, but not before `holdUntil`. */
-  mayHold = false;
-  holdUntil = 0;
+  /** When there last was a call. */
+  activeAt = Number.NEGATIVE_INFINITY;
+  /** The numbers of ended calls that the server still works on, each with the time at which it is closed anyway. */
+  readonly abandoned = new Map<number, number>();
+  readonly hold = new Hold();
+  /** Always `unloaded` without an unload command. */
+  model: 'unloaded' | 'loaded' | 'unloading' = 'unloaded';
+  /** Why that command failed the last time. */
+  unloadProblem: string | null = null;
   /** The server's last list. It stays while the server is down. */
   list: ModelList | null = null;
   listedAt = 0;
@@ -62,12 +93,23 @@ export function callOf(relay: Relay, number: number): Call | undefined {
   return undefined;
 }
 
-/** Whether the server works for this call, or is about to. Listing the models takes no resource. */
-export function needsHold({ route, phase }: Call): boolean {
-  return route.method === 'POST' && phase !== 'flushing';
+/** The calls in a phase. Waiting ones are in the order of their arrival. */
+export function callsIn({ calls }: Relay, phase: Call['phase']): Call[] {
+  return [...calls.values()].filter((call) => call.phase === phase);
 }
 
-export function relayView({ settings, list, problem, calls, counts }: Relay, isUnused: boolean): ModelRelayView {
+/** The requests that the server works on. Listing the models takes no resource. */
+export function serverLoad(relay: Relay): number {
+  return relay.abandoned.size + callsIn(relay, 'running').filter(({ route }) => route.method === 'POST').length;
+}
+
+export function hasUses({ settings }: Relay): boolean {
+  return Object.keys(settings.uses).length > 0;
+}
+
+export function relayView(relay: Relay, isUnused: boolean): ModelRelayView {
+  const { settings, list, problem, unloadProblem, calls, abandoned, counts } = relay;
+  const waiting = callsIn(relay, 'waiting').length;
   const { url, concurrency } = settings;
   const { serverKind = null, models = [] } = list ?? {};
   return {
@@ -76,7 +118,9 @@ export function relayView({ settings, list, problem, calls, counts }: Relay, isU
     models,
     problem,
     concurrency,
-    active: calls.size,
+    active: calls.size - waiting + abandoned.size,
+    waiting,
+    ...(unloadProblem !== null && { unloadProblem }),
     ...counts,
     ...(isUnused && { isUnused }),
   };

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
-import { Rig } from '../rig.test-kit.js';
+import { media, Rig } from '../rig.test-kit.js';
 import { statusOf } from '../status.js';
 
-function relaying(uses = { gpu: 1 }, welcome = {}) {
-  const rig = new Rig({ relay: { url: 'http://127.0.0.1:1', concurrency: 4, uses, units: {} } });
+function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
+  const rig = new Rig({ relay: { url: 'http://127.0.0.1:1', concurrency: 4, uses, units: {}, ...settings } });
   rig.gatewayKind = 'reelbolt';
   rig.answering = true;
   rig.brokerUp().welcome([], welcome);
   const orders = (kind) => rig.effects.filter((order) => order.kind === kind);
   const answerHold = (state) =>
     rig.input({ kind: 'holdAnswered', ticket: orders('takeHold').at(-1).ticket, state, message: state });
-  const ask = (requestId, state = 'held', timeoutSec = 0) => {
+  const ask = (requestId, state = 'held', timeoutSec = 0, stream = true) => {
     const before = orders('takeHold').length;
-    const payload = { requestId, method: 'POST', path: '/v1/chat/completions', body: '{}', stream: true, timeoutSec };
+    const payload = { requestId, method: 'POST', path: '/v1/chat/completions', body: '{}', stream, timeoutSec };
     rig.gateway({ type: 'llm.request', payload });
     if (state !== null && orders('takeHold').length > before) answerHold(state);
     return orders('callModel').at(-1)?.call;
@@ -28,7 +28,17 @@ function relaying(uses = { gpu: 1 }, welcome = {}) {
       .of('llm.response.chunk')
       .map(({ payload }) => (payload.requestId === id ? payload.data : ''))
       .join('');
-  return { rig, orders, answerHold, ask, respond, pong, errors, textOf };
+  const finish = (call) => respond(call, 'data: [DONE]\n\n').input({ kind: 'callEnded', call });
+  const cancel = (requestId) => rig.gateway({ type: 'llm.cancel', payload: { requestId } });
+  /** The broker gives the same answer for a while. */
+  const poll = (state, ms = 250) => {
+    for (let at = 0; at < ms; at += 250) {
+      rig.advance(250);
+      answerHold(state);
+    }
+  };
+  const count = (kind) => orders(kind).length;
+  return { finish, cancel, poll, count, rig, orders, answerHold, ask, respond, pong, errors, textOf };
 }
 
 test('a gateway that does not read gets one window, the server is paused, and heartbeats go on', () => {
@@ -42,10 +52,13 @@ test('a gateway that does not read gets one window, the server is paused, and he
   pong();
   pong();
   expect(textOf('b')).toBe('token');
-  rig.input({ kind: 'callEnded', call: small }).input({ kind: 'callEnded', call });
+  for (const each of [small, call]) {
+    rig.input({ kind: 'callContinued', call: each, text: '\ndata: [DONE]' }).input({ kind: 'callEnded', call: each });
+  }
   expect(orders('releaseHold')).toHaveLength(1);
-  while (rig.of('llm.response.end').length < 2) pong();
-  expect([textOf('a').length, orders('resumeCall').length, rig.records]).toEqual([200_000, 1, []]);
+  for (let pongs = 0; pongs < 1_000; pongs += 1) pong();
+  expect(rig.of('llm.response.end')).toHaveLength(2);
+  expect([textOf('a').length, orders('resumeCall').length, rig.records]).toEqual([200_013, 1, []]);
 });
 
 test("chunks fit a gateway's smaller payload limit", () => {
@@ -55,8 +68,8 @@ test("chunks fit a gateway's smaller payload limit", () => {
 });
 
 test('without a timeout a request has five minutes, and its hold outlasts the abort', () => {
-  const { rig, orders, ask, errors } = relaying();
-  ask('a');
+  const { rig, orders, ask, respond, errors } = relaying();
+  respond(ask('a'), 'data: {}');
   rig.advance(299_999);
   expect(errors()).toEqual([]);
   rig.advance(1);
@@ -65,24 +78,135 @@ test('without a timeout a request has five minutes, and its hold outlasts the ab
   expect(orders('releaseHold')).toHaveLength(1);
 });
 
-test('a silent broker and a cancel before its answer start nothing, and leave no hold', () => {
-  const { rig, orders, answerHold, ask, errors } = relaying();
-  ask('a', null);
-  rig.advance(5_000);
-  ask('b', null);
-  rig.gateway({ type: 'llm.cancel', payload: { requestId: 'b' } });
-  answerHold('held');
-  expect([errors(), orders('callModel'), orders('releaseHold').length]).toEqual([['a busy', 'b cancelled'], [], 2]);
+test('a request waits for a job, and keeps its place at the broker', () => {
+  const { rig, orders, ask, poll, count, errors } = relaying();
+  ask('a', 'refused');
+  poll('refused', 2_000);
+  expect([count('callModel'), statusOf(rig.state, rig.now).model]).toMatchObject([0, { active: 0, waiting: 1 }]);
+  poll('held');
+  expect([count('callModel'), errors()]).toEqual([1, []]);
+  expect(orders('takeHold').every(({ request }) => request.waits)).toBe(true);
 });
 
-test('a request whose hold the new broker has lost is ended', () => {
-  const { rig, answerHold, ask, errors } = relaying();
+test('requests beyond the concurrency start in their order, each after the jobs that wait by then', () => {
+  const { answerHold, ask, finish, poll, count, errors, textOf } = relaying({ gpu: 1 }, {}, { concurrency: 1 });
+  const first = ask('a');
+  ask('b');
+  ask('c');
+  finish(first);
+  expect(count('releaseHold')).toBe(0);
+  answerHold('wanted');
+  expect([count('callModel'), count('releaseHold')]).toEqual([1, 1]);
+  poll('held', 1_000);
+  finish(2);
+  expect([count('callModel'), textOf('b'), errors()]).toEqual([2, 'data: [DONE]\n\n', []]);
+});
+
+test.each([
+  ['a cancel', ({ cancel }) => cancel('a'), ['a cancelled']],
+  ['its timeout', ({ rig }) => rig.sleep(10_000), ['a timeout']],
+  ['a lost connection', ({ rig }) => rig.closed(), []],
+  ['a pause', ({ rig }) => rig.input({ kind: 'pauseChanged', paused: true }), ['a disabled']],
+  ['a drain', ({ rig }) => rig.input({ kind: 'stopRequested', reason: 'shutdown' }), ['a disabled']],
+])('after %s a waiting request never reaches the model, and leaves no hold', (_what, happen, expected) => {
+  const relay = relaying();
+  const { rig, answerHold, ask, count, errors } = relay;
+  ask('a', 'refused', 10);
+  rig.advance(250);
+  happen(relay);
+  answerHold('held');
+  expect([errors(), count('callModel'), count('releaseHold')]).toEqual([expected, 0, 1]);
+});
+
+test('the broker hears when no request waits any more, and is then left alone', () => {
+  const { orders, ask, cancel, poll } = relaying();
+  ask('a', 'refused');
+  cancel('a');
+  poll('refused', 2_000);
+  expect(orders('takeHold').map(({ request }) => request.waits)).toEqual([true, false]);
+});
+
+test('the number of waiting requests has a limit', () => {
+  const { ask, errors } = relaying();
+  for (let at = 1; at <= 69; at += 1) ask(String(at));
+  expect(errors()).toEqual(['69 busy']);
+});
+
+test('a request waits for a restart of the broker; one whose hold that has lost is ended', () => {
+  const { rig, answerHold, ask, poll, count, errors } = relaying();
   ask('a');
   rig.input({ kind: 'brokerLost' });
   ask('b');
   rig.input({ kind: 'brokerConnected' });
   answerHold('refused');
-  expect(errors()).toEqual(['b busy', 'a busy']);
+  expect([errors(), count('abortCall')]).toEqual([['a busy'], 1]);
+  poll('held');
+  expect(count('callModel')).toBe(2);
+});
+
+test.each([
+  ['its first output', ({ rig }) => rig.input({ kind: 'callContinued', call: 1, text: 'data: {}' })],
+  ['its failure', ({ rig }) => rig.input({ kind: 'callFailed', call: 1, reason: 'gone' })],
+  ['two minutes', ({ rig }) => rig.advance(30_000)],
+  ['a pause of running work', ({ rig }) => rig.input({ kind: 'pauseChanged', paused: true, holdsRunning: true })],
+])('a server that is reading a cancelled prompt keeps the hold until %s', (_what, happen) => {
+  const relay = relaying();
+  const { rig, ask, respond, cancel, count, errors, textOf } = relay;
+  const call = ask('a');
+  cancel('a');
+  respond(call, ': ping\n\n').advance(90_000);
+  expect([errors(), count('abortCall'), count('releaseHold')]).toEqual([['a cancelled'], 0, 0]);
+  happen(relay);
+  rig.advance(1_000);
+  expect([count('releaseHold'), textOf('a'), statusOf(rig.state, rig.now).model.active]).toEqual([1, '', 0]);
+});
+
+test('without resources, a cancel closes a request without a stream at once', () => {
+  const { ask, cancel, count } = relaying({});
+  ask('a', 'held', 0, false);
+  cancel('a');
+  expect(count('abortCall')).toBe(1);
+});
+
+test.each([null, 'ended with exit code 1'])('a job gets the hold after the unload command (problem: %s)', (problem) => {
+  const { rig, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { canUnload: true });
+  finish(ask('a'));
+  poll('held', 10_000);
+  const second = ask('b');
+  poll('wanted', 1_000);
+  expect(count('unloadModel')).toBe(0);
+  finish(second);
+  poll('wanted');
+  ask('c');
+  rig.advance(5_000);
+  expect([count('unloadModel'), count('releaseHold'), count('callModel')]).toEqual([1, 0, 2]);
+  rig.input({ kind: 'modelUnloaded', problem });
+  poll('refused', 1_000);
+  expect([count('unloadModel'), count('releaseHold')]).toEqual([1, 1]);
+  expect(statusOf(rig.state, rig.now).model.unloadProblem ?? null).toBe(problem);
+});
+
+test('an unused model is unloaded after five minutes, and before the bridge ends', () => {
+  const { rig, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { canUnload: true });
+  finish(ask('a'));
+  poll('held', 299_000);
+  expect(count('unloadModel')).toBe(0);
+  poll('held', 1_000);
+  rig.input({ kind: 'modelUnloaded', problem: null });
+  expect([count('unloadModel'), count('releaseHold')]).toEqual([1, 1]);
+  finish(ask('b'));
+  rig.input({ kind: 'stopRequested', reason: 'shutdown' });
+  expect([count('unloadModel'), rig.of('bye')]).toEqual([2, []]);
+  expect(rig.input({ kind: 'modelUnloaded', problem: null }).of('bye')).toHaveLength(1);
+});
+
+test('half an answer ends with an error after its text, and counts as failed', () => {
+  const { rig, ask, respond, errors, textOf } = relaying();
+  const text = 'data: {"choices":[{"index":0,"delta":{"content":"a"},"finish_reason":null}]}\n\n';
+  const call = ask('a');
+  respond(call, text).input({ kind: 'callEnded', call });
+  expect([textOf('a'), errors(), rig.of('llm.response.end')]).toEqual([text, ['a server_unreachable'], []]);
+  expect(statusOf(rig.state, rig.now).model).toMatchObject({ served: 0, failed: 1 });
 });
 
 test('a broker without holds serves only a relay without resources', () => {
@@ -91,16 +215,62 @@ test('a broker without holds serves only a relay without resources', () => {
   expect(sharing.errors()).toEqual(['a disabled']);
 });
 
-test('new models renew the connection between requests, and overlapping ones cannot put that off for ever', () => {
-  const { rig, ask, errors } = relaying();
-  const first = ask('a');
-  rig.input({ kind: 'modelsListed', serverKind: 'vllm', models: ['b', 'a'] }).advance(20_000);
-  const second = ask('b');
-  rig.input({ kind: 'callFailed', call: first, reason: 'gone' }).advance(20_000);
-  ask('c');
-  expect([errors(), rig.of('bye')]).toEqual([['a server_unreachable', 'c busy'], []]);
-  rig.input({ kind: 'callFailed', call: second, reason: 'gone' });
-  expect(rig.of('bye')).toHaveLength(1);
+test('a new list renews the connection only after a minute without requests, and the kind of server stays', () => {
+  const { rig, ask, finish, count } = relaying();
+  const call = ask('a');
+  rig.input({ kind: 'modelsListed', serverKind: 'ollama', models: ['a'] }).advance(100_000);
+  rig.input({ kind: 'modelsListed', serverKind: 'openai-compatible', models: ['hf.co/a/b'] });
+  finish(call).advance(59_000);
+  expect(count('dial')).toBe(1);
+  rig.advance(1_000);
+  expect([count('dial'), rig.of('bye')]).toEqual([2, []]);
+  finish(ask('during the dial')).advance(60_000);
+  expect([count('destroyLink'), count('dial'), rig.of('llm.response.end').length]).toEqual([1, 3, 2]);
+  const { localLlm } = JSON.parse(rig.mark().welcome().did('send')[0].text).payload.capabilities;
+  expect(localLlm).toMatchObject({ serverKind: 'ollama', models: ['hf.co/a/b'] });
+});
+
+function renewing() {
+  const relay = relaying();
+  const { rig } = relay;
+  const upgrade = () => rig.input({ kind: 'linkUpgraded', generation: rig.state.dials, skewMs: 0 });
+  rig.input({ kind: 'runtimesChanged', runtimes: [media('8.0')] });
+  return { ...relay, upgrade, hellos: () => rig.of('hello').length };
+}
+
+test('the old connection serves during a renewal, and hello follows when the gateway has read an answer', () => {
+  const { rig, ask, finish, pong, count, errors, upgrade, hellos } = renewing();
+  rig.advance(3_000);
+  expect(count('dial')).toBe(2);
+  finish(ask('a')).advance(100);
+  upgrade().advance(50);
+  finish(ask('b'));
+  expect([hellos(), rig.of('llm.response.end').length]).toEqual([1, 2]);
+  pong();
+  expect([hellos(), errors(), rig.of('bye')]).toEqual([2, [], []]);
+});
+
+test('a new connection that meets no gap is dropped, and only after five minutes are requests refused', () => {
+  const { rig, ask, finish, pong, count, errors, upgrade, hellos } = renewing();
+  const long = ask('long', 'held', 900);
+  rig.advance(33_000);
+  upgrade().advance(7_000);
+  expect([count('dial'), count('destroyLink'), hellos()]).toEqual([2, 1, 1]);
+  const goOn = (ms) => {
+    for (let at = 0; at < ms; at += 8_000) {
+      rig.advance(1_000);
+      upgrade().advance(7_000);
+    }
+  };
+  goOn(256_000);
+  finish(ask('a'));
+  goOn(8_000);
+  ask('b');
+  rig.advance(1_000);
+  upgrade();
+  finish(long);
+  pong();
+  expect([errors(), hellos()]).toEqual([['b busy'], 2]);
 });
 
 test('the status says so if the gateway is one that relays nothing', () => {

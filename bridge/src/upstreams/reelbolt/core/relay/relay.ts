@@ -1,20 +1,18 @@
 /**
  * Relays the gateway's `llm.*` requests to the owner's model server.
  *
- * Order of a request: admit it (requests.ts) → ask the broker for the hold (hold.ts) → call the server → pass its response
+ * Order of a request: admit it (requests.ts) → wait for a place and the hold (hold.ts) → call the server → pass its response
  * on (responses.ts) → release the hold → last message (call-ends.ts). Nothing is durable: a request ends with its
  * connection.
  */
 import type { UpstreamInput } from '../../../../core/upstream.js';
 import { openLink, type Turn } from '../turn.js';
-import { type Fault, failCall } from './call-ends.js';
-import { brokerReturned, holdAnswered, releaseWhenDue } from './hold.js';
+import { closeAbandoned, closeCall, type Fault, failCall, refuseWaiting } from './call-ends.js';
+import { brokerReturned, holdAnswered, holdOn, unloaded } from './hold.js';
 import { listed, listingFailed, listSoon, listWhenDue } from './model-offer.js';
-import { type Call, callOf, type Relay } from './relay-state.js';
-import { answered, continued, flush } from './responses.js';
-
-/** How long a request waits for the broker. */
-const ASK_MS = 5_000;
+import { type Call, callOf, callsIn, type Relay } from './relay-state.js';
+import { disabledFault, PAUSED } from './requests.js';
+import { answered, continued, flush, isOutput } from './responses.js';
 
 /** Takes the inputs that concern the relay, and ignores the others. */
 export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void {
@@ -26,20 +24,24 @@ export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void
     case 'holdAnswered':
       return holdAnswered(turn, relay, input.ticket, input.state, input.message);
     case 'brokerConnected':
-      return brokerReturned(turn, relay);
+      return brokerReturned(relay);
+    case 'modelUnloaded':
+      return unloaded(turn, relay, input.problem);
     case 'pongReceived':
       if (input.mark !== undefined) openLink(turn.state)?.relayWindow.acknowledge(input.mark, turn.now);
       return;
     case 'pauseChanged':
       // The server cannot be frozen like a job's program, so its work is ended.
       if (input.holdsRunning !== true) return;
-      for (const call of relay.calls.values()) {
-        if (call.phase !== 'flushing')
-          failCall(turn, relay, call, { code: 'disabled', message: 'this runner is paused' });
-      }
-      return;
+      for (const call of callsIn(relay, 'running')) failCall(turn, relay, call, PAUSED);
+      return closeAbandoned(turn, relay);
   }
-  const call = 'call' in input ? callOf(relay, input.call) : undefined;
+  if (!('call' in input)) return;
+  if (relay.abandoned.has(input.call)) {
+    if (input.kind === 'callEnded' || input.kind === 'callFailed') relay.abandoned.delete(input.call);
+    else if (input.kind === 'callContinued' && isOutput(input.text)) closeCall(turn, relay, input.call);
+  }
+  const call = callOf(relay, input.call);
   if (call === undefined) return;
   switch (input.kind) {
     case 'callAnswered':
@@ -48,6 +50,7 @@ export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void
       return continued(turn, relay, call, input.text);
     case 'callEnded':
       call.phase = 'flushing';
+      call.failure = call.completion?.fault() ?? null;
       return;
     case 'callFailed':
       call.phase = 'flushing';
@@ -58,24 +61,36 @@ export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void
 
 /** Runs at the end of every step, after heartbeats and the messages of jobs. */
 export function relayOn(turn: Turn, relay: Relay): void {
+  const { state, now } = turn;
+  if (relay.calls.size > 0) relay.activeAt = now;
   for (const call of relay.calls.values()) {
-    const fault = overdue(turn, call);
+    const fault = overdue(turn, relay, call);
     if (fault !== null) failCall(turn, relay, call, fault);
   }
-  const link = openLink(turn.state);
+  const disabled = disabledFault(state);
+  if (disabled !== null) refuseWaiting(turn, relay, disabled);
+  closeAbandoned(turn, relay, now);
+  const link = openLink(state);
   if (link !== null) flush(turn, relay, link);
-  releaseWhenDue(turn, relay);
+  holdOn(turn, relay);
   listWhenDue(turn, relay);
 }
 
-function overdue({ state, now }: Turn, call: Call): Fault | null {
+function overdue({ state, now }: Turn, relay: Relay, call: Call): Fault | null {
   if (state.link.phase !== 'open' || state.generation !== call.generation) {
     return { code: 'cancelled', message: 'the connection to the gateway ended' };
   }
-  if (now >= call.deadline) return { code: 'timeout', message: 'the response was not complete in time' };
-  if (state.drain !== null && now >= state.drain.deadline) {
-    return { code: 'cancelled', message: 'this runner is shutting down' };
+  if (now >= call.deadline) {
+    const message =
+      call.phase === 'waiting'
+        ? `its turn did not come in time: ${obstacleOf(state, relay)}`
+        : 'the response was not complete in time';
+    return { code: 'timeout', message };
   }
-  const isUnanswered = call.phase === 'asking' && now >= call.since + ASK_MS;
-  return isUnanswered ? { code: 'busy', message: 'the local broker does not answer' } : null;
+  const isOver = state.drain !== null && now >= state.drain.deadline;
+  return isOver ? { code: 'cancelled', message: 'this runner is shutting down' } : null;
+}
+
+function obstacleOf({ broker }: Turn['state'], { hold }: Relay): string {
+  return broker === 'ready' ? (hold.obstacle ?? 'the model server was busy') : 'the local broker is not available';
 }

@@ -1,14 +1,19 @@
 /** Admits or refuses `llm.request`. The gateway chooses one of the fixed routes and a body, and nothing else. */
 import { isJsonObject, type Malformed } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, LLM_ROUTES, type LlmRequest, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
-import type { OpenLink } from '../state.js';
+import type { BridgeState, OpenLink } from '../state.js';
 import type { Turn } from '../turn.js';
 import { type Fault, failCall, refuseRequest } from './call-ends.js';
-import { askHold, startCall } from './hold.js';
+import { startCall } from './hold.js';
 import type { Call, Relay } from './relay-state.js';
 
-/** How long a due renewal of the connection waits for a gap between requests, before it makes one. */
-const RENEWAL_PATIENCE_MS = 30_000;
+/** How long a due renewal of the connection waits for a gap between requests, before it refuses some to make one. */
+const RENEWAL_TIMEOUT_MS = 300_000;
+/** Requests that may wait, each with its prompt in memory. ReelBolt's gateway has at most 16 in flight. */
+const MAX_WAITING = 64;
+
+const DRAINING: Fault = { code: 'disabled', message: 'this runner is draining' };
+export const PAUSED: Fault = { code: 'disabled', message: 'this runner is paused' };
 
 export function requested(turn: Turn, link: OpenLink, request: LlmRequest): void {
   const { state, now } = turn;
@@ -30,9 +35,11 @@ export function requested(turn: Turn, link: OpenLink, request: LlmRequest): void
     isStream: request.stream,
     since: now,
     deadline: now + (timeoutSec || LLM_LIMITS.defaultTimeoutSec) * 1_000,
-    phase: 'asking',
+    phase: 'waiting',
     body: method === 'POST' ? body : null,
     status: null,
+    hasOutput: false,
+    completion: null,
     unsent: '',
     isPaused: false,
     seq: 0,
@@ -40,8 +47,8 @@ export function requested(turn: Turn, link: OpenLink, request: LlmRequest): void
     failure: null,
   };
   relay.calls.set(requestId, call);
-  if (method === 'POST') askHold(turn, relay, call.number);
-  else startCall(turn, call);
+  if (method === 'POST') relay.hold.askAt = now;
+  else startCall(turn, relay, call);
 }
 
 function bodyFault(body: string): Fault | null {
@@ -58,14 +65,19 @@ function bodyFault(body: string): Fault | null {
 }
 
 function hostFault({ state, now }: Turn, link: OpenLink, { calls, settings }: Relay): Fault | null {
-  if (state.drain !== null || link.gatewayDrains) return { code: 'disabled', message: 'this runner is draining' };
-  if (state.paused || state.isPausedByGateway) return { code: 'disabled', message: 'this runner is paused' };
-  if (state.broker !== 'ready') return { code: 'busy', message: 'the local broker is not available' };
-  if (link.successor !== null || now > (link.renewalWaitsSince ?? now) + RENEWAL_PATIENCE_MS) {
+  const fault = link.gatewayDrains ? DRAINING : disabledFault(state);
+  if (fault !== null) return fault;
+  if (now > (link.renewalWaitsSince ?? now) + RENEWAL_TIMEOUT_MS) {
     return { code: 'busy', message: 'this runner reconnects' };
   }
-  if (calls.size < settings.concurrency) return null;
-  return { code: 'busy', message: `this runner serves ${settings.concurrency} requests at once` };
+  if (calls.size < settings.concurrency + MAX_WAITING) return null;
+  return { code: 'busy', message: `${MAX_WAITING} requests are waiting already` };
+}
+
+/** Why no request may start on this host now, or null. */
+export function disabledFault({ drain, paused, isPausedByGateway }: BridgeState): Fault | null {
+  if (drain !== null) return DRAINING;
+  return paused || isPausedByGateway ? PAUSED : null;
 }
 
 /** Without an answer the gateway would wait for its whole timeout. `detail` holds no value of the message. */

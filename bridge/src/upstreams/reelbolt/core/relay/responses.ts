@@ -8,6 +8,7 @@ import type { ModelEvent } from '../../../../core/model-server.js';
 import type { OpenLink } from '../state.js';
 import { nextId, openLink, send, type Turn } from '../turn.js';
 import { completeCall, failCall } from './call-ends.js';
+import { Completion } from './completion.js';
 import type { Call, Relay } from './relay-state.js';
 
 /** With more unsent characters than this, a call stops reading. */
@@ -21,18 +22,28 @@ const MAX_FIELDS_BYTES = 1024;
 export function answered(turn: Turn, relay: Relay, call: Call, head: ModelEvent & { kind: 'callAnswered' }): void {
   const link = openLink(turn.state);
   if (link === null) return;
+  // A server knows the size only when it has finished.
+  call.hasOutput = head.bytes !== null;
   if ((head.bytes ?? 0) > call.route.responseBytes) return failTooLarge(turn, relay, call);
   const { status, contentType: given } = head;
   const isUsable = given !== null && given.length <= LLM_LIMITS.contentTypeBytes && /^[\x20-\x7e]+$/.test(given);
   const payload = { requestId: call.requestId, status, contentType: isUsable ? given : undefined };
   call.status = status;
+  if (status < 300 && call.route.path === '/v1/chat/completions') call.completion = Completion.of(given, call.isStream);
   sendCounted(turn, link, { type: 'llm.response.start', id: nextId(turn), payload });
 }
 
 export function continued(turn: Turn, relay: Relay, call: Call, text: string): void {
   call.bytes += utf8Bytes(text);
-  if (call.bytes > call.route.responseBytes) failTooLarge(turn, relay, call);
-  else call.unsent += text;
+  call.hasOutput ||= isOutput(text);
+  if (call.bytes > call.route.responseBytes) return failTooLarge(turn, relay, call);
+  call.unsent += text;
+  call.completion?.add(text);
+}
+
+/** Blank lines and the comments of an event stream only keep a connection alive. */
+export function isOutput(text: string): boolean {
+  return /^[ \t]*[^:\s]/m.test(text);
 }
 
 function failTooLarge(turn: Turn, relay: Relay, call: Call): void {
