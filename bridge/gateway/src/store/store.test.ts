@@ -395,6 +395,68 @@ describe.each(databases)('%s', (name, prepare) => {
     },
   );
 
+  its('only its own runner resumes a job, while the lease runs, and that costs no attempt', async () => {
+    const store = await gateway();
+    const { hold, runner } = await running(store);
+    const resume = async (by: RunnerIdentity, now: number) =>
+      (await store.links.open(by, '{}', [{ jobId: hold.jobId, leaseEpoch: hold.epoch }], now)).resumed.length;
+    expect(await resume(worker('stranger'), NOW)).toBe(0);
+    expect(await resume(runner, LEASE.leaseEndsAt - 1)).toBe(1);
+    expect(await resume(runner, LEASE.leaseEndsAt)).toBe(0);
+    expect(await store.jobs.read(hold.jobId)).toMatchObject({ attempt: 1, startedAt: NOW, runnerKey: runner.key });
+  });
+
+  its('the end of an older connection leaves the newer one connected', async () => {
+    const store = await gateway();
+    await store.duties.seen(null, NOW);
+    await store.links.putDevice({ deviceId: 'd', orgId: 'org-1', publicKey: 'k' }, NOW);
+    const { link } = await store.links.open({ ...worker('d'), key: 'device:d' }, '{}', [], NOW);
+    await store.links.open({ ...worker('d'), key: 'device:d' }, '{}', [], NOW);
+    await store.links.closed('device:d', link, NOW);
+    expect(await store.devices.list(NOW)).toMatchObject([{ isConnected: true }]);
+    await store.links.closed('device:d', link + 1, NOW);
+    expect(await store.devices.list(NOW)).toMatchObject([{ isConnected: false }]);
+  });
+
+  its('a job is abandoned when its last keepalive is old enough, and silence during an outage is free', async () => {
+    const store = await gateway();
+    const { job } = await store.jobs.create(newJob({ abandonAfterSec: 60 }));
+    await store.jobs.create(newJob());
+    expect(await store.jobs.keepAlive([job.id, 'nobody'], NOW + 30_000)).toEqual(new Set([job.id]));
+    expect(await store.jobs.abandon(NOW + 89_999, NOW, 10_000)).toEqual([]);
+    expect(await store.jobs.abandon(NOW + 90_000, NOW + 30_001, 10_000)).toEqual([]);
+    expect(await store.jobs.abandon(NOW + 90_000, NOW + 30_000, 10_000)).toMatchObject([{ id: job.id }]);
+    expect(await store.jobs.keepAlive([job.id], NOW + 90_000)).toEqual(new Set());
+  });
+
+  its('a session is idle from the end of its last op', async () => {
+    const store = await gateway();
+    const { hold, job } = await running(store, { idleTimeoutSec: 20 });
+    await store.sessions.beginOp(hold, String(job.sessionId), 'op', NOW);
+    await store.sessions.endOp(hold, String(job.sessionId), 'op', NOW + 15_000);
+    const whyAt = (now: number) => store.jobs.reap(now, 10_000).then(() => store.jobs.read(job.id));
+    expect(await whyAt(NOW + 34_999)).toMatchObject({ cancelWhy: null });
+    expect(await whyAt(NOW + 35_000)).toMatchObject({ cancelWhy: 'idle_timeout' });
+  });
+
+  its('a second cancel keeps the reason and the deadline of the first', async () => {
+    const store = await gateway();
+    const { job } = await running(store);
+    await store.jobs.cancel(job.id, { reason: 'user', why: 'cancelled', deadline: NOW + 10_000 }, NOW);
+    const again = await store.jobs.cancel(job.id, { reason: 'revoked', why: 'revoked', deadline: NOW + 20_000 }, NOW);
+    expect(again).toMatchObject({ cancelReason: 'user', cancelDeadline: NOW + 10_000 });
+  });
+
+  its('a nonce stays used for its whole time, and is removed afterwards', async () => {
+    const store = await gateway();
+    await store.links.putDevice({ deviceId: 'd', orgId: 'org-1', publicKey: 'k' }, NOW);
+    await store.links.useNonce('d', 'n', NOW);
+    await store.duties.tidy(NOW + 300_000, 300_000);
+    expect(await store.links.useNonce('d', 'n', NOW + 300_000)).toBe(false);
+    await store.duties.tidy(NOW + 300_001, 300_000);
+    expect(await store.links.isNewNonce('d', 'n')).toBe(true);
+  });
+
   its('devices, nonces and organisations', async () => {
     const store = await gateway();
     const device = { deviceId: 'd', orgId: 'org-9', publicKey: 'k' };

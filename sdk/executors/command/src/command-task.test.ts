@@ -1,14 +1,20 @@
 /** The handler of a command task, called directly with real programs. */
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { COMMAND_TASKS, orderFile, ordersFolder, outputDirOf, readOutput } from '@reelhost/daemon/internal';
 import { Scope } from '@reelhost/fixtures/harness';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { Capture } from './capture.js';
 import { commandTask } from './command-task.js';
+import { dependencyText } from './dependency-values.js';
+import { launchOf } from './launch.js';
 import { readInvocation } from './options.js';
 import { PipePool } from './output-pipes.js';
+import { openStdin } from './stdin.js';
 
 const owner = ownerMarker();
 const host = {
@@ -22,8 +28,16 @@ const scope = new Scope();
 afterEach(() => scope.close());
 afterAll(() => host.guardian.stop());
 
+const NO_FLUSH = ['--outputs', '[]'];
+
+async function hostFolders() {
+  const stateDir = await scope.tempDir('state');
+  mkdirSync(outputDirOf(stateDir), { mode: 0o700 });
+  return { stateDir, terms: { sessionsDir: join(stateDir, 'sessions'), maxOutputBytes: 1 << 20, hostReserveBytes: 0 } };
+}
+
 /** Runs a shell script as a job. `seen` has its progress reports. */
-async function run(script: string, fields = {}, flags = ['--outputs', '[]']) {
+async function run(script: string, fields = {}, flags = NO_FLUSH) {
   const cwd = await scope.tempDir('command');
   const { task } = readInvocation(['--task', 't', ...flags, '--', 'sh', '-c', script], host.env);
   const seen = [];
@@ -61,4 +75,77 @@ test.each([0, 1])('standard error is redacted in the outcome and the progress, w
   const line = 'GET https://store/a?[redacted]';
   expect(code === 0 ? result : error.details).toMatchObject({ exitCode: code, stderr: `${line}\n` });
   expect(seen[0]).toEqual({ stage: 'sh', detail: line });
+});
+
+test('a program gets the umask and the directory of its submitter, unless the task has a directory', async () => {
+  const own = realpathSync(await scope.tempDir('own'));
+  const { cwd, result } = await run('umask; pwd -P', { umask: 0o027 });
+  expect(result.stdout).toBe(`0027\n${realpathSync(cwd)}\n`);
+  expect((await run('pwd -P', {}, [...NO_FLUSH, '--working-dir', own])).result.stdout).toBe(`${own}\n`);
+});
+
+test('declared outputs are flushed before the job succeeds, so a missing one is noticed', async () => {
+  const warnings = [];
+  const log = { info() {}, warn: (text) => warnings.push(text) };
+  await run('touch made', { log }, ['--outputs', '["made", "typo"]']);
+  expect(warnings).toEqual([expect.stringMatching(/typo cannot be flushed \(ENOENT\)/)]);
+});
+
+test('a program that has ended is no longer suspended and resumed with the host', async () => {
+  let attended = 0;
+  const attend = vi.spyOn(host.hold, 'attend').mockReturnValue(() => attended++);
+  scope.defer('spy', () => attend.mockRestore());
+  await run('true');
+  expect([attend.mock.calls.length, attended]).toEqual([1, 1]);
+});
+
+test("a queued command has its submitter's variables and none of the host's, and needs its order", async () => {
+  const { stateDir, terms } = await hostFolders();
+  const job = { jobId: '2'.repeat(32), task: COMMAND_TASKS.plain, terms };
+  expect((await run('true', job)).error).toMatchObject({ code: 'no_order', final: true });
+  mkdirSync(ordersFolder(stateDir), { mode: 0o700 });
+  const order = (kind, value) =>
+    writeFileSync(orderFile(stateDir, job.jobId, kind), JSON.stringify(value), { mode: 0o600 });
+  const argv = ['echo', '{not filled}'];
+  order('command', { schema: 'reelhost.command/1', argv, cwd: stateDir, umask: 0o022 });
+  const variables = { inherited: { OF_SHELL: 'a', NAMED: 'old' }, named: { NAMED: 'b' }, templates: {} };
+  order('env', { schema: 'reelhost.environment/1', ...variables, hasStdin: false });
+  const { task } = readInvocation(['--task', COMMAND_TASKS.plain], host.env);
+  const launch = await launchOf(task, { OF_HOST: 'secret' }, { ...job, signal: new AbortController().signal });
+  expect(launch).toMatchObject({ argv: argv.slice(1), cwd: stateDir, env: { OF_SHELL: 'a', NAMED: 'b' } });
+  expect(launch.env).not.toHaveProperty('OF_HOST');
+});
+
+test("the executor's own warnings are redacted in the job's output", async () => {
+  const { stateDir, terms } = await hostFolders();
+  const job = { jobId: '3'.repeat(32), executionId: 'e', attempt: 1, terms, log: { warn() {} } };
+  new Capture(0, job).job.log.warn('cannot open https://store/a?sig=SECRET');
+  const pieces = [...readOutput(outputDirOf(stateDir), job.jobId)].filter(({ kind }) => kind === 'bytes');
+  expect(pieces.map(({ bytes }) => String(bytes))).toEqual(['reelhost: cannot open https://store/a?[redacted]\n']);
+});
+
+const dependencyWith = (result) => ({
+  jobId: '1'.repeat(32),
+  state: 'completed',
+  outcome: async () => ({ state: 'completed', result, resultJson: JSON.stringify(result) }),
+});
+
+test('output beyond the limit of a result reaches a dependent job whole, or not at all', async () => {
+  const { stateDir, terms } = await hostFolders();
+  const { result } = await run('printf abcdef', { terms }, [...NO_FLUSH, '--max-stdout-bytes', '4']);
+  expect(result).toMatchObject({ stdout: 'abcd', stdoutTruncated: true, stdoutBytes: 6 });
+  const wanted = { kind: 'after', field: 'stdout', path: [] };
+  const read = (from) => dependencyText(dependencyWith(from), wanted, { jobId: '4'.repeat(32), terms });
+  expect(await read(result)).toBe('abcdef');
+  await expect(read({ ...result, stdoutBytes: 7 })).rejects.toThrow('was not kept in full');
+  rmSync(outputDirOf(stateDir), { recursive: true });
+  await expect(read(result)).rejects.toThrow('is no longer kept');
+  // Linux's MAX_ARG_STRLEN is 131,072 bytes with the NUL.
+  expect(await read({ stdout: 'x'.repeat(131_071) })).toHaveLength(131_071);
+  await expect(read({ stdout: 'x'.repeat(131_072) })).rejects.toThrow('has more than 131071 bytes');
+});
+
+test('standard input from dependencies is whole, and in a file without a name', async () => {
+  const file = scope.use(await openStdin(Readable.from([Buffer.from('ab'), Buffer.from('c')])));
+  expect([await file.readFile('utf8'), (await file.stat()).nlink]).toEqual(['abc', 0]);
 });
