@@ -17,13 +17,13 @@ const UNIT = 102_400;
 const [A, B, C] = ['a', 'b', 'c'].map((letter) => letter.repeat(32));
 
 /** A store with room for `units` and a half. */
-async function storeOf(units: number) {
+async function storeOf(units: number, needed: string[] = []) {
   // Otherwise the store pauses between listings.
   vi.spyOn(performance, 'now').mockReturnValue(1);
   const dir = await scope.tempDir('output');
   const [running, forgotten] = [new Map<string, string>(), new Set<string>()];
   const limits = { maxOutputBytes: 10 * UNIT, maxOutputTotalBytes: (units + 0.5) * UNIT, hostReserveBytes: 0 };
-  const jobs = { running: () => running, isKept: (id) => !forgotten.has(id) };
+  const jobs = { running: () => running, isKept: (id) => !forgotten.has(id), isNeeded: (id) => needed.includes(id) };
   const store = new OutputStore(dir, limits, jobs, createLog('broker', 'silent'));
   let second = 0;
   const print = (id: string, count = 1) => {
@@ -78,4 +78,10 @@ test('what a job printed just before its end counts', async () => {
   running.clear();
   await print(B, 2);
   expect(kept()).toEqual([B]);
+});
+
+test('output that a dependent job needs stays, and the next oldest goes', async () => {
+  const { print, kept } = await storeOf(2, [A]);
+  for (const id of [A, B, C]) await print(id);
+  expect(kept()).toEqual([A, C]);
 });
