@@ -32,8 +32,22 @@ it('another user takes no job of a [[task]], not even by listing its op', () => 
   h.executor('t', FOREIGN, { ops: ['a'] });
   const id = h.submit('t', {}, { args: { op: 'a' } });
   expect(h.started()).toEqual([]);
+  expect(h.ask('watch_registry').runtimes.map(({ tasks }) => tasks)).toEqual([{}, {}]);
   const owner = h.executor('t');
   expect([h.started(), h.runs.get(id).connection]).toEqual([[id], owner]);
+});
+
+it('another user cannot end or repeat a running command in the name of its absent executor', () => {
+  const h = new SharedHost({}, { executors: { t: {} } });
+  const owner = h.executor('t', { pid: 7 });
+  const id = h.submit('t', ordered('1'));
+  h.started();
+  h.disconnect(owner);
+  h.executor('t', { ...FOREIGN, pid: 7 });
+  h.request(h.client(FOREIGN), 'executor_exited', { name: 't', reason: 'invented' });
+  expect(h.job(id).state).toBe('executing');
+  h.pass(600_000);
+  expect(JSON.stringify(h.job(id))).not.toContain('invented');
 });
 
 it('a job is foreign if another user has submitted, scheduled, served or cancelled it', () => {

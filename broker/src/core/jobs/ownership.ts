@@ -8,9 +8,13 @@ import type { ForeignPart, Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
-/** A job with an order, or of a `[[task]]`, whose executor `reelhost up` names `task:NAME`. */
+/** `reelhost up` names the executor of a `[[task]]` or of queued commands `task:NAME`. */
+export function mayOffer(core: Core, peer: Peer, task: string): boolean {
+  return !peer.isForeign || !core.policy.executors.has(`task:${task}`);
+}
+
 export function mayServe(core: Core, peer: Peer, { id, definition }: Job): boolean {
-  return !peer.isForeign || !(hasCommandOrder(id) || core.policy.executors.has(`task:${definition.task}`));
+  return !peer.isForeign || (!hasCommandOrder(id) && mayOffer(core, peer, definition.task));
 }
 
 /** The CLI of 0.3.0 uses the shared socket, so its claim of an order counts too. */

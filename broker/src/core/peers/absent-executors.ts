@@ -7,7 +7,7 @@
 import type { ResumeEntry } from '@reelhost/protocol';
 import { renewTimeLimit } from '../jobs/cancellation.js';
 import { hasEnded, stopExecution } from '../jobs/executions.js';
-import { markForeign } from '../jobs/ownership.js';
+import { markForeign, mayServe } from '../jobs/ownership.js';
 import { conclude, endExecution, interrupt, interruptedFate } from '../jobs/settlement.js';
 import { forgetWatches } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
@@ -82,7 +82,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   let jobs = core.jobsAtExit.get(name) ?? 0;
   core.jobsAtExit.delete(name);
   for (const execution of [...core.executions.values()]) {
-    if (execution.terms.name !== name) continue;
+    if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
     execution.cause = reason;
     if (execution.connection !== null) {
       execution.connection.hasExited = true;
@@ -125,6 +125,8 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of [...core.executions.values()]) {
     if (execution.connection !== null || !isExecutorOf(peer, execution)) continue;
+    // Anybody can claim a name and a pid.
+    if (!mayServe(core, peer, execution.job)) continue;
     if (execution.phase === 'running' && !execution.started && isSameProcess(execution.terms.identity, peer.identity)) {
       endExecution(core, execution, { to: 'available' });
     } else interrupt(core, execution);

@@ -5,6 +5,7 @@
 
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
 import type { RuntimeView } from '@reelhost/protocol/internal';
+import { mayOffer } from '../jobs/ownership.js';
 import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
@@ -65,7 +66,7 @@ export function runtimesText(core: Core, prefix = '', withJobs = false): string 
   const shown = [...core.peers.values()]
     .filter((peer) => peer.mode === 'worker' || peer.mode === 'embedded')
     .map((peer) => {
-      const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix));
+      const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
       let text = runtimeText(core, peer, tasks);
       if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;
       room -= text.length;
