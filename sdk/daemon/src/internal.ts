@@ -6,7 +6,7 @@ export * from './contracts/order-claims.js';
 export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
-export { flushFileSystems, flushOutput, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
+export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { temporaryName } from './fs/whole-file.js';
 export {
   type GapReason,
@@ -23,5 +23,6 @@ export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
+export { runScript } from './platform/fixed-script.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
 export { USER_AGENT } from './user-agent.js';

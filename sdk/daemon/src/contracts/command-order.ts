@@ -9,7 +9,6 @@ import { isForeign } from '@reelhost/protocol';
 import { readOwnedFile } from '../fs/owned-file.js';
 
 export { hasCommandOrder } from '@reelhost/protocol/internal';
-export { runScript } from '../platform/fixed-script.js';
 
 /** The tasks of `submit -- COMMAND`. Only their resources limit how many jobs of the second run at once. */
 export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;

@@ -1,9 +1,9 @@
 /** Flushes what another program has written, before its job is reported as done. */
-import { constants, realpathSync, type Stats, statSync } from 'node:fs';
+import { constants, type Stats } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { runScript } from '../platform/fixed-script.js';
-import { flushFile, flushFolder, ignoreNotFlushable } from '../platform/flush.js';
+import { flushFolder, ignoreNotFlushable } from '../platform/flush.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
 
 /** The kernel stamps files with a clock that lags by a tick, and some file systems round down to two seconds. */
@@ -24,17 +24,6 @@ export function watchChanges(): IsChanged {
     const since = Math.min(wall, Date.now() - (performance.now() - mono));
     return ctimeMs >= since - (ctimeMs % 10 === 0 ? STAMP_ROUNDING_MS : 0) - STAMP_LAG_MS;
   };
-}
-
-/** Flushes a file, and the folders above it whose names have changed. @throws the error of the file system */
-export async function flushOutput(path: string, isChanged: IsChanged): Promise<void> {
-  const folders = new Set([realpathSync.native(path), path].flatMap(foldersAbove));
-  const changed = [...folders].filter((folder) => isChanged(statSync(folder)));
-  await Promise.all([flushFile(path), ...changed.map(flushFolder)]);
-}
-
-function foldersAbove(path: string): string[] {
-  return dirname(path) === path ? [] : [dirname(path), ...foldersAbove(dirname(path))];
 }
 
 /** Flushes what has changed below `root`, and the name of `root`. The tree may be hostile: no link is followed. */
