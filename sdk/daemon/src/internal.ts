@@ -22,7 +22,7 @@ export { type OutputPart, OutputReader, readOutput } from './output/reader.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
-export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { runScript } from './platform/fixed-script.js';
+export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
 export { USER_AGENT } from './user-agent.js';
