@@ -21,6 +21,7 @@ import { HostLog, readHostLog } from './host-log.js';
 import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
+import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
 import { isUpAlive, isUpStopping, readUpStatus } from './status-file.js';
@@ -223,7 +224,7 @@ function startHost({ stateDir, socket, config }: HostPaths): StartedHost {
   // `up` writes the log itself. This is for what it says when it cannot start.
   const output = log.open();
   // A host that npm seems to have started would end with npm.
-  const { npm_command: _, ...env } = process.env;
+  const { npm_command: _, ...env } = outsideJob(process.env);
   const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: socket, REELHOST_CONFIG: config };
   const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local'], {
     cwd: '/',

@@ -5,6 +5,7 @@ import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { isEarlierRelease } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
+import { outsideJob } from '../client/outside-job.js';
 import { commandLine } from '../client/queued-command.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
@@ -18,8 +19,6 @@ import { type Order, openOrders } from './order-writer.js';
 
 /** Where a program is looked for without PATH. */
 const DEFAULT_PATH = '/usr/bin:/bin';
-/** They describe the job that submits, if a job does. */
-const OF_A_JOB = /^REELHOST_(?:CHILD$|JOB_ID$|USES_)/;
 export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
 
 /** @throws CommandError usage if the command could only fail */
@@ -38,10 +37,9 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobF
   for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
   for (const name of jobPlaceholdersOf(argv))
     remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
-  const inherited = Object.entries(defined(process.env)).filter(([name]) => !OF_A_JOB.test(name));
   return {
     command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask(), oomScore: ownOomScore() },
-    environment: { ...env, inherited: Object.fromEntries(inherited) },
+    environment: { ...env, inherited: outsideJob(defined(process.env)) },
   };
 }
 

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
+import { runTask } from '@reelhost/sdk/testing';
 import { afterAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 
@@ -11,6 +12,16 @@ const WAIT = { timeout: 60_000 };
 const text = (name) => (existsSync(join(user.dir, name)) ? readFileSync(join(user.dir, name), 'utf8') : '');
 
 describe.runIf(requires('linux'))('a queued command', () => {
+  it('belongs to no other job, and neither does the host that it starts', async () => {
+    const script = 'echo "owner $REELHOST_OWNER"; until [ -e go ]; do sleep 0.1; done';
+    const submit = [join(user.dir, 'bin/reelhost'), 'submit', '--', 'sh', '-c', script];
+    const outcome = await runTask(async (_args, { run }) =>
+      (await run(submit, { cwd: user.dir, env: user.env })).stdout.toString().trim(),
+    );
+    user.write('go');
+    expect(await user.ok('follow', outcome.result)).toBe('owner');
+  });
+
   it('gets one SIGTERM and time to save at stop --now', async () => {
     const script =
       'trap "echo TERM >> notes" TERM; echo ready > notes; sleep 60 & wait; sleep 0.3; echo saved >> notes';

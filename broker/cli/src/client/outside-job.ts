@@ -1,0 +1,7 @@
+/** What a job queues or starts through the CLI belongs to no job. With the job's markers, it would be killed as a leftover. */
+const OF_A_JOB = /^REELHOST_(?:CHILD$|OWNER$|JOB_ID$|USES_)/;
+
+/** The environment without the variables that describe the calling job, if a job calls. */
+export function outsideJob<Value>(env: Readonly<Record<string, Value>>): Record<string, Value> {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !OF_A_JOB.test(name)));
+}
