@@ -14,21 +14,27 @@ if read -r group keep; then
 fi
 read -r self _ </proc/self/stat
 [ "$self" = $$ ] || marker=
+marked() {
+  if printf 'a\\000b' | grep -qF b; then
+    grep -lsF "$1" /proc/[0-9]*/environ
+  else # The grep of BusyBox stops at a NUL.
+    for file in /proc/[0-9]*/environ; do tr '\\000' ' ' <"$file" | grep -qF "$1" && echo "$file"; done
+  fi
+}
 scans=0 empty=0
 set --
 while [ -n "$marker" ] && [ $empty -lt 2 ] && [ $((scans += 1)) -le 200 ]; do
   empty=$((empty + 1))
-  found=$(grep -lsF "REELHOST_OWNER=$marker" /proc/[0-9]*/environ)
-  for file in $found; do
+  for file in $(marked "REELHOST_OWNER=$marker"); do
     pid=\${file#/proc/} && pid=\${pid%/*}
-    [ "$pid" -gt 1 ] && kill -s KILL -- "$pid" "-$pid"
+    [ "$pid" -gt 1 ] && kill -KILL "$pid" "-$pid"
     set -- "$@" "/proc/$pid/status"
     empty=0
   done
   if grep -qs '^State:.[^ZX]' /dev/null "$@"; then empty=0; fi
   sleep 0.02
 done
-[ -z "$group" ] || kill -s KILL -- "-$group"
+[ -z "$group" ] || kill -KILL "-$group"
 `;
 
 export interface ShellGuard {
