@@ -23,7 +23,7 @@ class SlowFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     ...TEST_SETTINGS,
-    include: ['{,.config/}**/*.long.test.ts'],
+    include: ['**/*.long.test.ts', '.config/*.long.test.ts'],
     exclude: NOT_TESTS,
     // Many files mostly wait. More workers would starve those with real deadlines.
     maxWorkers: 4,
