@@ -145,6 +145,7 @@ describe('sending a file', () => {
         'content-length',
         'content-type',
         'host',
+        'user-agent',
       ]);
       expect(seen[0]?.headers).toMatchObject({ 'content-length': String(size), 'content-type': 'video/mp4' });
     },
@@ -279,7 +280,7 @@ describe('fetching an object', () => {
     });
     expect(content.equals(await readFile(file('in.bin')))).toBe(true);
     expect(await readdir(folder)).toEqual(['in.bin']);
-    expect(Object.keys(seen[0]?.headers ?? {}).sort()).toEqual(['connection', 'host']);
+    expect(Object.keys(seen[0]?.headers ?? {}).sort()).toEqual(['connection', 'host', 'user-agent']);
   });
 
   it('refuses a declared length over the limit before the body, and a lying or missing one while it streams [RB-URL-02]', async () => {
