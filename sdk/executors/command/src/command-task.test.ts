@@ -84,6 +84,12 @@ test('a program gets the umask and the directory of its submitter, unless the ta
   expect((await run('pwd -P', {}, [...NO_FLUSH, '--working-dir', own])).result.stdout).toBe(`${own}\n`);
 });
 
+test("another user's job cannot loosen the executor's umask", async () => {
+  const own = Number.parseInt((await run('umask')).result.stdout, 8);
+  const { result } = await run('umask', { umask: 0o004, isForeign: true });
+  expect(Number.parseInt(result.stdout, 8)).toBe(own | 0o004);
+});
+
 test('declared outputs are flushed before the job succeeds, so a missing one is noticed', async () => {
   const warnings = [];
   const log = { info() {}, warn: (text) => warnings.push(text) };
@@ -124,6 +130,7 @@ test("the executor's own warnings are redacted in the job's output", async () =>
   expect(pieces.map(({ bytes }) => String(bytes))).toEqual(['reelhost: cannot open https://store/a?[redacted]\n']);
 });
 
+const STDOUT = { kind: 'after', field: 'stdout', path: [] };
 const dependencyWith = (result) => ({
   jobId: '1'.repeat(32),
   state: 'completed',
@@ -134,8 +141,7 @@ test('output beyond the limit of a result reaches a dependent job whole, or not 
   const { stateDir, terms } = await hostFolders();
   const { result } = await run('printf abcdef', { terms }, [...NO_FLUSH, '--max-stdout-bytes', '4']);
   expect(result).toMatchObject({ stdout: 'abcd', stdoutTruncated: true, stdoutBytes: 6 });
-  const wanted = { kind: 'after', field: 'stdout', path: [] };
-  const read = (from) => dependencyText(dependencyWith(from), wanted, { jobId: '4'.repeat(32), terms });
+  const read = (from) => dependencyText(dependencyWith(from), STDOUT, { jobId: '4'.repeat(32), terms });
   expect(await read(result)).toBe('abcdef');
   await expect(read({ ...result, stdoutBytes: 7 })).rejects.toThrow('was not kept in full');
   rmSync(outputDirOf(stateDir), { recursive: true });
@@ -148,4 +154,41 @@ test('output beyond the limit of a result reaches a dependent job whole, or not 
 test('standard input from dependencies is whole, and in a file without a name', async () => {
   const file = scope.use(await openStdin(Readable.from([Buffer.from('ab'), Buffer.from('c')])));
   expect([await file.readFile('utf8'), (await file.stat()).nlink]).toEqual(['abc', 0]);
+});
+
+test('a program that a signal killed fails, and its unfinished last line is logged and named', async () => {
+  const lines = [];
+  const log = { info: (line) => lines.push(line), warn() {} };
+  const { error } = await run('printf last >&2; kill -KILL $$', { log });
+  expect(error).toMatchObject({ message: 'sh was killed by SIGKILL: last', details: { signal: 'SIGKILL' } });
+  expect(lines).toEqual(['last']);
+});
+
+test('output that arrives while a job is suspended does not restart its clock', async () => {
+  const attend = vi.spyOn(host.hold, 'attend').mockImplementation((_, { progress }) => {
+    progress({ stage: 'paused', held: true });
+    return () => undefined;
+  });
+  scope.defer('spy', () => attend.mockRestore());
+  expect((await run('echo late >&2')).seen).toEqual([{ stage: 'paused', held: true }]);
+});
+
+test('output is cut between characters, and output that is no text is marked and never becomes a value', async () => {
+  const cut = await run('printf aé', {}, [...NO_FLUSH, '--max-stdout-bytes', '2']);
+  expect(cut.result).toEqual({ exitCode: 0, stdout: 'a', stderr: '', stdoutTruncated: true, stdoutBytes: 3 });
+  const { terms } = await hostFolders();
+  const { result } = await run("printf '\\377'", { terms });
+  expect(result).toMatchObject({ stdoutNotUtf8: true });
+  await expect(dependencyText(dependencyWith(result), STDOUT, { terms })).rejects.toThrow('is not UTF-8');
+});
+
+test.each([
+  ['was skipped', { skipped: true }],
+  ['never ran', { started: false, outcome: async () => ({ state: 'cancelled', error: { type: 'cancelled' } }) }],
+  ['is not trusted', { foreign: 'served' }],
+])('the output of a dependency that %s is no value', async (why, fields) => {
+  const from = { ...dependencyWith({ stdout: '' }), ...fields };
+  // The id of a job with a command order ends like this.
+  const job = { jobId: '0de50de50de5'.padStart(32, '4'), terms: {} };
+  await expect(dependencyText(from, STDOUT, job)).rejects.toThrow(why);
 });
