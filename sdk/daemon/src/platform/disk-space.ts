@@ -14,9 +14,10 @@ import {
   statfsSync,
   statSync,
 } from 'node:fs';
-import { statfs } from 'node:fs/promises';
+import { stat, statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 
 export interface DiskSpace {
   /** What this user can still write. */
@@ -25,6 +26,8 @@ export interface DiskSpace {
   readonly totalBytes: number;
   readonly isXfs: boolean;
 }
+
+type Stats = StatsFs & { frsize?: number };
 
 const BTRFS = 0x9123_683e;
 const XFS = 0x5846_5342;
@@ -36,6 +39,7 @@ const COMMIT_TIMEOUT_MS = 30_000;
 /** XFS frees blocks in a background task, which `statfs` starts. No call waits for it. */
 const XFS_FREE_MS = 250;
 const STAT_TIMEOUT_MS = 5_000;
+const STAT_UNIT = ['-f', '-c', '%S', '--'];
 
 /** By device number. Each costs a process or several files to find. */
 const fuseUnits = new Map<number, number>();
@@ -43,12 +47,14 @@ const btrfsCounters = new Map<number, string | undefined>();
 
 /** @throws the error of the file system */
 export async function diskSpace(path: string): Promise<DiskSpace> {
-  return spaceOf(path, await statfs(path));
+  const stats = await statfs(path);
+  return spaceOf(path, hidesUnit(stats) ? { ...stats, frsize: await fuseUnit(path) } : stats);
 }
 
 /** The blocking form of {@link diskSpace}. */
 export function diskSpaceSync(path: string): DiskSpace {
-  return spaceOf(path, statfsSync(path));
+  const stats = statfsSync(path);
+  return spaceOf(path, hidesUnit(stats) ? { ...stats, frsize: fuseUnitSync(path) } : stats);
 }
 
 /**
@@ -58,16 +64,13 @@ export function diskSpaceSync(path: string): DiskSpace {
 export async function settleDisk(path: string): Promise<boolean> {
   const type = await statfs(path).then(typeOf, () => undefined);
   if (type === XFS) await sleep(XFS_FREE_MS);
-  else if (type === BTRFS) {
-    const options = { env: systemPath(), timeout: COMMIT_TIMEOUT_MS };
-    await new Promise((resolve) => execFile('sync', ['-f', '--', path], options, resolve)).catch(() => undefined);
-  }
+  else if (type === BTRFS) await runTool('sync', ['-f', '--', path], COMMIT_TIMEOUT_MS);
   return type === XFS || type === BTRFS;
 }
 
-function spaceOf(path: string, stats: StatsFs & { frsize?: number }): DiskSpace {
+function spaceOf(path: string, stats: Stats): DiskSpace {
   const type = typeOf(stats);
-  const unit = stats.frsize || (type === FUSE ? fuseUnit(path, stats.bsize) : stats.bsize);
+  const unit = stats.frsize || stats.bsize;
   const freeBytes = Math.max(0, stats.bavail * unit - (type === BTRFS ? btrfsUnwrittenBytes(path) : 0));
   return { freeBytes, totalBytes: stats.blocks * unit, isXfs: type === XFS };
 }
@@ -80,18 +83,39 @@ function systemPath(): NodeJS.ProcessEnv {
   return { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
 }
 
+/** The output, or '' after a failure. The option `timeout` would wait for a process that hangs in the kernel. */
+async function runTool(program: string, args: string[], timeoutMs: number): Promise<string> {
+  try {
+    const options = { env: systemPath(), signal: AbortSignal.timeout(timeoutMs) };
+    return (await promisify(execFile)(program, args, options)).stdout;
+  } catch {
+    return '';
+  }
+}
+
 /** virtiofs has a `bsize` of 1 MiB, and counts blocks of 4 KiB. */
-function fuseUnit(path: string, bsize: number): number {
+function hidesUnit(stats: Stats): boolean {
+  return !stats.frsize && typeOf(stats) === FUSE;
+}
+
+/** 0 if it is unknown. A FUSE server may be slow or hang, so nothing here blocks. */
+async function fuseUnit(path: string): Promise<number> {
+  const { dev } = await stat(path);
+  if (!fuseUnits.has(dev)) fuseUnits.set(dev, Number(await runTool('stat', [...STAT_UNIT, path], STAT_TIMEOUT_MS)));
+  return fuseUnits.get(dev) ?? 0;
+}
+
+function fuseUnitSync(path: string): number {
   const { dev } = statSync(path);
   if (!fuseUnits.has(dev)) {
     try {
       const options = { env: systemPath(), timeout: STAT_TIMEOUT_MS, stdio: 'pipe' } as const;
-      fuseUnits.set(dev, Number(execFileSync('stat', ['-f', '-c', '%S', '--', path], options).toString()));
+      fuseUnits.set(dev, Number(execFileSync('stat', [...STAT_UNIT, path], options).toString()));
     } catch {
       fuseUnits.set(dev, 0);
     }
   }
-  return fuseUnits.get(dev) || bsize;
+  return fuseUnits.get(dev) ?? 0;
 }
 
 /** 0 where sysfs does not tell, as in some containers. */
