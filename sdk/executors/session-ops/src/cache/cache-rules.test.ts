@@ -45,8 +45,16 @@ it('an ETag from a modification time is kept only if that time is real and has p
 });
 
 describe('content that contradicts its ETag', () => {
-  it.each(['md5', 'sha256'])('is not kept, so a rerun heals damage in transit (%s)', async (kind) => {
-    const etag = `"${digestOf(A, kind).toUpperCase()}"`;
+  const base64 = (kind) => Buffer.from(digestOf(A, kind), 'hex').toString('base64');
+
+  it.each([
+    ['MD5', digestOf(A, 'md5').toUpperCase()],
+    ['SHA-256', digestOf(A).toUpperCase()],
+    ['MD5 in base64', base64('md5')],
+    ['SHA-256 in base64', base64('sha256')],
+    ['SHA-256 with its name', `sha256:${digestOf(A)}`],
+  ])('is not kept, so a rerun heals damage in transit (%s)', async (_name, digest) => {
+    const etag = `"${digest}"`;
     kit.put('/a', B, { etag });
     await kit.stage('/a');
     kit.put('/a', A, { etag });
@@ -61,6 +69,24 @@ describe('content that contradicts its ETag', () => {
     kit.put('/a', A, { etag: `"${HEX}"`, ...headers });
     for (const _use of [1, 2]) await expectStaged('/a', A, args);
     expect(kit.statuses()).toEqual([200, 304]);
+  });
+
+  it("is not served without the op's own digest, because the ETag may be a hash of time and size", async () => {
+    kit.put('/a', A, { etag: `"${HEX}"` });
+    await expectStaged('/a', A, { sha256: digestOf(A) });
+    kit.put('/a', B, { etag: `"${HEX}"` });
+    await expectStaged('/a', B);
+  });
+
+  it('does not keep the healed object out of a full cache', async () => {
+    kit.limitBytes = 15_000;
+    kit.put('/a', B, { etag: `"${digestOf(A, 'md5')}"` });
+    await kit.stage('/a');
+    kit.put('/b', B);
+    await kit.stage('/b');
+    kit.put('/a', A);
+    for (const _use of [1, 2, 3]) await expectStaged('/a', A);
+    expect(kit.statuses().at(-1)).toBe(304);
   });
 });
 

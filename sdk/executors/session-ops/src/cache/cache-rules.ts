@@ -19,8 +19,8 @@ const ENGINE_UPLOAD = /\/projects\/[^/]{1,3000}\/sources\/[^/]{1,3000}\/[0-9a-f-
 const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
 /** A digest, S3's digest of the parts of an upload, or as many random bits. */
 const UNIQUE_ETAG = /^"[0-9a-f]{32,128}(?:-\d{1,5})?"$/i;
-/** The form of an MD5 or a SHA-256. */
-const DIGEST_ETAG = /^"([0-9a-f]{32}|[0-9a-f]{64})"$/i;
+/** The form of an MD5 or a SHA-256, in hex or base64. Container registries put the algorithm first. */
+const DIGEST_ETAG = /^"(?:(?:md5|sha-?256)[:=-])?(?:([0-9a-f]{32}|[0-9a-f]{64})|([\w+/-]{22}==|[\w+/-]{43}=))"$/i;
 /** The second of the last write, and the size. Apache's ends with a longer number, a time in microseconds. */
 const NGINX_ETAG = /^"([0-9a-f]{1,9})-[0-9a-f]{1,10}"$/;
 /** Nix, npm and zip files give every version of a file one fixed, earlier time. */
@@ -105,7 +105,8 @@ export function claimedDigest(etag: string, headers: IncomingHttpHeaders): strin
   const isEncrypted =
     String(headers['x-amz-server-side-encryption']).startsWith('aws:kms') ||
     headers['x-amz-server-side-encryption-customer-algorithm'] !== undefined;
-  return isEncrypted ? undefined : DIGEST_ETAG.exec(etag)?.[1]?.toLowerCase();
+  const [, hex, base64] = (isEncrypted ? null : DIGEST_ETAG.exec(etag)) ?? [];
+  return base64 === undefined ? hex?.toLowerCase() : Buffer.from(base64, 'base64').toString('hex');
 }
 
 /** Compares content with a {@link claimedDigest}. It computes an MD5 only if that can decide. */

@@ -13,7 +13,7 @@ export interface SourceFacts {
   readonly sha256: string;
   /** What each use checks. It only has to find damage, and SHA-256 would take longer than the copy. */
   readonly crc32: number;
-  /** The ETag passed the rules for times and digests when it was kept. Entries of 0.3.0 lack it; each use checks them. */
+  /** The ETag passed the rules for times and digests when it was kept. Otherwise, as in 0.3.0, each use checks them. */
   readonly isValidated?: true;
 }
 

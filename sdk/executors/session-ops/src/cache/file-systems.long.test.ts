@@ -9,11 +9,20 @@ import { promisify } from 'node:util';
 import { diskSpaceSync, settleDisk } from '@reelhost/daemon/internal';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { OpRun } from '../ops/op.js';
+import { createGuardian } from '../process/guardian.js';
+import { markerSequence, ownerMarker } from '../process/marker.js';
+import { runProgram } from '../process/program.js';
+import { ResourceWatch, resourceBounds } from '../process/resource-watch.js';
+import { WorkHold } from '../process/work-hold.js';
 import { hostRoom } from '../session/disk-usage.js';
 import { digestOf, openCacheKit } from './source-cache.test-kit.js';
 
 const MIB = 1024 ** 2;
 const run = promisify(execFile);
+const owner = ownerMarker();
+const [guardian, nextMarker] = [createGuardian(owner), markerSequence(owner)];
+afterAll(() => guardian.stop());
 
 // XFS needs 300 MiB. Each image has about 230 MiB for files.
 describe.each([
@@ -69,6 +78,25 @@ describe.each([
     expect(await kit.cache.givingWayTo(() => kit.stage('/large'))).toMatchObject({ sha256: digestOf(body) });
   }
 
+  /** Runs a shell script as the program of an op. */
+  async function expectRuns(script, { quotaMib = 1_000, reserveMib = 0 } = {}) {
+    const sessionDir = join(kit.stateDir, 'session');
+    mkdirSync(sessionDir);
+    const bounds = { maxOutputBytes: 1_000 * MIB, sessionQuotaBytes: quotaMib * MIB, sessionMaxFiles: 10 };
+    const resources = new ResourceWatch(resourceBounds());
+    const services = { guardian, nextMarker, resources, priority: 'low', hold: new WorkHold(), ...bounds };
+    const { signal } = new AbortController();
+    const op = { ...bounds, sessionDir, services, signal, hostReserveBytes: reserveMib * MIB, cache: kit.cache };
+    const request = { name: 'sh', program: '/bin/sh', argv: ['-c', script], environment: { PATH: '/usr/bin:/bin' } };
+    const ended = kit.cache.givingWayTo(() => runProgram(op as unknown as OpRun, request));
+    expect(await ended).toMatchObject({ exitCode: 0 });
+  }
+
+  test("a program's largest file includes the space that another process has just evicted", async () => {
+    for (const path of await fill(3, 20)) rmSync(path);
+    await expectRuns('head -c 40M /dev/zero >output');
+  });
+
   test('a stage gets the space of the oldest entries, and of no more than it needs', async () => {
     const entries = await fill(6, 45);
     await expectStaged(55);
@@ -115,6 +143,14 @@ describe.each([
     await expect(kit.stage('/large')).rejects.toMatchObject({ code: 'disk_full' });
     expect(kit.files()).toHaveLength(2);
   });
+
+  if (type === 'xfs') {
+    // The file stays open, and so keeps its preallocated blocks, until the session has been measured.
+    const WRITE = 'exec >output; dd if=/dev/zero bs=1M count=70 status=none; sleep 1.5';
+    test('preallocated blocks do not count against the quota', () => expectRuns(WRITE, { quotaMib: 80 }));
+    test("preallocated blocks do not count against the host's reserve", () =>
+      expectRuns(WRITE, { reserveMib: Math.floor(freeBytes() / MIB) - 80 }));
+  }
 
   if (type === 'ext4') return;
   test('a hit shares the blocks of its entry, which it can neither alter nor inherit damage from', async () => {

@@ -17,6 +17,10 @@ export interface EntryPlan {
   readonly declaredBytes: number | undefined;
   /** If set, the entry is kept only if its content passes. */
   readonly check: DigestCheck | undefined;
+  /** False if the ETag claims a digest that `check` does not compare. */
+  readonly isValidated: boolean;
+  /** `check` runs to the end even if the entry is given up, because only a pass ends the doubt. */
+  readonly isDoubted: boolean;
   onChecked(hasPassed: boolean): void;
   /** Makes room for a file of this length, which it has already. False if there is none. */
   admit(bytes: number): boolean;
@@ -49,14 +53,14 @@ export class NewEntry {
   }
 
   /** Pieces that it has already are ignored. It reads their memory only until it resolves. */
-  write(pieces: readonly Buffer[], position: number): Promise<void> {
-    return this.#whileWanted(async (file) => {
-      if (position < this.#bytes) return;
-      for (const piece of pieces) {
-        this.plan.check?.update(piece);
-        this.#crc32 = crc32(piece, this.#crc32);
-        this.#bytes += piece.length;
-      }
+  async write(pieces: readonly Buffer[], position: number): Promise<void> {
+    if (position < this.#bytes || !this.#isChecking()) return;
+    for (const piece of pieces) {
+      this.plan.check?.update(piece);
+      this.#crc32 = crc32(piece, this.#crc32);
+      this.#bytes += piece.length;
+    }
+    await this.#whileWanted(async (file) => {
       if (this.#bytes > this.#admittedBytes + STEP_BYTES && !(await this.#grow(file, this.#bytes))) return;
       const { bytesWritten } = await file.writev(pieces, position);
       if (position + bytesWritten < this.#bytes) await this.close();
@@ -65,13 +69,14 @@ export class NewEntry {
 
   /** Publishes it. `sha256` is that of the whole download. */
   async keep(sha256: string): Promise<void> {
+    if (!this.#isChecking()) return;
+    const { path, unfinishedPath, etag, check, isValidated } = this.plan;
+    const hasPassed = check?.matches(sha256) ?? true;
+    this.plan.onChecked(hasPassed);
     await this.#whileWanted(async (file) => {
-      const { path, unfinishedPath, etag, check } = this.plan;
-      const hasPassed = check?.matches(sha256) ?? true;
-      this.plan.onChecked(hasPassed);
       if (!hasPassed) return;
       if (this.#bytes > this.#admittedBytes && !(await this.#grow(file, this.#bytes))) return;
-      const facts = { etag, bytes: this.#bytes, sha256, crc32: this.#crc32, isValidated: true } as const;
+      const facts = { etag, bytes: this.#bytes, sha256, crc32: this.#crc32, ...(isValidated && { isValidated }) };
       const trailer = writeTrailer(basename(path), facts);
       await file.write(trailer, 0, TRAILER_BYTES, this.#bytes);
       await markUsed(file);
@@ -94,6 +99,10 @@ export class NewEntry {
       this.plan.onFailure(error);
     }
     await file?.close().catch(() => undefined);
+  }
+
+  #isChecking(): boolean {
+    return this.#file !== undefined || this.plan.isDoubted;
   }
 
   /** The length comes first, so that other processes count it when they make room. */

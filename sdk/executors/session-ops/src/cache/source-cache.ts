@@ -7,8 +7,9 @@ import { lstatSync, rmSync } from 'node:fs';
 import type { IncomingHttpHeaders } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { aborted } from 'node:util';
 import type { Logger } from '@reelhost/daemon';
-import { type SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from '@reelhost/daemon/internal';
+import { type SourceCacheFolder, STALLED_SOURCE_MS, settleDisk, UNFINISHED_SOURCE } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { claimedDigest, DigestCheck, isUniqueEtag, keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
 import { CachedSource } from './cached-source.js';
@@ -53,6 +54,13 @@ export class SourceCache {
   /** See {@link SourceCacheFolder.makeRoom}. */
   makeRoom(comingBytes: number): Promise<void> {
     return this.folder.makeRoom(this.options.reserveBytes, comingBytes);
+  }
+
+  /** While the cache must shrink, any process may just have evicted. Waits until that space shows, or for the signal. */
+  async settle(signal: AbortSignal): Promise<void> {
+    if (this.folder.slackBytes(this.options.reserveBytes) >= 0) return;
+    const settled = settleDisk(this.folder.path);
+    await Promise.race([settled, aborted(signal, settled)]);
   }
 
   /** Gives way for as long as `work` runs. The broker does so too, but less often and only for its own reserve. */
@@ -106,7 +114,7 @@ export class SourceSlot {
     return (sharedName === undefined ? undefined : await this.#open(sharedName)) ?? this.#open(name);
   }
 
-  /** What a use of an entry of 0.3.0 must check, because nothing has compared its content with its ETag. */
+  /** What a use must check if nothing has compared the entry's content with its ETag. */
   checkOf({ facts }: CachedSource, headers: IncomingHttpHeaders): DigestCheck | undefined {
     const claimed = facts.isValidated || this.sha256 !== undefined ? undefined : claimedDigest(facts.etag, headers);
     return claimed === undefined ? undefined : new DigestCheck(claimed, facts.sha256);
@@ -151,6 +159,8 @@ export class SourceSlot {
         etag,
         declaredBytes,
         check: claimed === undefined ? undefined : new DigestCheck(claimed, this.sha256),
+        isValidated: claimed === claimedDigest(etag, headers),
+        isDoubted,
         onChecked: (hasPassed) => this.#remember(hasPassed),
         admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0, !isDoubted),
         onFailure: (error) => this.cache.noteFailure(error),

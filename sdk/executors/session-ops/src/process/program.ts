@@ -64,6 +64,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   };
   const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);
+  // The kernel's limit for a file is fixed at the start.
+  if (writes) await bounds.cache?.settle(run.signal);
   const room = Math.min(bounds.totalBytes - before.bytes, await diskRoom());
   if (writes && (room <= 0 || before.overflow !== undefined))
     throw (

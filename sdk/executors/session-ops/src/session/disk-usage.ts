@@ -27,6 +27,8 @@ export interface SessionBounds {
 /** What lies in a session directory. */
 export interface DiskUsage {
   bytes: number;
+  /** The part of `bytes` behind the ends of files, as far as XFS may have preallocated it. */
+  preallocatedBytes: number;
   /** The length of the largest file. */
   largestBytes: number;
   /** Sizes of all files by path, see {@link TreeEntry}. A folder has 0. */
@@ -41,14 +43,19 @@ export const MAX_DEPTH = 512;
 export const WATCH_MS = 500;
 /** Btrfs needs two commits to free a file that was being written. */
 const MAX_SETTLES = 2;
+/** XFS preallocates up to twice the length of a growing file, and frees the rest when the file is closed. */
+const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
 
 /** Walks the session directory. */
 export async function measure(root: string, maxEntries: number): Promise<DiskUsage> {
   const files = new Map<string, number>();
-  const usage: DiskUsage = { bytes: 0, largestBytes: 0, files, overflow: undefined };
+  const usage: DiskUsage = { bytes: 0, preallocatedBytes: 0, largestBytes: 0, files, overflow: undefined };
   usage.overflow = await walkTree(root, { entries: maxEntries, depth: MAX_DEPTH }, ({ path, stats }) => {
     usage.bytes += Math.max(stats.isFile() ? stats.size : 0, (stats.blocks ?? 0) * 512);
     const size = stats.isDirectory() ? 0 : stats.size;
+    const beyondBytes = (stats.blocks ?? 0) * 512 - size;
+    if (beyondBytes >= PREALLOCATION.leastBytes)
+      usage.preallocatedBytes += Math.min(beyondBytes, size * PREALLOCATION.factor);
     files.set(path, size);
     usage.largestBytes = Math.max(usage.largestBytes, size);
   });
@@ -94,7 +101,27 @@ export async function findBreach(
   bounds: SessionBounds,
   before: ReadonlyMap<string, number>,
 ): Promise<TaskError | undefined> {
+  return breachOf(await measure(root, bounds.entries), bounds, before);
+}
+
+/** Like {@link findBreach} while a program writes, and for the host's reserve too. Preallocated blocks count as free. */
+async function findRunningBreach(
+  root: string,
+  bounds: SessionBounds,
+  before: ReadonlyMap<string, number>,
+): Promise<TaskError | undefined> {
+  const { isXfs } = await diskSpace(root);
   const usage = await measure(root, bounds.entries);
+  const spareBytes = isXfs ? usage.preallocatedBytes : 0;
+  const breach = breachOf({ ...usage, bytes: usage.bytes - spareBytes }, bounds, before);
+  if (breach !== undefined) return breach;
+  let roomBytes = await hostRoom(root, bounds.hostReserveBytes - spareBytes, bounds.cache);
+  // XFS may have preallocated more since the walk.
+  if (roomBytes < 0 && isXfs) roomBytes += (await measure(root, bounds.entries)).preallocatedBytes - spareBytes;
+  return roomBytes < 0 ? hostDiskFull(bounds.hostReserveBytes) : undefined;
+}
+
+function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<string, number>): TaskError | undefined {
   if (usage.overflow !== undefined) return tooManyEntries(usage.overflow, bounds);
   for (const [path, bytes] of usage.files) {
     if (bytes <= bounds.fileBytes || bytes <= (before.get(path) ?? 0)) continue;
@@ -147,17 +174,11 @@ export function watchSession(
   before: ReadonlyMap<string, number>,
   onBreach: (breach: TaskError) => void,
 ): { stop(): void } {
-  const reserve = bounds.hostReserveBytes;
   let isStopped = false;
   let timer: NodeJS.Timeout;
   const look = async (): Promise<void> => {
     const startedAt = performance.now();
-    const breach = await findBreach(root, bounds, before)
-      .then(
-        async (found) =>
-          found ?? ((await hostRoom(root, reserve, bounds.cache)) < 0 ? hostDiskFull(reserve) : undefined),
-      )
-      .catch(() => undefined);
+    const breach = await findRunningBreach(root, bounds, before).catch(() => undefined);
     if (isStopped) return;
     if (breach) return onBreach(breach);
     // A tree of very many files is looked at less often, so that looking never takes more than a fifth of the time.
