@@ -24,11 +24,18 @@ export function socketGuard(server: SocketServer, isLocked: () => boolean, log: 
     if (!isLost) log.error(line);
     isLost = true;
   };
+  let twinProblem: string | undefined;
+  const warnOfTwin = ({ message }: Error): void => {
+    if (message !== twinProblem) log.error({ event: 'socket.lost', reason: message });
+    twinProblem = message;
+  };
   return {
     everyMs: 5000,
     run: () => {
-      if (server.inPlace) isLost = false;
-      else if (isLocked()) void restore();
+      if (server.inPlace) {
+        isLost = false;
+        if (isLocked()) server.addTwin().catch(warnOfTwin);
+      } else if (isLocked()) void restore();
     },
   };
 }

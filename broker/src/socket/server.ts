@@ -20,7 +20,7 @@ const PRIVATE_MODE = 0o600;
 export class SocketServer {
   #server: Server | null = null;
   #inode = 0;
-  readonly #twin: SocketServer | undefined;
+  #twin: SocketServer | undefined;
 
   /** `mode`: 0o600 or 0o660. */
   constructor(
@@ -30,8 +30,7 @@ export class SocketServer {
     private readonly onConnection: (socket: Socket, isForeign: boolean) => void,
     private readonly onRefused: () => void,
   ) {
-    if (mode !== PRIVATE_MODE)
-      this.#twin = new SocketServer(path + OWNER_SOCKET_SUFFIX, PRIVATE_MODE, maxConnections, onConnection, onRefused);
+    if (mode !== PRIVATE_MODE) this.#twin = this.#newTwin();
   }
 
   /** Binds. @throws Refusal when something else is at the path. */
@@ -57,12 +56,26 @@ export class SocketServer {
     return true;
   }
 
+  /** Gives a twin to a socket that was shared after its bind. @throws Refusal when something else is at that path */
+  async addTwin(): Promise<void> {
+    if (this.#twin !== undefined || !this.#isShared()) return;
+    const twin = this.#newTwin();
+    await twin.listen();
+    if (this.#server === null) twin.close();
+    else this.#twin = twin;
+  }
+
   /** Takes no more connections and removes the socket file, if it is still its own. */
   close(): void {
     if (inodeOf(this.path) === this.#inode) this.#server?.close();
     else this.#server?.unref();
     this.#server = null;
     this.#twin?.close();
+  }
+
+  #newTwin(): SocketServer {
+    const { path, maxConnections, onConnection, onRefused } = this;
+    return new SocketServer(path + OWNER_SOCKET_SUFFIX, PRIVATE_MODE, maxConnections, onConnection, onRefused);
   }
 
   /** The owner may also have shared it with chmod, or with an ACL, whose mask shows as the group's bits. */
