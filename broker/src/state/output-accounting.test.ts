@@ -85,3 +85,13 @@ test('output that a dependent job needs stays, and the next oldest goes', async 
   for (const id of [A, B, C]) await print(id);
   expect(kept()).toEqual([A, C]);
 });
+
+test('needed output above the limit is evicted once its dependents have succeeded', async () => {
+  const needed = [A, B, C];
+  const { store, print, kept } = await storeOf(1, needed);
+  for (const id of [A, B, C]) await print(id);
+  expect(kept()).toEqual([A, B, C]);
+  needed.length = 0;
+  await store.run();
+  expect(kept()).toEqual([C]);
+});

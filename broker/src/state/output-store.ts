@@ -48,6 +48,8 @@ export class OutputStore implements Chore {
   readonly #changed = new Set<string>();
   /** By execution id. */
   readonly #writers = new Map<string, OutputWriter>();
+  /** Jobs whose needed output keeps the total above its limit. */
+  #needed: string[] = [];
   #bytes = 0;
   #listedAt = 0;
   #listAgainAt = 0;
@@ -102,7 +104,9 @@ export class OutputStore implements Chore {
 
   async #look(): Promise<void> {
     await this.#list();
+    await this.#each(this.#needed, (id) => this.jobs.isNeeded(id) || this.#changed.add(id));
     if (this.#changed.size + this.#writers.size === 0) return;
+    this.#needed = [];
     const executions = this.jobs.running();
     for (const id of this.#writers.keys()) if (!executions.has(id)) this.#writers.delete(id);
     await this.#each([...this.#changed], (id, isRunning) => {
@@ -118,13 +122,16 @@ export class OutputStore implements Chore {
       .map(([id]) => id);
     let neededBytes = 0;
     await this.#each(oldestFirst, (id) => {
-      if (this.jobs.isNeeded(id)) neededBytes += this.#entries.get(id)?.bytes ?? 0;
+      if (!this.jobs.isNeeded(id)) return;
+      this.#needed.push(id);
+      neededBytes += this.#entries.get(id)?.bytes ?? 0;
     });
     const limit = maxOutputTotalBytes + Math.max(0, neededBytes - maxOutputTotalBytes * NEEDED_SHARE);
     await this.#each(oldestFirst, (id, isRunning) => {
       if (!isRunning && this.#bytes > limit * LOW_WATER && !this.jobs.isNeeded(id)) this.#evict(id);
     });
     await this.#each(oldestFirst, (id, isRunning) => isRunning && !this.jobs.isNeeded(id) && this.#trim(id, limit));
+    if (this.#bytes <= maxOutputTotalBytes) this.#needed = [];
   }
 
   async #list(): Promise<void> {
