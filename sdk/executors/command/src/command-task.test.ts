@@ -90,6 +90,14 @@ test("another user's job cannot loosen the executor's umask", async () => {
   expect(Number.parseInt(result.stdout, 8)).toBe(own | 0o004);
 });
 
+test.each([
+  ['fishy', 127],
+  ['-S -Z x', 125],
+])('a failure of env %s in the program is no failure of its start', async (words, exitCode) => {
+  const { error } = await run(`/usr/bin/env ${words}`);
+  expect(error.details).toMatchObject({ exitCode });
+});
+
 test('declared outputs are flushed before the job succeeds, so a missing one is noticed', async () => {
   const warnings = [];
   const log = { info() {}, warn: (text) => warnings.push(text) };

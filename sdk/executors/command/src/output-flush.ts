@@ -27,12 +27,15 @@ real=$(readlink -f "$1")
 for path in "$1" "$real"; do
   while [ -n "$path" ]; do
     path=\${path%/*}
-    if [ -w "$path/" ] && [ -r "$path/" ]; then set -- "$@" "$path/"; fi
+    [ -w "$path/" ] || [ -O "$path/" ] || continue
+    [ -r "$path/" ] || exit 12
+    set -- "$@" "$path/"
   done
 done
 exec sync "$@"`;
 const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
-const NO_FILE = 12;
+/** It is no regular file, or a folder above it cannot be opened. */
+const NEEDS_FILE_SYSTEM = 12;
 /** What `sync` says where a file system cannot flush single files or folders. */
 const NOT_FLUSHABLE = /(?:Invalid argument|not supported|not implemented|not permitted|Bad file descriptor)$/;
 
@@ -69,7 +72,8 @@ async function flush(run: FinishedRun, warn: (text: string) => void, signal: Abo
       // A typo in the declaration must not cost the real output.
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is`);
       others.push(path, ...words);
-    } else if (exitCode === NO_FILE || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line))) others.push(path);
+    } else if (exitCode === NEEDS_FILE_SYSTEM || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line)))
+      others.push(path);
     else throw new Error(stderr || 'sync was killed');
   }
   if (others.length > 0) await flushFileSystems(cwd, others, signal);

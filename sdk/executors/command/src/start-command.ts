@@ -43,11 +43,14 @@ export async function startCommand(
 }
 
 /** The error code, if a run has ended before its program started. `stderr` is the beginning of that stream. */
-export function startFailure({ program }: Launch, exitCode: number, stderr: string): string | undefined {
+export function startFailure({ program, cwd }: Launch, exitCode: number, stderr: string): string | undefined {
   const code = FAILURES[exitCode];
-  if (code === NO_DIRECTORY) return stderr.startsWith(`${ENV}: `) && program !== ENV ? code : undefined;
+  // The program may call `env` itself, as in a `#!` line. That message has another name.
+  const name = code === NO_DIRECTORY ? cwd : program;
   const isOurs = [ENV, NICE].some((wrapper) => stderr.startsWith(`${wrapper}: `));
   // Depending on the locale, the message escapes other characters.
-  const plainStart = /^[\w./ =+-]*/.exec(program)?.[0] ?? '';
-  return isOurs && program !== ENV && stderr.includes(plainStart) ? code : undefined;
+  const plainStart = /^[\w./ =+-]*/.exec(name)?.[0] ?? '';
+  const [line = ''] = stderr.split('\n');
+  const isNamed = new RegExp(`[^\\w./-]${plainStart.replace(/[.+]/g, '\\$&')}(?![\\w./-])`).test(line);
+  return isOurs && program !== ENV && isNamed ? code : undefined;
 }
