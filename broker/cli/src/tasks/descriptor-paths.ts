@@ -1,17 +1,34 @@
 /** A path such as `/dev/fd/63`, which `<(…)` makes, means something else or nothing in the job's process. */
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, readlinkSync } from 'node:fs';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** A whole word, or the end of an option such as `--in=`, `if=` or `-f`. A script may open descriptors of its own. */
 const DESCRIPTOR = /^(?:-\w|\S*[=:@])?(\/(?:dev|proc\/self)\/fd\/(?:[3-9]|[1-9]\d+))$/;
 
-/** @throws CommandError usage if a value names an open descriptor of this process */
+/** @throws CommandError usage if a value names a descriptor that this process has inherited */
 export function refuseDescriptors(values: Iterable<string>): void {
   for (const value of values) {
     const path = DESCRIPTOR.exec(value)?.[1];
-    if (path === undefined || !existsSync(path)) continue;
+    if (path === undefined || !existsSync(path) || isRuntimes(path)) continue;
     const advice = 'save its content in a file, or give it as standard input: reelhost submit --stdin <(…)';
     throw new CommandError(ExitCode.usage, `a job cannot open ${path}, which only this command has; ${advice}`);
+  }
+}
+
+/** Whether Node has opened it, and not the caller. Then the path is only text, or a descriptor that the job opens. */
+function isRuntimes(path: string): boolean {
+  const target = targetOf(path);
+  if (target?.startsWith('pipe:') !== true)
+    return target !== undefined && /^(?:anon_inode:|socket:|\/dev\/null$)/.test(target);
+  // Node holds both ends of its pipes, and may have opened a standard stream again.
+  return readdirSync('/proc/self/fd').filter((fd) => targetOf(`/proc/self/fd/${fd}`) === target).length > 1;
+}
+
+function targetOf(link: string): string | undefined {
+  try {
+    return readlinkSync(link);
+  } catch {
+    return undefined;
   }
 }
 

@@ -39,5 +39,10 @@ describe.runIf(requires('program:flock', 'program:taskset', 'program:ionice', 'p
         });
       expect(await bash('reelhost submit --follow --stdin <(seq 7) -- wc -l')).toMatchObject({ code: 0, out: '7\n' });
     });
+
+    it('takes a path to a descriptor that the submitter has not opened', async () => {
+      const paths = Array.from({ length: 22 }, (_, at) => `/dev/fd/${at + 3}`).join(' ');
+      expect(await bash(`reelhost submit --follow -- echo ${paths}`)).toMatchObject({ code: 0, out: `${paths}\n` });
+    });
   },
 );
