@@ -134,6 +134,7 @@ function sharingOf(core: Core, job: Job): string {
     priority: job.priority || undefined,
     after: after.length > 0 ? after : undefined,
     cwd: cwd ?? undefined,
+    foreign: job.foreign ?? undefined,
   };
   // A job that is still stopping has its units only in its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};

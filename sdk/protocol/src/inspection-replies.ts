@@ -102,6 +102,7 @@ const runtime = object(
     name: text,
     silent_ms: maybeNumber,
     tasks_omitted: number,
+    foreign: flag,
     jobs: list(object({ job_id: text, task: text, repeatable: flag })),
   },
 );
@@ -114,7 +115,7 @@ const job = object(
   {
     ...{ created_at: maybeNumber, started_at: maybeNumber, failure: text, op: text, title: text, session_id: text },
     ...{ priority: number, after: list(text), uses: fields, exclusive: flag, cwd: text, umask: number },
-    ...{ units: record(list(text)), run_if: text, skipped: flag },
+    ...{ units: record(list(text)), run_if: text, skipped: flag, foreign: text },
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),

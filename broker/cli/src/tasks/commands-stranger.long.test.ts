@@ -138,6 +138,17 @@ test.runIf(requires('root'))(
     await owner('cancel', busy, taken);
     expect(runs()).toBe('ran\n');
 
+    // A task with a program's name takes no command, while the stranger serves it or afterwards.
+    const ambiguous = { code: 2, out: '', err: expect.stringContaining('a task of another user') };
+    const served = send('worker', '"execute"', { type: 'register_tasks', tasks: ['whoami'] });
+    await eventually(async () =>
+      expect(JSON.stringify(await ask({ type: 'inspect', what: 'runtimes' }))).toContain('whoami'),
+    );
+    expect(await owner('submit', '--', 'whoami')).toMatchObject(ambiguous);
+    await owner('submit', 'whoami');
+    await owner('cancel', (await served).job_id);
+    expect(await owner('submit', '--', 'whoami')).toMatchObject(ambiguous);
+
     // No value of a job that the stranger has served or submitted reaches a command, and the umask stays the host's.
     const theirs = (await ask({ type: 'enqueue', task: 'mask', args: {}, options: { umask: 0 } })).job_id;
     expect(await endOf(theirs)).toBe('completed');

@@ -43,6 +43,8 @@ export interface TaskFacts {
   readonly placeholders?: readonly string[];
   /** It is served, or declared in the configuration in force. */
   readonly isNamed: boolean;
+  /** An executor on a shared socket serves it. */
+  readonly isForeign?: boolean;
   /** Its jobs can bring variables and standard input. */
   readonly takesOrders: boolean;
   /** Null if this user cannot read the host's state. */
@@ -104,7 +106,7 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
     if (servers.length > 0) {
       const { required, placeholders, demands, hasStdin } = servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
-        ...{ up, isUnknown: false, isNamed: true },
+        ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
         takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
       };

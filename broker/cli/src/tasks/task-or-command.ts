@@ -4,6 +4,7 @@
  * or its journal knows the task, and is a command otherwise.
  */
 import type { BrokerClient } from '@reelhost/sdk';
+import { inspect } from '../client/connection.js';
 import { readHistory } from '../client/history.js';
 import type { JobFlags } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
@@ -48,16 +49,14 @@ export async function meansTask(
   const hasTaskArguments = json === undefined ? hasArguments : json === '-' || isJsonObject(json);
   if (isNewForm || !hasTaskArguments || name.includes('/')) {
     const client = await openHost();
-    const { isNamed, required } = await lookUpTask(client, name);
+    const { isNamed, isForeign, required } = await lookUpTask(client, name);
     if (!hasArguments && !hasOperands && required.length > 0) return false;
-    const use = isNamed ? 'served' : await journalUse(client, name);
+    const use = isForeign ? 'foreign' : isNamed ? 'served' : await journalUse(client, name);
     if (use === 'none') return false;
-    if (use === 'awaited') {
+    if (use !== 'served') {
+      const task = use === 'foreign' ? 'of another user of the socket' : 'that waits for an executor';
       const advice = `for the task, leave out "--"; for the program, write: -- env ${commandLine(words)}`;
-      throw new CommandError(
-        ExitCode.usage,
-        `${name} is a program, and also a task that waits for an executor; ${advice}`,
-      );
+      throw new CommandError(ExitCode.usage, `${name} is a program, and also a task ${task}; ${advice}`);
     }
   }
   remark(
@@ -72,10 +71,17 @@ function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
   return isStarting && !SHELL_TEXT.test(name) && !/[/=]/.test(name);
 }
 
-/** `awaited`: jobs or schedules name the task, but none has run, so a missing `--` may have made them. */
-async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'awaited' | 'none'> {
+/**
+ * `awaited`: jobs or schedules name the task, but none has run, so a missing `--` may have made them.
+ * `foreign`: another user had a part in each that has run, and must not turn the owner's command into a task.
+ */
+async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'foreign' | 'awaited' | 'none'> {
   const { jobs } = await readHistory(client, { limit: JOBS_READ, tasks: [task] });
-  if (jobs.some(({ startedAt }) => startedAt !== null)) return 'served';
+  if (jobs.some(({ startedAt }) => startedAt !== null)) {
+    const { data } = await inspect(client, 'jobs', { limit: JOBS_READ, tasks: [task] });
+    const started = data.filter(({ started_at }) => started_at);
+    return started.length > 0 && started.every(({ foreign }) => foreign) ? 'foreign' : 'served';
+  }
   if (jobs.some(({ state }) => state === 'waiting')) return 'awaited';
   return (await readSchedules(client)).some((schedule) => schedule.task === task) ? 'awaited' : 'none';
 }

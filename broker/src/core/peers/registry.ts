@@ -108,6 +108,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     max_concurrency: peer.maxConcurrency,
     in_flight: takenSlots(core, peer),
     extension: peer.extension,
+    ...(peer.isForeign && { foreign: true }),
     silent_ms: peer.silentSince === null ? null : Math.round(core.now.mono - peer.silentSince),
   } satisfies Omit<RuntimeView, 'tasks'>);
   return `${head.slice(0, -1)},"tasks":{${tasks.join(',')}}}`;
