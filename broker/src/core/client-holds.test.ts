@@ -160,3 +160,28 @@ it.each([
   giveUp(rig);
   expect(h.started()).toEqual([later]);
 });
+
+it('a client that waits behind a job of low priority is not starved with it', () => {
+  const { h, hold } = host();
+  const wait = () => hold({ waits: true });
+  const running = h.submit('t', GPU);
+  h.submit('t', { ...GPU, priority: -5 });
+  expect([h.started(), wait()]).toEqual([[running], 'refused']);
+  h.submit('t', GPU);
+  expect([wait(), h.finish(running), wait()]).toEqual(['refused', [], 'held']);
+});
+
+it('nor is it starved with an exclusive job that later jobs pass', () => {
+  const { h, hold, release } = host();
+  const wait = () => hold({ waits: true });
+  const running = h.submit('t');
+  const exclusive = h.submit('t', { exclusive: true, priority: -5 });
+  expect([h.started(), wait(), wait()]).toEqual([[running], 'refused', 'refused']);
+  const later = h.submit('t');
+  expect([h.started(), wait(), wait()]).toEqual([[later], 'held', 'wanted']);
+  const last = h.submit('t');
+  expect([h.started(), wait()]).toEqual([[last], 'wanted']);
+  for (const job of [running, later, last]) h.finish(job);
+  release();
+  expect(h.started()).toEqual([exclusive]);
+});

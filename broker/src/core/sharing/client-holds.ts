@@ -1,6 +1,6 @@
 /**
- * A client's hold: resources for work that is no job, such as a request to a model server. It never goes before a job
- * that was waiting for them. Asking again extends it, and tells the client when a job wants it. A client that `waits`
+ * A client's hold: resources for work that is no job, such as a request to a model server. It goes behind the jobs
+ * that were waiting for them. Asking again extends it, and tells the client when a job wants it. A client that `waits`
  * keeps a place in the queue while it goes on asking, so that later jobs cannot starve it.
  *
  * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
@@ -39,7 +39,7 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const wish = wishOf(core, request);
   core.holds.delete(key);
-  const place = request.waits === true ? (core.holdWaiters.get(key) ?? lastPlace(core, wish.needs)) : null;
+  const place = request.waits === true ? placeOf(core, key, wish.needs, present !== undefined) : null;
   const obstacle = obstacleOf(core, wish, place);
   // A wish that no end of a job can meet must keep no job waiting.
   const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
@@ -86,6 +86,12 @@ function wishOf({ policy }: Core, request: Request): Wish {
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
+function placeOf(core: Core, key: string, needs: Needs, isHeld: boolean): Place {
+  const kept = core.holdWaiters.get(key);
+  if (kept === undefined) return lastPlace(core, needs);
+  return isHeld ? kept : raisedPlace(core, kept);
+}
+
 /** Behind every job that waits for the same resources, whatever its priority. */
 function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
   const isRival = (other: Needs): boolean =>
@@ -95,6 +101,12 @@ function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
     0,
   );
   return { priority, order: lanes.lastOrder };
+}
+
+/** Later jobs can starve a job of low priority, and a client behind it. So the client takes their priority, up to 0. */
+function raisedPlace({ claims, executions }: Core, { priority, order }: Place): Place {
+  const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
+  return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
 }
 
 function keepPlace(core: Core, key: string, place: Place | null, needs: Needs): void {
