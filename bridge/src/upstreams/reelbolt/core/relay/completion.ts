@@ -1,12 +1,17 @@
 /**
- * Tells a whole chat completion from a cut-off one. When its runner crashes, Ollama ends the HTTP body cleanly, and only
- * the missing `finish_reason` and `[DONE]` show it.
+ * Tells a whole answer of the model from a cut-off one. When its runner crashes, Ollama ends the HTTP body cleanly, and
+ * only the missing `finish_reason` and `[DONE]` show it.
  */
 import { isJsonObject } from '@reelhost/reelbolt-protocol';
 
 type Choice = { readonly index?: unknown; readonly finish_reason?: unknown };
 
+/** vLLM ends an answer that it has given up with one of these, and then sends `[DONE]`. */
+const FAILED: readonly unknown[] = ['abort', 'error'];
+
 export class Completion {
+  /** The first character decides, because a server's content type may be wrong or missing. */
+  #format: 'json' | 'stream' | 'other' | null = null;
   /** A stream's unfinished line, or the whole of a JSON body. */
   #pending = '';
   #isDone = false;
@@ -14,16 +19,20 @@ export class Completion {
   /** By the index of each choice that has begun. */
   readonly #isFinished = new Map<unknown, boolean>();
 
-  private constructor(private readonly isStream: boolean) {}
+  /** `isKnown`: the body must be JSON or an event stream. */
+  private constructor(private readonly isKnown: boolean) {}
 
-  /** Null for a response whose format has no end that could be checked. */
-  static of(contentType: string | null, wantsStream: boolean): Completion | null {
-    if (/^application\/json/i.test(contentType ?? '')) return new Completion(false);
-    return wantsStream || /^text\/event-stream/i.test(contentType ?? '') ? new Completion(true) : null;
+  static of(contentType: string | null, wantsStream: boolean): Completion {
+    return new Completion(wantsStream || /^(application\/json|text\/event-stream)/i.test(contentType ?? ''));
   }
 
   add(text: string): void {
-    const [first = '', ...rest] = this.isStream ? text.split(/[\r\n]/) : [text];
+    if (this.#format === null && /\S/.test(text)) {
+      this.#format = /^\s*[[{]/.test(text) ? 'json' : this.isKnown ? 'stream' : 'other';
+    }
+    if (this.#format === 'json') this.#pending += text;
+    if (this.#format !== 'stream') return;
+    const [first = '', ...rest] = text.split(/[\r\n]/);
     this.#pending += first;
     for (const line of rest) {
       this.#readLine(this.#pending);
@@ -31,13 +40,11 @@ export class Completion {
     }
   }
 
-  /** Call it at the end of the body. Null if the answer is whole. */
+  /** Call it at the end of the body. Null if the answer is whole, or its format has no end that could be checked. */
   fault(): string | null {
-    if (!this.isStream) {
-      const body = objectOf(this.#pending);
-      if (body === null) return 'its answer is incomplete JSON';
-      return choicesOf(body).some((choice) => choice.finish_reason === null) ? 'its answer has no finish_reason' : null;
-    }
+    if (this.#format === 'json') return jsonFault(this.#pending);
+    if (!this.isKnown) return null;
+    if (this.#format === null) return 'its answer is empty';
     this.#readLine(this.#pending);
     if (this.#hasError) return 'its stream reports an error';
     const choices = [...this.#isFinished.values()];
@@ -46,24 +53,34 @@ export class Completion {
   }
 
   #readLine(line: string): void {
+    // Older releases of llama.cpp report an error in a field of its own.
+    this.#hasError ||= line.startsWith('error:');
     if (!line.startsWith('data:')) return;
     const data = line.slice('data:'.length).trim();
     this.#isDone ||= data === '[DONE]';
-    const event = data.startsWith('{') ? objectOf(data) : null;
-    if (event === null) return;
+    const event = data.startsWith('{') ? parse(data) : undefined;
+    if (!isJsonObject(event)) return;
     this.#hasError ||= Boolean(event['error']);
     for (const { index = 0, finish_reason: reason } of choicesOf(event)) {
+      this.#hasError ||= FAILED.includes(reason);
       this.#isFinished.set(index, this.#isFinished.get(index) === true || Boolean(reason));
     }
   }
 }
 
-function objectOf(text: string): Readonly<Record<string, unknown>> | null {
+function jsonFault(text: string): string | null {
+  const body = parse(text);
+  if (body === undefined) return 'its answer is incomplete JSON';
+  const choices = isJsonObject(body) ? choicesOf(body) : [];
+  const isCut = choices.some(({ finish_reason: reason }) => reason === null || FAILED.includes(reason));
+  return isCut ? 'its answer is unfinished' : null;
+}
+
+function parse(text: string): unknown {
   try {
-    const value: unknown = JSON.parse(text);
-    return isJsonObject(value) ? value : null;
+    return JSON.parse(text);
   } catch {
-    return null;
+    return undefined;
   }
 }
 

@@ -31,7 +31,7 @@ export type Call = {
   status: number | null;
   /** The server has read the prompt. */
   hasOutput: boolean;
-  /** Null unless the response is a successful chat completion. */
+  /** Null unless the response has a successful status. */
   completion: Completion | null;
   /** Text of the server that waits for room in the window. */
   unsent: string;

@@ -29,7 +29,7 @@ export function answered(turn: Turn, relay: Relay, call: Call, head: ModelEvent 
   const isUsable = given !== null && given.length <= LLM_LIMITS.contentTypeBytes && /^[\x20-\x7e]+$/.test(given);
   const payload = { requestId: call.requestId, status, contentType: isUsable ? given : undefined };
   call.status = status;
-  if (status < 300 && call.route.path === '/v1/chat/completions') call.completion = Completion.of(given, call.isStream);
+  if (status < 300) call.completion = Completion.of(given, call.isStream && call.route.path === '/v1/chat/completions');
   sendCounted(turn, link, { type: 'llm.response.start', id: nextId(turn), payload });
 }
 
