@@ -24,6 +24,8 @@ const OFFLINE_MS = 20_000;
 const LAST_MS = 20_000;
 /** The same after a second signal. */
 const FAST_MS = 8_000;
+/** How long after its limit a drain waits for the model to be unloaded. `up` allows a bridge 10 s. */
+const UNLOAD_MS = 8_000;
 /** A desktop stays away from a draining gateway for at least this time. */
 const AWAY_MS = 5_000;
 
@@ -75,7 +77,7 @@ function endOn(turn: Turn, drain: Drain): void {
   // The broker continues to close a session that did not stop. It does not delay the end.
   const stuck = [...turn.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
   const isBusy = usedSlots(turn.state) > stuck || hasCalls(turn.state);
-  if (turn.now < drain.deadline && holdsModel(turn)) return;
+  if (!drain.fast && turn.now < drain.deadline + UNLOAD_MS && holdsModel(turn)) return;
   const link = openLink(turn.state);
   if (link === null) {
     if (turn.state.link.phase === 'closing') return;

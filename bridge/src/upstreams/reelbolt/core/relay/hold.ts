@@ -22,7 +22,6 @@ const UNLOAD_IDLE_MS = 300_000;
 export function holdOn(turn: Turn, relay: Relay): void {
   const { state, now, orders } = turn;
   const { hold } = relay;
-  if (relay.model === 'unloading') return;
   const load = serverLoad(relay);
   const isIdle = load === 0 && now >= hold.keepUntil;
   const isNeeded = load < relay.settings.concurrency && callsIn(relay, 'waiting').length > 0;
@@ -33,7 +32,7 @@ export function holdOn(turn: Turn, relay: Relay): void {
     return;
   }
   if (hold.question !== null) return;
-  if (hold.mayExist && isIdle && !isKept && (hold.isWanted || !isNeeded)) {
+  if (hold.mayExist && isIdle && relay.model === 'unloaded' && (hold.isWanted || !isNeeded)) {
     hold.mayExist = false;
     orders.push({ kind: 'releaseHold' });
   }
@@ -79,7 +78,8 @@ export function holdAnswered(turn: Turn, relay: Relay, ticket: number, state: Ho
       failCall(turn, relay, call, { code: 'disabled', message });
     }
   }
-  hold.askAt = turn.now + (isGranted && callsIn(relay, 'waiting').length > 0 ? 0 : POLL_MS);
+  const isUrgent = isGranted && relay.model !== 'unloading' && callsIn(relay, 'waiting').length > 0;
+  hold.askAt = turn.now + (isUrgent ? 0 : POLL_MS);
 }
 
 function mayStart(turn: Turn, relay: Relay, call: Call): boolean {

@@ -181,9 +181,47 @@ test.each([null, 'ended with exit code 1'])('a job gets the hold after the unloa
   rig.advance(5_000);
   expect([count('unloadModel'), count('releaseHold'), count('callModel')]).toEqual([1, 0, 2]);
   rig.input({ kind: 'modelUnloaded', problem });
+  poll('wanted');
   poll('refused', 1_000);
   expect([count('unloadModel'), count('releaseHold')]).toEqual([1, 1]);
   expect(statusOf(rig.state, rig.now).model.unloadProblem ?? null).toBe(problem);
+});
+
+test.each(['wanted', 'held'])('a request polls for its place during a slow unload command (%s)', (state) => {
+  const { rig, ask, finish, poll, count, orders } = relaying({ gpu: 1 }, {}, { canUnload: true });
+  finish(ask('a'));
+  poll('wanted');
+  const before = count('takeHold');
+  ask('b', state);
+  poll(state, 10_000);
+  expect([count('takeHold') - before, orders('takeHold').at(-1).request.waits]).toEqual([41, true]);
+  expect([count('unloadModel'), count('releaseHold'), count('callModel')]).toEqual([1, 0, 1]);
+  rig.input({ kind: 'modelUnloaded', problem: null });
+  poll('held');
+  expect(count('callModel')).toBe(2);
+});
+
+test('a request that the limit of a drain ends is followed by the unload command', () => {
+  const { rig, ask, respond, count } = relaying({ gpu: 1 }, {}, { canUnload: true });
+  respond(ask('a'), 'data: {}');
+  rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(122_000);
+  expect([count('unloadModel'), rig.of('bye')]).toEqual([1, []]);
+  expect(rig.input({ kind: 'modelUnloaded', problem: null }).of('bye')).toHaveLength(1);
+});
+
+test.each([
+  ['/v1/embeddings', 'application/json', '{"data":[{"embedding":[1]}', ['a server_unreachable']],
+  ['/v1/embeddings', 'application/json', '{"data":[{"embedding":[1]}]}', []],
+  ['/v1/chat/completions', null, '{"choices":[{"message":', ['a server_unreachable']],
+])('an answer to %s of type %s with the text %s has the errors %j', (path, contentType, text, expected) => {
+  const { rig, answerHold, errors } = relaying();
+  const payload = { requestId: 'a', method: 'POST', path, body: '{}', stream: false, timeoutSec: 0 };
+  rig.gateway({ type: 'llm.request', payload });
+  answerHold('held')
+    .input({ kind: 'callAnswered', call: 1, status: 200, contentType, bytes: null })
+    .input({ kind: 'callContinued', call: 1, text })
+    .input({ kind: 'callEnded', call: 1 });
+  expect([errors(), rig.of('llm.response.end').length]).toEqual([expected, 1 - expected.length]);
 });
 
 test('an unused model is unloaded after five minutes, and before the bridge ends', () => {

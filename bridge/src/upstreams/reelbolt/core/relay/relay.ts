@@ -69,14 +69,15 @@ export function relayOn(turn: Turn, relay: Relay): void {
   }
   const disabled = disabledFault(state);
   if (disabled !== null) refuseWaiting(turn, relay, disabled);
-  closeAbandoned(turn, relay, now);
+  closeAbandoned(turn, relay, isDrained(turn) ? Number.POSITIVE_INFINITY : now);
   const link = openLink(state);
   if (link !== null) flush(turn, relay, link);
   holdOn(turn, relay);
   listWhenDue(turn, relay);
 }
 
-function overdue({ state, now }: Turn, relay: Relay, call: Call): Fault | null {
+function overdue(turn: Turn, relay: Relay, call: Call): Fault | null {
+  const { state, now } = turn;
   if (state.link.phase !== 'open' || state.generation !== call.generation) {
     return { code: 'cancelled', message: 'the connection to the gateway ended' };
   }
@@ -87,8 +88,11 @@ function overdue({ state, now }: Turn, relay: Relay, call: Call): Fault | null {
         : 'the response was not complete in time';
     return { code: 'timeout', message };
   }
-  const isOver = state.drain !== null && now >= state.drain.deadline;
-  return isOver ? { code: 'cancelled', message: 'this runner is shutting down' } : null;
+  return isDrained(turn) ? { code: 'cancelled', message: 'this runner is shutting down' } : null;
+}
+
+function isDrained({ state: { drain }, now }: Turn): boolean {
+  return drain !== null && now >= drain.deadline;
 }
 
 function obstacleOf({ broker }: Turn['state'], { hold }: Relay): string {
