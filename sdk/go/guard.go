@@ -15,8 +15,8 @@ var guardScript string
 var guardShell = "/bin/sh"
 
 // startGuard starts a shell that leads a new process group. When this process ends, the shell kills all that have the
-// marker, unless it is empty, and then its group. So a program that joins the group is guarded before it starts.
-func startGuard(marker string) (*exec.Cmd, error) {
+// marker, unless it is empty, and then the given group, unless it is 0.
+func startGuard(marker string, group int) (*exec.Cmd, error) {
 	guard := exec.Command(guardShell, "-c", guardScript, "reelhost-guard")
 	guard.Dir = "/"
 	// With REELHOST_OWNER, the broker keeps the resources of a killed executor until the guard has ended.
@@ -35,7 +35,9 @@ func startGuard(marker string) (*exec.Cmd, error) {
 		input.Close()
 		return nil, err
 	}
-	fmt.Fprintln(input, guard.Process.Pid)
+	if group != 0 {
+		fmt.Fprintln(input, group)
+	}
 	// Until the shell has printed its line, a signal to the group would end it.
 	if _, err := output.Read(make([]byte, 1)); err != nil {
 		stopGuard(guard)

@@ -20,8 +20,8 @@ const (
 type processTree struct {
 	group  int
 	marker string
-	// guard is in the group, but does not count.
-	guard int
+	// leader is in the group, but does not count.
+	leader int
 }
 
 type member struct {
@@ -37,7 +37,7 @@ func (t processTree) members() (found []member) {
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
 		pid, _ := strconv.Atoi(entry.Name())
-		if pid <= 1 || pid == t.guard {
+		if pid <= 1 || pid == t.leader {
 			continue
 		}
 		if process, isAlive := readMember(pid); isAlive && (t.inGroup(process) || t.hasMarker(pid)) {
@@ -106,8 +106,7 @@ func (t processTree) await(isOver func() bool) (names []string) {
 	}
 }
 
-// kill sends SIGKILL until all processes are gone, for some seconds at most. It spares the guard, which has to finish
-// the work if this process dies meanwhile.
+// kill sends SIGKILL until all processes are gone, for some seconds at most.
 func (t processTree) kill() {
 	dying := map[int]bool{}
 	for until := time.Now().Add(killWithin); time.Now().Before(until); time.Sleep(pollInterval) {

@@ -47,9 +47,10 @@ type group struct {
 	job *Job
 	// marker is the value of REELHOST_OWNER for its programs.
 	marker string
-	// guard leads the group. It is nil in an image without a shell.
-	guard *exec.Cmd
-	ended sync.Once
+	// leader only holds the process group, so that a program is guarded before it starts. guard stays outside, where
+	// a program's `kill -KILL 0` cannot reach it. Both are nil in an image without a shell.
+	leader, guard *exec.Cmd
+	ended         sync.Once
 
 	mu   sync.Mutex
 	tree processTree
@@ -67,9 +68,14 @@ func startGroup(ctx context.Context, owner owner) (*group, error) {
 		g.tree.marker = g.marker
 	}
 	var err error
-	if g.guard, err = startGuard(g.tree.marker); err == nil {
-		g.tree.group, g.tree.guard = g.guard.Process.Pid, g.guard.Process.Pid
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	if g.leader, err = startGuard("", 0); errors.Is(err, fs.ErrNotExist) {
+		return g, nil
+	} else if err != nil {
+		return nil, err
+	}
+	g.tree.group, g.tree.leader = g.leader.Process.Pid, g.leader.Process.Pid
+	if g.guard, err = startGuard(g.tree.marker, g.tree.group); err != nil {
+		stopGuard(g.leader)
 		return nil, err
 	}
 	return g, nil
@@ -89,8 +95,8 @@ func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (str
 		context.AfterFunc(ctx, func() { p.follow(owner, g) })
 	}
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if g.guard != nil {
-		command.SysProcAttr.Pgid = g.guard.Process.Pid
+	if g.leader != nil {
+		command.SysProcAttr.Pgid = g.leader.Process.Pid
 	}
 	command.Cancel = func() error {
 		g.terminate(command.Process.Pid)
@@ -147,6 +153,7 @@ func (p *programs) end(owner owner, g *group) {
 		defer g.mu.Unlock()
 		g.isGone = true
 		if g.guard != nil {
+			stopGuard(g.leader)
 			stopGuard(g.guard)
 		}
 	})

@@ -10,6 +10,8 @@ import (
 )
 
 type args struct {
+	// First runs before Script, and may fail.
+	First  string
 	Script string
 	Keep   bool
 }
@@ -18,6 +20,9 @@ func shell(ctx context.Context, job *reelhost.Job, in args) (string, error) {
 	command := job.Command
 	if in.Keep {
 		command = job.DaemonCommand
+	}
+	if in.First != "" {
+		command(ctx, "sh", "-c", in.First).Run()
 	}
 	return os.Getenv("WHO"), command(ctx, "sh", "-c", in.Script).Run()
 }
