@@ -116,6 +116,30 @@ def tree(args, job):
         programs = [int(pid) for pid in file.read_text().split()]
         until(lambda: not any(is_running(pid) for pid in programs))
 
+    def test_a_fork_does_not_hide_the_death_of_an_executor_from_the_guard(self) -> None:
+        executor = self.start_executor("""
+import os, threading
+def fork(file):
+    while not os.path.exists(file):
+        time.sleep(0.01)
+    if os.fork() == 0:
+        open(file + ".forked", "w").close()
+        while os.path.exists(file):
+            time.sleep(0.05)
+        os._exit(0)
+@executor.task("forks")
+def forks(args, job):
+    threading.Thread(target=fork, args=[args["file"]]).start()
+    job.run(["sh", "-c", 'echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 600', args["file"]])
+""")
+        file = self.folder / "forks"
+        self.client().enqueue("forks", {"file": str(file)}, timeout=60)
+        until(Path(f"{file}.forked").exists)
+        program = int(file.read_text())
+        self.addCleanup(file.unlink)
+        self.end(executor, signal.SIGKILL)
+        until(lambda: not is_running(program))
+
     # [sdk:log]
     def test_a_job_that_ignores_its_cancel_is_named_and_does_not_keep_the_process(self) -> None:
         executor = self.start_executor(SLOW, stdout=subprocess.PIPE)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import subprocess
+import threading
 
 from .own_process import instance_id
 
@@ -43,6 +44,22 @@ done
 """
 SHELL = "/bin/sh"
 
+_pipes: set[int] = set()
+"""The writing ends of the guards' pipes."""
+_pipes_lock = threading.RLock()
+
+
+def _close_pipes_in_fork() -> None:
+    """A fork, such as a worker of `multiprocessing`, would hide the executor's death from the guards."""
+    while _pipes:
+        os.close(_pipes.pop())
+    _pipes_lock.release()
+
+
+os.register_at_fork(
+    before=_pipes_lock.acquire, after_in_parent=_pipes_lock.release, after_in_child=_close_pipes_in_fork
+)
+
 
 class Guard:
     """A shell that reads a pipe from this process, and kills the program if that ends before `stop`.
@@ -58,27 +75,39 @@ class Guard:
             "marker": marker,
         }
         self._shell: subprocess.Popen[bytes] | None = None
-        # In an image without a shell, programs run unguarded.
-        with contextlib.suppress(FileNotFoundError):
+        with _pipes_lock:
+            theirs, self._pipe = os.pipe()
+            _pipes.add(self._pipe)
+        try:
             self._shell = subprocess.Popen(
                 [SHELL, "-c", SCRIPT, "reelhost-guard"],
-                bufsize=0,
-                stdin=subprocess.PIPE,
+                stdin=theirs,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 cwd="/",
                 env=env,
                 start_new_session=True,
             )
+        except FileNotFoundError:
+            pass  # In an image without a shell, programs run unguarded.
+        except BaseException:
+            self.stop()
+            raise
+        finally:
+            os.close(theirs)
 
     def watch(self, group: int, keep_daemons: bool) -> None:
         """Names the process group of the program. Call it once."""
-        if self._shell is not None and self._shell.stdin is not None:
+        if self._shell is not None:
             with contextlib.suppress(OSError):
-                self._shell.stdin.write(b"%d%s\n" % (group, b" keep" if keep_daemons else b""))
+                os.write(self._pipe, b"%d%s\n" % (group, b" keep" if keep_daemons else b""))
 
     def stop(self) -> None:
         """Ends the guard, without any effect on the program."""
         if self._shell is not None:
             self._shell.kill()
-            self._shell.communicate()
+            self._shell.wait()
+        with _pipes_lock:
+            if self._pipe in _pipes:
+                _pipes.remove(self._pipe)
+                os.close(self._pipe)
