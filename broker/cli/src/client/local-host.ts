@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { NO_JOB_MARKER } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { processMark } from '@reelhost/daemon/processes';
@@ -230,7 +231,7 @@ function startHost({ stateDir, socket, config }: HostPaths): StartedHost {
     cwd: '/',
     detached: true,
     stdio: ['ignore', output, output],
-    env: { ...env, ...places },
+    env: { ...env, ...places, REELHOST_CHILD: NO_JOB_MARKER },
   });
   log.close();
   const started: StartedHost = { end: undefined };

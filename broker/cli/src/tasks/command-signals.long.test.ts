@@ -22,6 +22,21 @@ describe.runIf(requires('linux'))('a queued command', () => {
     expect(await user.ok('follow', outcome.result)).toBe('owner');
   });
 
+  it('leaves a host that it has started running when it is cancelled', async ({ onTestFinished }) => {
+    const other = new User();
+    onTestFinished(() => other.leave(), 90_000);
+    const script = 'echo ready > inner; until [ -e finish ]; do sleep 0.1; done; echo finished';
+    const inner = ['env', `REELHOST_HOME=${other.env.REELHOST_HOME}`, 'reelhost', 'submit', '--follow', '--'];
+    const id = await user.ok('submit', '--', ...inner, 'sh', '-c', script);
+    await expect.poll(() => text('inner'), WAIT).toBe('ready\n');
+    const host = async () => JSON.parse(await other.ok('status', '--json')).up.pid;
+    const before = await host();
+    expect(before).toBeGreaterThan(1);
+    await user.ok('cancel', id);
+    await user.run('wait', id);
+    expect(await host()).toBe(before);
+  });
+
   it('gets one SIGTERM and time to save at stop --now', async () => {
     const script =
       'trap "echo TERM >> notes" TERM; echo ready > notes; sleep 60 & wait; sleep 0.3; echo saved >> notes';

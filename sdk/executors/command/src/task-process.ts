@@ -25,7 +25,7 @@ export interface ServedTask {
 
 export class TaskProcess {
   readonly #owner = ownerMarker();
-  readonly #guardian = createGuardian(this.#owner);
+  readonly #guardian = createGuardian(this.#owner, true);
   readonly #nextMarker = markerSequence(this.#owner);
   readonly #pipes = new PipePool();
   readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;

@@ -101,7 +101,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const { pid } = child;
   if (pid === undefined) return notStarted(await failure);
 
-  const tree: ProcessTree = { leader: pid, marker: request.marker };
+  const tree: ProcessTree = { leader: pid, marker: request.marker, isTrusted: leftovers !== undefined };
   guardian?.watch(pid, request.marker);
   const onProgress = request.stdio?.onProgress;
   const pipes = [

@@ -4,7 +4,7 @@ import { ownFile } from '../built-file.js';
 
 export type Guardian = ProgramGuard;
 
-/** `owner` is the marker prefix of this executor. */
-export function createGuardian(owner: string): Guardian {
-  return createProgramGuard(ownFile('process/guardian-main').href, owner);
+/** `owner` is the marker prefix of this executor. For `isTrusted`, see `ProcessTree`. */
+export function createGuardian(owner: string, isTrusted = false): Guardian {
+  return createProgramGuard(ownFile('process/guardian-main').href, owner, String(isTrusted));
 }

@@ -8,7 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { pidNamespace } from '@reelhost/daemon/internal';
+import { NO_JOB_MARKER, pidNamespace } from '@reelhost/daemon/internal';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 
 /** The environment variable that carries the marker. */
@@ -76,6 +76,11 @@ export function markedProcesses(
     found.push({ pid, marker: environment.slice(from, to === -1 ? undefined : to) });
   }
   return found;
+}
+
+/** Whether a process declares that it belongs to no job. */
+export function isIndependent(pid: number): boolean {
+  return markedProcesses(NO_JOB_MARKER, [pid]).length > 0;
 }
 
 /**

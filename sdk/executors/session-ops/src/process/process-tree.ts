@@ -8,7 +8,7 @@
  * passed. A process in an uninterruptible wait cannot be helped.
  */
 import { type ProcessFacts, processTable } from '@reelhost/daemon/platform';
-import { isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
+import { isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
 
 /**
@@ -27,6 +27,8 @@ export interface ProcessTree {
   marker: string;
   /** Start times of all processes seen so far, by pid. */
   seen?: Map<number, string>;
+  /** A trusted program may start a host on demand, which is its child but serves others too. */
+  isTrusted?: boolean;
 }
 
 export { type ProcessFacts, processTable };
@@ -49,7 +51,9 @@ export function treeMembers(
     else siblings.push(pid);
   }
   // A set also visits what is added while it is walked.
-  for (const pid of members) for (const child of children.get(pid) ?? []) members.add(child);
+  for (const pid of members)
+    for (const child of children.get(pid) ?? [])
+      if (!members.has(child) && !(tree.isTrusted === true && isIndependent(child))) members.add(child);
   members.delete(process.pid);
   seen.clear();
   for (const pid of members) {
