@@ -45,6 +45,18 @@ describe('a part of up', () => {
     expect(again).toMatchObject({ state: { phase: 'starting', restarts: 1 }, effects: [{ type: 'spawn' }] });
   });
 
+  it('that was asked to stop has its group ended before it counts as stopped', () => {
+    const gone = play([
+      [10, started],
+      [20, stop],
+      [30, killed],
+    ]);
+    expect(gone.effects).toEqual([
+      { type: 'reapGroup', pid: 7 },
+      { type: 'settled', outcome: 'stopped' },
+    ]);
+  });
+
   it('that dies in a job is neither given up nor slowed down, whatever its exit code', () => {
     const inJob: PartInput = { type: 'exited', code: 2, signal: null, inJob: true };
     const dead = play(

@@ -1,4 +1,4 @@
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { dir, PACKAGE } from '../../tests/host.js';
@@ -29,4 +29,13 @@ it('refuses the state of a newer release and leaves it unchanged', () => {
   writeFileSync(file, '{"version":2}\n{"files":[]}');
   expect(() => new WatchMemory(file, true)).toThrow('upgrade reelhost');
   expect(readFileSync(file, 'utf8')).toBe('{"version":2}\n{"files":[]}');
+});
+
+it('a line that a crash cut short does not take the next one with it', () => {
+  const file = join(dir, 'state.jsonl');
+  const done = (name: string) => ({ name, identity: name, state: 'done', attempt: 0, results: [] }) as const;
+  new WatchMemory(file, false).add(done('a'));
+  appendFileSync(file, '\n{"name":"cut');
+  new WatchMemory(file, false).add(done('b'));
+  expect(new WatchMemory(file, false).names()).toEqual(['b', 'a']);
 });

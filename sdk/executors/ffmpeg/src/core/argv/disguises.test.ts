@@ -60,3 +60,17 @@ it('a word with more bytes than characters', () => {
   expect(rule(`-i in.mp4 -metadata ${title} o.mkv`, {})).not.toBe('argv.bytes');
   expect(rule(`-i in.mp4 -metadata ${title}x o.mkv`, {})).toBe('argv.bytes');
 });
+
+it.each(['-i p.y o.mkv', '-i p%d.y o.mkv', '-i in.mp4 o.y'])('the .u and .v files beside the picture of %s', (line) => {
+  expect(rule(line, { 'p.y': MEDIA, 'p1.y': MEDIA })).toBe('path.planes');
+});
+
+it.each([
+  [MEDIA, 'allowed'],
+  ['link:/x', 'path.symlink'],
+  ['linked:', 'path.hardlink'],
+  ['special:', 'path.special'],
+])('a font that is named only by its folder (%j)', (font, expected) => {
+  const entries = { 'a.ass': '[Script Info]\n', 'fonts/a.ttf': MEDIA, 'fonts/b.ttf': font };
+  expect(rule('-i in.mp4 -vf ass=a.ass:fontsdir=fonts o.mkv', entries)).toBe(expected);
+});
