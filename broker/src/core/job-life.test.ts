@@ -455,6 +455,19 @@ test('a job whose secrets a restart has lost waits for them, and ends when they 
   expect(bench.status(again, b)).toMatchObject({ state: 'discarded', errors: [{ type: 'secrets_lost' }] });
 });
 
+test('a job that is resumed after a restart keeps its result, although its secrets never come again', () => {
+  const bench = new CoreBench();
+  const owner = { runtime_id: 'r', pid: 7 };
+  bench.alive.add(7);
+  const jobId = bench.enqueue(bench.client(), 't', { timeout_ms: 120_000 }, { secrets: { s0: 'x' } });
+  const ids = bench.execute(bench.worker(['t'], owner));
+  bench.crash();
+  const worker = bench.worker(['t'], { ...owner, resume: [{ ...ids, job_id: jobId, state: 'running' }] });
+  bench.pass(60_100);
+  bench.request(worker, 'succeeded', { ...ids, result: 1 });
+  expect(bench.status(bench.client(), jobId)).toMatchObject({ state: 'completed' });
+});
+
 test('nobody takes an execution from a connection that is open, not even with its ids, except the same process', () => {
   const bench = new CoreBench();
   const client = bench.client();

@@ -1,9 +1,10 @@
 /** The files of the cache without a store: their names, and what happens when two downloads or the clock interfere. */
-import { copyFileSync, readdirSync, utimesSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, renameSync, symlinkSync, utimesSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import { Scope } from '@reelhost/fixtures/harness';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { sourceKey } from './cache-rules.js';
 import { NewEntry } from './new-entry.js';
 import { SourceCache } from './source-cache.js';
@@ -48,6 +49,38 @@ it('an entry under the name of another is not served', async () => {
   );
   expect(await slot('/b').open()).toBeUndefined();
   expect(files()).toEqual([a]);
+});
+
+it('a symbolic link in the place of an entry is not served, and its target stays', async () => {
+  const { slot, files } = await cacheOf();
+  await keep(slot());
+  const [[entry], outside] = [files(), join(await scope.tempDir('outside'), 'entry')];
+  renameSync(entry, outside);
+  symlinkSync(outside, entry);
+  expect(await slot().open()).toBeUndefined();
+  expect([files(), readFileSync(outside).subarray(0, BODY.length)]).toEqual([[], BODY]);
+});
+
+it('a replaced entry is copied from its open file, because its path now names the successor', async () => {
+  const { slot } = await cacheOf();
+  await keep(slot());
+  const old = scope.use(await slot().open());
+  const path = join(await scope.tempDir('session'), 'copy');
+  const create = async () => Object.assign(await open(path, 'w'), { async finish() {} });
+  const clone = vi.fn();
+  await old.copyTo({ create, clone }, undefined, async () => {});
+  await keep(slot());
+  await old.copyTo({ create, clone }, undefined, async () => {});
+  expect([clone.mock.calls.length, readFileSync(path)]).toEqual([1, BODY]);
+});
+
+it('bytes that are written a second time count once', async () => {
+  const { slot } = await cacheOf();
+  const entry = await slot().begin(HEADERS, undefined);
+  const half = BODY.subarray(1_000);
+  for (const position of [0, 0, 1_000]) await entry.write([half], position);
+  await entry.keep(SHA256);
+  expect(scope.use(await slot().open()).facts.bytes).toBe(BODY.length);
 });
 
 it('removing an entry leaves its successor alone', async () => {
