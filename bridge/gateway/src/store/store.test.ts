@@ -279,6 +279,29 @@ describe.each(databases)('%s', (name, prepare) => {
     expect(await store.jobs.read(job.id)).toEqual(before);
   });
 
+  its('an earlier connection of the same runner cannot end a job that it has resumed', async () => {
+    const store = await gateway();
+    const { hold, runner, job } = await running(store);
+    const { link } = await store.links.open(runner, '{}', [{ jobId: job.id, leaseEpoch: hold.epoch }], NOW + 1);
+    expect(await store.jobs.settle(hold, 'failed', NOW + 1)).toBeUndefined();
+    expect(await store.jobs.settle({ ...hold, link }, 'failed', NOW + 1)).toMatchObject({ state: 'Failed' });
+  });
+
+  its('a timer for the old end of a renewed lease expires nothing', async () => {
+    const store = await gateway();
+    const { hold, job } = await running(store, { isOneShot: 1 });
+    await store.links.renew([hold], LEASE.leaseEndsAt + 1, NOW);
+    expect(await store.jobs.expire(job.id, LEASE.leaseEndsAt)).toEqual([]);
+    expect(await store.jobs.expire(job.id, LEASE.leaseEndsAt + 1)).toMatchObject([{ state: 'Queued' }]);
+  });
+
+  its('a cancelled one-shot job is not queued again when its lease ends', async () => {
+    const store = await gateway();
+    const { job } = await running(store, { isOneShot: 1 });
+    await store.jobs.cancel(job.id, { reason: 'user', why: 'cancelled', deadline: NOW + 60_000 }, NOW);
+    expect(await store.jobs.expire(job.id, LEASE.leaseEndsAt)).toMatchObject([{ state: 'Cancelled' }]);
+  });
+
   its('a hello from before the latest connection changes nothing, whichever clock is ahead', async () => {
     const [stalled, next] = (await gateways(2)) as [Store, Store];
     await stalled.queue.addLane(lane);

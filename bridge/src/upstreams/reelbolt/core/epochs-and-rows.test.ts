@@ -65,3 +65,18 @@ it('the idle time of a session counts from the end of its last op', () => {
   expect(rig.state.jobs.get(JOB)?.ending).toBeNull();
   expect(rig.advance(1_000).state.jobs.get(JOB)?.ending).toMatchObject({ terminal: { code: 'timeout' } });
 });
+
+describe('a running op is answered only by its own result', () => {
+  const second = () => new Rig().connected().held().running('op-1').settled('op-1').running('op-2').mark();
+  const malformed = { v: 1, id: 'm', type: 'op.request', jobId: JOB, sessionId: SESSION };
+
+  it.each<[string, (rig: Rig) => Rig]>([
+    ['a late result of the op before it', (rig) => rig.settled('op-1', '{"of":1}')],
+    ['a malformed request with its id', (rig) => rig.text(JSON.stringify({ ...malformed, payload: { opId: 'op-2' } }))],
+  ])('not by %s', (_, disturb) => {
+    const rig = disturb(second());
+    expect(rig.types).toEqual([]);
+    rig.settled('op-2', '{"of":2}');
+    expect(rig.of('op.response').at(-1)).toMatchObject({ payload: { opId: 'op-2', ok: true } });
+  });
+});
