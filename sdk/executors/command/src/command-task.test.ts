@@ -1,4 +1,5 @@
 /** The handler of a command task, called directly with real programs. */
+import { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -105,6 +106,28 @@ test('declared outputs are flushed before the job succeeds, so a missing one is 
   expect(warnings).toEqual([expect.stringMatching(/typo cannot be flushed \(ENOENT\)/)]);
 });
 
+test.each([[[]], [['--outputs', '["made"]']]])('a job fails if its files cannot be flushed (%j)', async (flags) => {
+  const { spawn } = ChildProcess.prototype;
+  const spy = vi.spyOn(ChildProcess.prototype, 'spawn').mockImplementation(function (options) {
+    const args = options.args.map((arg) => (/\bexec sync\b/.test(arg) ? 'echo I/O error >&2; exit 1' : arg));
+    return spawn.call(this, { ...options, args });
+  });
+  scope.defer('spy', () => spy.mockRestore());
+  const { error } = await run('touch made', {}, flags);
+  expect(error).toMatchObject({ code: 'flush_failed', message: expect.stringContaining('I/O error') });
+});
+
+test('a task is idempotent only if it says so', () => {
+  const taskOf = (flags) => commandTask(readInvocation(['--task', 't', ...flags, '--', 'true'], host.env).task, host);
+  expect([[], ['--idempotent', 'true']].map((flags) => taskOf(flags).idempotent)).toEqual([false, true]);
+});
+
+test("a job's arguments cannot replace the units that it holds", async () => {
+  const { task } = readInvocation(['--task', 't', '--', 'echo', '{uses.gpu}'], host.env);
+  const job = { jobId: '1'.repeat(32), task: 't', units: { gpu: ['0'] }, rawArgs: '{"uses.gpu":"1"}' };
+  expect((await launchOf(task, {}, job)).argv).toEqual(['0']);
+});
+
 test('a program that has ended is no longer suspended and resumed with the host', async () => {
   let attended = 0;
   const attend = vi.spyOn(host.hold, 'attend').mockReturnValue(() => attended++);
@@ -128,6 +151,9 @@ test("a queued command has its submitter's variables and none of the host's, and
   const launch = await launchOf(task, { OF_HOST: 'secret' }, { ...job, signal: new AbortController().signal });
   expect(launch).toMatchObject({ argv: argv.slice(1), cwd: stateDir, env: { OF_SHELL: 'a', NAMED: 'b' } });
   expect(launch.env).not.toHaveProperty('OF_HOST');
+  // Neither of two inputs may be dropped in silence.
+  order('env', { schema: 'reelhost.environment/1', ...variables, hasStdin: true });
+  await expect(launchOf({ ...task, stdin: STDOUT }, {}, job)).rejects.toMatchObject({ code: 'invalid_args' });
 });
 
 test("the executor's own warnings are redacted in the job's output", async () => {
