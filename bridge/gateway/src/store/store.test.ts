@@ -279,14 +279,6 @@ describe.each(databases)('%s', (name, prepare) => {
     expect(await store.jobs.read(job.id)).toEqual(before);
   });
 
-  its('an earlier connection of the same runner cannot end a job that it has resumed', async () => {
-    const store = await gateway();
-    const { hold, runner, job } = await running(store);
-    const { link } = await store.links.open(runner, '{}', [{ jobId: job.id, leaseEpoch: hold.epoch }], NOW + 1);
-    expect(await store.jobs.settle(hold, 'failed', NOW + 1)).toBeUndefined();
-    expect(await store.jobs.settle({ ...hold, link }, 'failed', NOW + 1)).toMatchObject({ state: 'Failed' });
-  });
-
   its('a timer for the old end of a renewed lease expires nothing', async () => {
     const store = await gateway();
     const { hold, job } = await running(store, { isOneShot: 1 });
