@@ -22,6 +22,16 @@ it('keeps both ends of a command on 80 columns, and room for the result', () => 
   expect(80 - second.length).toBeGreaterThanOrEqual('waiting for a …'.length);
 });
 
+it('shows where the commands of a sweep differ, also in the middle', () => {
+  const rates = ['0.1', '0.01', '0.5'];
+  const [, ...lines] = jobTable(
+    rates.map((rate) => row(`${train(rate)} --epochs 200 --out results/final`, WAITS)),
+    80,
+  );
+  expect(lines).toEqual(rates.map((rate) => expect.stringContaining(`--rate ${rate} `)));
+  expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(80);
+});
+
 it('cuts nothing in a pipe, and does not pad all rows to a huge one', () => {
   const [, short, long] = jobTable([row('true'), row(train('1'.repeat(5_000)))], Number.POSITIVE_INFINITY);
   expect(long).toContain(train('1'.repeat(5_000)));

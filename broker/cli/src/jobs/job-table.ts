@@ -1,5 +1,5 @@
 /** The columns of `jobs` before the result. Only a terminal's width cuts anything. */
-import { table } from '../terminal/table.js';
+import { cut, table } from '../terminal/table.js';
 
 const HEADS = ['when', 'job', 'what', 'took'] as const;
 const GAP = 2;
@@ -23,8 +23,29 @@ export function jobTable(rows: readonly JobRow[], columns: number): string[] {
     Number.POSITIVE_INFINITY,
   );
   const tookWidth = widest('took');
+  const short = shorten(['what', ...rows.map(({ what }) => what)], most);
   return [{ what: 'what', took: 'took' }, ...rows].map(
-    ({ what, took }, at) => `${before[at]}${cutMiddle(what, most).padEnd(width)}  ${took.padEnd(tookWidth)}  `,
+    ({ what, took }, at) => `${before[at]}${(short.get(what) ?? what).padEnd(width)}  ${took.padEnd(tookWidth)}  `,
+  );
+}
+
+/** Maps each text to a short form. Texts that would look the same show the place where they start to differ. */
+function shorten(texts: readonly string[], width: number): Map<string, string> {
+  const alike = new Map<string, string[]>();
+  for (const text of new Set(texts)) {
+    const short = cutMiddle(text, width);
+    alike.set(short, [...(alike.get(short) ?? []), text]);
+  }
+  return new Map(
+    [...alike].flatMap(([short, group]): [string, string][] => {
+      const [first = ''] = group;
+      if (group.length === 1) return [[first, short]];
+      let same = 0;
+      while (group.every((text) => text[same] === first[same])) same++;
+      const head = Math.floor(width / 4);
+      const from = Math.max(first.lastIndexOf(' ', same - head) + 1, same - head * 2, head);
+      return group.map((text) => [text, cut(`${text.slice(0, head)}…${text.slice(from)}`, width)]);
+    }),
   );
 }
 
