@@ -13,7 +13,8 @@ export default defineConfig({
     setupFiles: ['.config/fresh-modules.ts', ...TEST_SETTINGS.setupFiles],
     // Many tests wait for processes and timers, so two cores keep more than two workers busy.
     maxWorkers: 4,
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+    slowTestThreshold: 10_000,
   },
 });

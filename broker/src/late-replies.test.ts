@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
 import { createLog } from '@reelhost/daemon';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createEngine } from './compose.js';
 import { type Settings, settingsOf } from './core/index.js';
 import { Driver } from './driver.js';
@@ -35,9 +35,14 @@ let broker: Driver;
 let journal: Journal;
 let disk: SlowDisk;
 let commitError: Error | null;
+let ticks: NodeJS.Timeout;
 const peers: RawPeer[] = [];
 
 beforeEach(async () => {
+  // Time passes only between turns. A turn that the scheduler interrupts would leave a request unread, and close its client.
+  let time = performance.now();
+  vi.spyOn(performance, 'now').mockImplementation(() => time);
+  ticks = setInterval(() => (time += 10), 10);
   directory = mkdtempSync(join(tmpdir(), 'rhl-'));
   disk = new SlowDisk();
   commitError = null;
@@ -66,6 +71,7 @@ beforeEach(async () => {
   await new Promise<void>((resolve) => server.listen(join(directory, 's'), resolve));
 });
 afterEach(async () => {
+  clearInterval(ticks);
   commitError = null;
   disk.confirm();
   for (const peer of peers.splice(0)) await peer.close();
