@@ -25,7 +25,10 @@ try {
   const tarballs = Object.values(JSON.parse(report));
   const host = tarballs.find(({ name }) => name === HOST).filename;
   const lines = tarballs.map(({ filename, size }) => `${filename}  ${Math.ceil(size / 1024)} KiB`);
-  lines.push('', `Install the command with: npm install --global --prefix ~/.local ${join(destination, host)}`);
+  lines.push(
+    '',
+    `Install the command with: npm install --global --prefix ~/.local '${join(destination, host).replaceAll("'", "'\\''")}'`,
+  );
   const others = readdirSync(destination).filter((file) => /^reelhost-\d.*\.tgz$/.test(file) && file !== host);
   if (others.length > 0) lines.push(`The pattern reelhost-[0-9]*.tgz also matches ${others.join(', ')}.`);
   console.log(process.argv.includes('--json') ? report : lines.join('\n'));
