@@ -35,6 +35,11 @@ export class CoreBench {
   readonly directories = new Set<string>();
   /** Whether directories cannot be made at present. */
   noDirectories = false;
+  /** Ids that a process of the owner has claimed. */
+  readonly claims = new Set<string>();
+  /** Each copy of an order, as its source and its job. */
+  readonly copiedOrders: (readonly [string, string])[] = [];
+  readonly closedOrders: string[] = [];
   /** What each connection was sent, in order. */
   readonly sent = new Map<number, Sent[]>();
   /** The reply to the `hello` of each connection. */
@@ -227,6 +232,7 @@ export class CoreBench {
     else if (effect.kind === 'execute') {
       this.#deliver(effect.to, effect.head + (effect.job.args ?? this.#journal.readArgs(effect.job)) + effect.tail);
     } else if (effect.kind === 'log') this.events.push({ event: effect.event, ...effect.fields });
+    else if (effect.kind === 'closeOrder') this.closedOrders.push(effect.jobId);
   }
 
   #deliver(to: number, text: string): void {
@@ -255,7 +261,8 @@ export class CoreBench {
       hostClockMs: 0,
       umask: 0o022,
       isPaused: () => this.paused,
-      takeClaim: () => false,
+      takeClaim: (id: string) => this.claims.delete(id),
+      copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       policy: this.policy,
       reloadPolicy: () => this.policy,
       makeDirectory: (sessionId: string) => {

@@ -134,3 +134,43 @@ it('a dependent learns that a job has not started, also since its retry', () => 
   for (const type of ['retry', 'cancel']) h.ask(type, { job_id: retried });
   expect(viewsOf(h, ran, retried, blocked).map(({ started }) => started)).toEqual([undefined, false, false]);
 });
+
+it('a claim shows that a command or retry on the shared socket comes from the owner', () => {
+  const h = new SharedHost();
+  const shared = h.client(FOREIGN);
+  const { id } = ordered('1');
+  h.claims.add(id);
+  h.enqueue(shared, 't', { id });
+  expect(h.job(id).foreign).toBeUndefined();
+  h.ask('cancel', { job_id: id });
+  h.claims.add(id);
+  expect(h.request(shared, 'retry', { job_id: id }).type).toBe('retried');
+});
+
+it('a job that another user has served stays foreign after a retry, even if its dependency was foreign first', () => {
+  const h = new SharedHost();
+  h.executor('t', FOREIGN);
+  const parent = h.submit('t');
+  const child = h.submit('u', { after: [parent] });
+  const owner = h.executor('u');
+  h.started();
+  h.finish(parent);
+  h.finish(child, 'failed', FAILURE);
+  h.disconnect(owner);
+  h.ask('retry', { job_id: child });
+  expect(h.job(child).foreign).toBe('dependency');
+  h.executor('u', FOREIGN);
+  expect(h.job(child).foreign).toBe('served');
+});
+
+it('a schedule is foreign, also after a restart, until the owner declares it', () => {
+  const h = new SharedHost();
+  const schedule = { task: 't', every: { seconds: 60 }, declaration_id: 's', overlap: 'allow' };
+  const markAfter = (peer) => {
+    h.request(h.client(peer), 'schedule', schedule);
+    h.crash();
+    h.pass(60_000);
+    return h.job(h.ask('inspect', { what: 'schedules' }).data[0].last_job_id).foreign;
+  };
+  expect([FOREIGN, {}, FOREIGN].map(markAfter)).toEqual(['submitted', undefined, undefined]);
+});

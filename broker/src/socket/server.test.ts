@@ -1,4 +1,4 @@
-import { chmodSync, existsSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createLog } from '@reelhost/daemon';
@@ -30,4 +30,30 @@ test('a socket that is shared with chmod gets a twin, by which the owner is know
   expect(seen).toEqual([true, false]);
   server.close();
   expect(existsSync(`${path}.me`)).toBe(false);
+});
+
+async function sharedServer() {
+  const path = join(await scope.tempDir('twin'), 's');
+  const ignore = () => undefined;
+  const server = new SocketServer(path, 0o660, 8, ignore, ignore);
+  scope.defer('server', () => server.close());
+  return { server, path, twin: `${path}.me` };
+}
+
+test('the twin of a shared socket is private, also when it is bound again after its removal', async () => {
+  const { server, path, twin } = await sharedServer();
+  const modes = () => [path, twin].map((each) => statSync(each).mode & 0o777);
+  await server.listen();
+  expect(modes()).toEqual([0o660, 0o600]);
+  rmSync(twin);
+  expect(server.inPlace).toBe(false);
+  expect(await server.restore()).toBe(true);
+  expect(modes()).toEqual([0o660, 0o600]);
+});
+
+test('a file in the place of the twin stays, and the shared socket does not open without its twin', async () => {
+  const { server, path, twin } = await sharedServer();
+  writeFileSync(twin, 'mine');
+  await expect(server.listen()).rejects.toThrow('is not a socket');
+  expect([readFileSync(twin, 'utf8'), existsSync(path)]).toEqual(['mine', false]);
 });

@@ -472,6 +472,32 @@ describe.each(databases)('%s', (name, prepare) => {
     expect(await store.links.isNewNonce('d', 'n')).toBe(true);
   });
 
+  its('a login to the page ends at its time or its logout, and the database lacks its key', async () => {
+    const { pageSessions, database } = await gateway();
+    for (const key of ['key-a', 'key-b']) await pageSessions.begin(key, NOW + 10, NOW);
+    expect(JSON.stringify(await database.run(['SELECT * FROM page_sessions']))).not.toContain('key-a');
+    expect([await pageSessions.isOpen('key-a', NOW + 9), await pageSessions.isOpen('key-a', NOW + 10)]).toEqual([
+      true,
+      false,
+    ]);
+    await pageSessions.end('key-a', NOW);
+    expect([await pageSessions.isOpen('key-a', NOW), await pageSessions.isOpen('key-b', NOW)]).toEqual([false, true]);
+  });
+
+  its('revoking a runner ends only its own jobs, and a late failure report changes no ended job', async () => {
+    const store = await gateway();
+    const [lost, other] = [await running(store), await running(store)];
+    await store.jobs.expireAllOf(lost.runner.key, NOW);
+    expect(await store.jobs.read(other.job.id)).toMatchObject({ state: 'Running' });
+    const ended = await store.jobs.read(lost.job.id);
+    expect(ended).toMatchObject({ finishedAt: NOW });
+    const cause = { reason: 'execution_ended', why: 'late', deadline: NOW + 5 } as const;
+    const failure = { op: 'o', code: 'late', fault: 'host', message: 'm', log: null } as const;
+    expect(await store.jobs.cancel(lost.job.id, cause, NOW + 1, failure)).toEqual(ended);
+    await store.failures.add({ ...other.hold, epoch: other.hold.epoch - 1 }, failure, NOW);
+    expect(await store.failures.strikes()).toEqual([]);
+  });
+
   its('devices, nonces and organisations', async () => {
     const store = await gateway();
     const device = { deviceId: 'd', orgId: 'org-9', publicKey: 'k' };

@@ -156,6 +156,22 @@ test("a queued command has its submitter's variables and none of the host's, and
   await expect(launchOf({ ...task, stdin: STDOUT }, {}, job)).rejects.toMatchObject({ code: 'invalid_args' });
 });
 
+test("a task's job needs its order if its id has the mark, and the variables of the order win", async () => {
+  const { stateDir, terms } = await hostFolders();
+  const job = { jobId: '0de50de50de5'.padStart(32, '5'), task: 't', rawArgs: '{}', terms };
+  const { task } = readInvocation(['--task', 't', '--', 'true'], host.env);
+  const launch = () =>
+    launchOf({ ...task, variables: { A: 'task', B: 'task' } }, { UNSET: 'secret', KEPT: 'host' }, job);
+  await expect(launch()).rejects.toMatchObject({ code: 'no_order', final: true });
+  mkdirSync(ordersFolder(stateDir), { mode: 0o700 });
+  const variables = { inherited: {}, named: { A: 'job', UNSET: null }, templates: {}, hasStdin: false };
+  const text = JSON.stringify({ schema: 'reelhost.environment/1', ...variables });
+  writeFileSync(orderFile(stateDir, job.jobId, 'env'), text, { mode: 0o600 });
+  const { env } = await launch();
+  expect(env).toMatchObject({ A: 'job', B: 'task', KEPT: 'host' });
+  expect(env).not.toHaveProperty('UNSET');
+});
+
 test("the executor's own warnings are redacted in the job's output", async () => {
   const { stateDir, terms } = await hostFolders();
   const job = { jobId: '3'.repeat(32), executionId: 'e', attempt: 1, terms, log: { warn() {} } };
