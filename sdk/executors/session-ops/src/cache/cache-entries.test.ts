@@ -1,5 +1,14 @@
 /** The files of the cache without a store: their names, and what happens when two downloads or the clock interfere. */
-import { copyFileSync, readdirSync, readFileSync, renameSync, symlinkSync, utimesSync } from 'node:fs';
+import {
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
@@ -131,4 +140,25 @@ it('a failure is logged without its message, which could quote a URL', async () 
   const { cache, events } = await cacheOf();
   cache.noteFailure(new TypeError('https://store.invalid/a?sig=SECRET'));
   expect(events).toEqual([{ event: 'cache.failed', reason: 'TypeError' }]);
+});
+
+it('a copy whose last write fails does not get its name', async () => {
+  const { slot } = await cacheOf();
+  await keep(slot());
+  const copy = { writev: () => Promise.reject(new Error('ENOSPC')), finish: vi.fn(), close() {} };
+  const source = scope.use(await slot().open());
+  await expect(source.copyTo({ create: async () => copy }, undefined, async () => {})).rejects.toThrow('ENOSPC');
+  expect(copy.finish).not.toHaveBeenCalled();
+});
+
+it("a download that is taken over in its last step does not publish its successor's file", async () => {
+  const { slot, files } = await cacheOf();
+  const entry = await slot().begin(HEADERS, undefined);
+  await entry.write([BODY], 0);
+  const [unfinished] = files();
+  const kept = entry.keep(SHA256);
+  rmSync(unfinished);
+  writeFileSync(unfinished, 'half');
+  await kept;
+  expect(files()).toEqual([unfinished]);
 });
