@@ -49,5 +49,8 @@ export function cpuMask({ status }: ProcessLimits): bigint {
 }
 
 function softLimit({ limits }: ProcessLimits, name: string): number {
-  return Number(new RegExp(`^Max ${name} +(\\d+)`, 'm').exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
+  const label = `Max ${name} `;
+  const row = limits.split('\n').find((line) => line.startsWith(label)) ?? '';
+  const limit = Number.parseInt(row.slice(label.length), 10);
+  return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;
 }

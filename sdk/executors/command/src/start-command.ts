@@ -51,6 +51,13 @@ export function startFailure({ program, cwd }: Launch, exitCode: number, stderr:
   // Depending on the locale, the message escapes other characters.
   const plainStart = /^[\w./ =+-]*/.exec(name)?.[0] ?? '';
   const [line = ''] = stderr.split('\n');
-  const isNamed = new RegExp(`[^\\w./-]${plainStart.replace(/[.+]/g, '\\$&')}(?![\\w./-])`).test(line);
-  return isOurs && program !== ENV && isNamed ? code : undefined;
+  return isOurs && program !== ENV && hasWholeName(line, plainStart) ? code : undefined;
+}
+
+/** Whether the name stands in the line, and not as a part of a longer one. */
+function hasWholeName(line: string, name: string): boolean {
+  const isInName = (at: number): boolean => /[\w./-]/.test(line[at] ?? '');
+  for (let at = 1; at <= line.length; at++)
+    if (line.startsWith(name, at) && !isInName(at - 1) && !isInName(at + name.length)) return true;
+  return false;
 }
