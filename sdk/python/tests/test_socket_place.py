@@ -17,3 +17,7 @@ class SharedSocket(unittest.TestCase):
             os.chmod(path, mode)
             with connect(path) as link:
                 self.assertEqual(link.getpeername(), wanted)
+
+
+if __name__ == "__main__":
+    unittest.main()
