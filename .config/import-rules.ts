@@ -140,6 +140,7 @@ const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-pro
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/src/core/': ['model', 'jobs', 'sessions', 'schedules', 'peers'],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
+  'sdk/executors/ffmpeg/src/': ['local', 'chunked'],
 };
 
 /** The CLI's folders that are not layers hold commands. No layer imports one, and no two import each other. */

@@ -11,7 +11,7 @@ import { list } from '@reelhost/session-ops/ops/file-ops';
 import { type ExecutorHost, type Opened, type SessionExecutor, serveSessions } from '@reelhost/session-ops/serve';
 import type { GpuSettings } from './core/gpu.js';
 import { FONTSET_VERSION, TEXT_FILTERS } from './fonts.js';
-import { runLocally } from './local/local-run.js';
+import { runLocally } from './local-run.js';
 import { faultError, ffmpeg, ffprobe } from './ops/media-ops.js';
 import type { MediaOwnServices } from './ops/services.js';
 import { OPTIONS } from './options.js';

@@ -29,8 +29,8 @@ import type { Plan } from '@reelhost/media';
 import type { JsonObject } from '@reelhost/sdk';
 import { hostRoom } from '@reelhost/session-ops/session/disk-usage';
 import type { PreparedCommand } from '../local/own-command.js';
+import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../local/preset-run.js';
 import { otherProgram } from '../local/refusals.js';
-import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../preset/preset-run.js';
 import type { Coordinator, Workplace } from './coordinator.js';
 import { digest, type StepEnd } from './step-jobs.js';
 

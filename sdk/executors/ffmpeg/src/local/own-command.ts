@@ -21,12 +21,12 @@ import { devicesFor } from '../ops/gpu-access.js';
 import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
-import type { PresetEnd as CommandEnd } from '../preset/preset-run.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { CommandLog, Spool } from './command-log.js';
 import { realPath } from './local-names.js';
 import type { RenamedArgv } from './names.js';
 import { withUmask } from './permissions.js';
+import type { PresetEnd as CommandEnd } from './preset-run.js';
 import { otherProgram } from './refusals.js';
 import { userReads, userVariables } from './user-environment.js';
 

@@ -25,10 +25,10 @@ import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { judgeArgv } from '../argv-judge.js';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { isDiskFull } from '../core/disk-full.js';
-import { type LocalNames, realPath } from '../local/local-names.js';
 import { execute, followFfmpeg } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
+import { type LocalNames, realPath } from './local-names.js';
 
 /** `input` and `output` are names in the work folder. */
 export interface PresetJob {

@@ -35,21 +35,21 @@ import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import { folderFiles } from '@reelhost/session-ops/session/folder-files';
-import { judgeArgv } from '../argv-judge.js';
-import { Coordinator, refuseStaleStep } from '../chunked/coordinator.js';
-import { onThisHost } from '../chunked/host-runner.js';
-import { EXIT_OPTIONS } from '../core/argv/command-line.js';
-import { releaseOf } from '../core/argv/version.js';
-import { isDiskFull } from '../core/disk-full.js';
-import type { MediaServices } from '../ops/services.js';
-import { type PresetEnd, runPreset } from '../preset/preset-run.js';
-import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
-import { JobTurns } from './job-turns.js';
-import { realPath } from './local-names.js';
-import { type RenamedArgv, renameFiles, withTypedNames } from './names.js';
-import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './own-command.js';
-import { failure, guardedOutputs, otherProgram, refusal, refuseTakenOutputs } from './refusals.js';
-import { existing, madeFiles, prepareFolder } from './work-folder.js';
+import { judgeArgv } from './argv-judge.js';
+import { Coordinator, refuseStaleStep } from './chunked/coordinator.js';
+import { onThisHost } from './chunked/host-runner.js';
+import { EXIT_OPTIONS } from './core/argv/command-line.js';
+import { releaseOf } from './core/argv/version.js';
+import { isDiskFull } from './core/disk-full.js';
+import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './local/delivery.js';
+import { JobTurns } from './local/job-turns.js';
+import { realPath } from './local/local-names.js';
+import { type RenamedArgv, renameFiles, withTypedNames } from './local/names.js';
+import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './local/own-command.js';
+import { type PresetEnd, runPreset } from './local/preset-run.js';
+import { failure, guardedOutputs, otherProgram, refusal, refuseTakenOutputs } from './local/refusals.js';
+import { existing, madeFiles, prepareFolder } from './local/work-folder.js';
+import type { MediaServices } from './ops/services.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
 const MAX_LISTED_BYTES = 3_500_000;
@@ -78,7 +78,7 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   refuseStaleStep(job);
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
-    const { clearFleet } = await import('../chunked/fleet-run.js');
+    const { clearFleet } = await import('./chunked/fleet-run.js');
     // A retry clears its own leftovers. One that starts now waits for its turn, or it would lose its new jobs.
     if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
     return {};
@@ -177,7 +177,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
   const { job } = coordinator;
   const { gateway, preset } = job.order;
   if (gateway !== undefined) {
-    const { runOnFleet } = await import('../chunked/fleet-run.js');
+    const { runOnFleet } = await import('./chunked/fleet-run.js');
     return runOnFleet({ coordinator, command, gateway, checkInput, runHere: runJob });
   }
   const { verdict, renamed, shown, run } = command;

@@ -17,8 +17,8 @@ import { type FoundFile, fileMark, writeLocalOrder } from '@reelhost/daemon/loca
 import type { JsonObject } from '@reelhost/sdk';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { codeOf, type MediaKit, openMediaKit } from '../media-session.test-kit.js';
 import { runLocally } from './local-run.js';
+import { codeOf, type MediaKit, openMediaKit } from './media-session.test-kit.js';
 
 let kit: MediaKit;
 let state: string;
