@@ -5,6 +5,7 @@ export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/order-claims.js';
 export { SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
+export { stateDirOf } from './contracts/state-dir.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';

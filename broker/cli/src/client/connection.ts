@@ -1,6 +1,8 @@
 /** How every command connects to a broker and reads its state. */
+import { stateDirOf } from '@reelhost/daemon/internal';
 import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** `command` names the client in the broker's log. The client itself logs nothing. @throws BrokerError */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
@@ -15,6 +17,13 @@ export function codeOf(error: unknown): string | undefined {
 /** A broker before 0.3.0 may still run after an upgrade. */
 export function isEarlierRelease({ terms }: BrokerClient): boolean {
   return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
+}
+
+/** The host's state directory. @throws CommandError for another Tay broker */
+export function requireStateDir({ terms }: BrokerClient): string {
+  const stateDir = stateDirOf(terms);
+  if (stateDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not a reelhost broker');
+  return stateDir;
 }
 
 /** What answers `inspect`. */

@@ -1,6 +1,5 @@
 /** Shows the command of a `submit -- COMMAND` job. It is in a private file, so only the host's owner sees it. */
-import { dirname } from 'node:path';
-import { isCommandTask, type OrderedCommand, readOrderedCommand } from '@reelhost/daemon/internal';
+import { isCommandTask, type OrderedCommand, readOrderedCommand, stateDirOf } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { Broker } from './connection.js';
 
@@ -11,10 +10,10 @@ export function queuedCommand(stateDir: string, task: string, jobId: string): Or
 
 /** The broker's list of jobs, with the command line as the title of each queued command. */
 export function withCommandTitles(client: Broker, jobs: readonly JobView[]): JobView[] {
-  const sessionsDir = client.terms?.sessionsDir;
+  const stateDir = stateDirOf(client.terms);
   return jobs.map((job) => {
     if (!isCommandTask(job.task)) return job;
-    const command = sessionsDir === undefined ? null : readOrderedCommand(dirname(sessionsDir), job.id);
+    const command = stateDir === undefined ? null : readOrderedCommand(stateDir, job.id);
     return { ...job, title: command === null ? job.task : commandLine(command.argv) };
   });
 }

@@ -1,7 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
 
-import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { stateDirOf } from '@reelhost/daemon/internal';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
@@ -114,8 +114,8 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
 /** Cleans up. @returns how many jobs have failed with a dependency since the command began */
 async function finish(client: BrokerClient, since: number): Promise<number> {
   // A killed executor may have left the unfinished output of a local run.
-  const { sessionsDir } = client.terms;
-  if (sessionsDir !== undefined) await sweepWorkFolders(dirname(sessionsDir));
+  const stateDir = stateDirOf(client.terms);
+  if (stateDir !== undefined) await sweepWorkFolders(stateDir);
   const { jobs } = await readHistory(client, { limit: Number.POSITIVE_INFINITY, since, failed: true });
   return jobs.filter(hasFailedWithDependency).length;
 }

@@ -11,6 +11,7 @@ import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
+import { requireStateDir } from '../client/connection.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
@@ -26,7 +27,7 @@ import { LogFollower } from './log-follower.js';
 import { ffmpegExitCode, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
-import { type Command, newJobId, stateDirOf, submit, unfinishedTwin } from './submit.js';
+import { type Command, newJobId, submit, unfinishedTwin } from './submit.js';
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
@@ -98,7 +99,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
   let client = await openHost(options, isSilent ? () => undefined : remark);
   let pipes: Pipes | undefined;
   try {
-    const stateDir = stateDirOf(client);
+    const stateDir = requireStateDir(client);
     const begun = options.after === undefined ? await unfinishedTwin(client, command) : undefined;
     const id = begun ?? newJobId();
     if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);

@@ -1,7 +1,7 @@
 /** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
 
 import { randomBytes } from 'node:crypto';
-import { basename, dirname } from 'node:path';
+import { basename } from 'node:path';
 import { freeChunks, jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
@@ -15,9 +15,9 @@ import {
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Distribution } from './distribution.js';
 import { passedVariables } from './environment.js';
 
@@ -43,9 +43,16 @@ export async function submit(
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const { priority, uses, exclusive, timeoutMs } = options;
   const terms = { priority, uses, exclusive, timeoutMs };
-  if (isOrderSweepDue(stateDirOf(client))) await renewUnfinished(client);
-  writeLocalOrder(stateDirOf(client), id, { schema: 'reelhost.run/1', argv, unchecked, ...command, ...user, terms });
-  if (token !== undefined) writeWhole(jobFile(stateDirOf(client), id, 'token'), token, { flush: true });
+  if (isOrderSweepDue(requireStateDir(client))) await renewUnfinished(client);
+  writeLocalOrder(requireStateDir(client), id, {
+    schema: 'reelhost.run/1',
+    argv,
+    unchecked,
+    ...command,
+    ...user,
+    terms,
+  });
+  if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
   await freeFailedTwins(client, { ...command, argv });
   const args = { title: titleOf(argv) };
   return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
@@ -54,12 +61,12 @@ export async function submit(
 /** A job may run, or wait for another one, for longer than orders are kept. */
 async function renewUnfinished(client: BrokerClient): Promise<void> {
   const { jobs } = await selectJobs(client, { keys: [LOCAL_RUN_TASK], states: UNFINISHED }, true);
-  for (const { id } of jobs) renewLocalOrder(stateDirOf(client), id);
+  for (const { id } of jobs) renewLocalOrder(requireStateDir(client), id);
 }
 
 /** After a reboot users type their command again. A second job would start from zero beside the one that resumes. */
 export async function unfinishedTwin(client: BrokerClient, command: Command): Promise<string | undefined> {
-  for (const id of jobsWithChunks(stateDirOf(client), command)) {
+  for (const id of jobsWithChunks(requireStateDir(client), command)) {
     const job = await client.status(id).catch(() => undefined);
     if (job?.completedAt === null) return id;
   }
@@ -68,21 +75,15 @@ export async function unfinishedTwin(client: BrokerClient, command: Command): Pr
 
 /** Lets the new job take their chunks over. A failed job cannot arrange that: it may have crashed, or had a full disk. */
 async function freeFailedTwins(client: BrokerClient, command: Command): Promise<void> {
-  for (const id of jobsWithChunks(stateDirOf(client), command)) {
+  for (const id of jobsWithChunks(requireStateDir(client), command)) {
     const job = await client.status(id).catch(() => undefined);
-    if (job?.state === 'discarded') freeChunks(stateDirOf(client), id);
+    if (job?.state === 'discarded') freeChunks(requireStateDir(client), id);
   }
 }
 
 /** A random id. */
 export function newJobId(): string {
   return randomBytes(16).toString('hex');
-}
-
-/** The host's state directory. @throws CommandError for another Tay broker */
-export function stateDirOf({ terms: { sessionsDir } }: BrokerClient): string {
-  if (sessionsDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not one of reelhost');
-  return dirname(sessionsDir);
 }
 
 /** `ffmpeg in.mov → out.mp4`: the last word is nearly always the output. */

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
-import { isEarlierRelease } from '../client/connection.js';
+import { isEarlierRelease, requireStateDir } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
 import { outsideJob } from '../client/outside-job.js';
 import { commandLine } from '../client/queued-command.js';
@@ -11,7 +11,6 @@ import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
 import { COMMAND_PARTS, defined } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
 import { refuseDescriptors } from './descriptor-paths.js';
 import { type EnvFlags, undecodedVariables } from './job-variables.js';
@@ -50,7 +49,7 @@ function ownOomScore(): number | undefined {
 
 /** A host serves commands from the first one on. @returns the job's task @throws CommandError */
 export async function serveCommands(client: BrokerClient, { uses = {} }: JobFlags): Promise<string> {
-  const stateDir = stateDirOf(client);
+  const stateDir = requireStateDir(client);
   if (isEarlierRelease(client))
     throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
   openOrders(stateDir);

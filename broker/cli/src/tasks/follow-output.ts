@@ -2,12 +2,12 @@
 import { accessSync, constants } from 'node:fs';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
+import { requireStateDir } from '../client/connection.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
 import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 import { awaitHost, type FollowOptions, follow } from './follow.js';
 import { endOf, remarkEnd } from './job-end.js';
 import { OutputFollower, type OutputJob } from './output-follower.js';
@@ -44,7 +44,7 @@ export async function followSubmitted(
   task: string,
   interrupt: AbortSignal,
 ): Promise<number> {
-  const output = new OutputFollower(stateDirOf(client), { id: handle.jobId, task }, 'Ctrl-C cancels');
+  const output = new OutputFollower(requireStateDir(client), { id: handle.jobId, task }, 'Ctrl-C cancels');
   return followLive(client, handle, output, { interrupt, cancels: true }).finally(() => output.stop());
 }
 
@@ -54,7 +54,7 @@ export function requireOutput(client: BrokerClient): void {
     const advice = 'run "reelhost stop --wait" and try again';
     throw new CommandError(ExitCode.unhealthy, `the running host is too old to keep output; ${advice}`);
   }
-  requireOwner(stateDirOf(client));
+  requireOwner(requireStateDir(client));
 }
 
 function requireOwner(stateDir: string): void {
@@ -81,7 +81,7 @@ async function lookUp(
   const isWaiting = completedAt === null && state !== 'executing';
   const since = isWaiting ? Date.now() : Date.parse(startedAt ?? '') || 0;
   const job = isAll ? { id, task } : { id, task, attempt: attempt + Number(isWaiting), since };
-  const stateDir = stateDirOf(client);
+  const stateDir = requireStateDir(client);
   if (completedAt === null) requireOutput(client);
   else requireOwner(stateDir);
   if (completedAt === null || !(await untilStopped(client, id, 0))) return { stateDir, job };

@@ -5,10 +5,9 @@ import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
+import { inspect, requireStateDir } from '../client/connection.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 
 /** Reads the attribute of a command task. */
 export function readDemands(attribute: unknown): JobDemands {
@@ -46,7 +45,7 @@ async function unitFault(
     const what = resource === undefined ? `there is no resource ${name}` : `${name} is only counted`;
     return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
   }
-  if (isAsked || mayTaskUse(stateDirOf(client), task, name)) return undefined;
+  if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;
   return `{uses.${name}}: the job would not hold ${name}; add --uses ${name}`;
 }
 

@@ -22,8 +22,8 @@ import {
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
 
@@ -60,7 +60,7 @@ export async function withOrder<T>(
   use: (submit: Submit) => Promise<T>,
 ): Promise<T> {
   if (order === undefined) return use((enqueue) => enqueue());
-  const writer = new OrderWriter(stateDirOf(client), client.terms.hostReserveBytes);
+  const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes);
   try {
     await writer.write(order);
     return await use((enqueue, orderId) => writer.submit(enqueue, orderId));

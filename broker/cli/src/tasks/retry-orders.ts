@@ -10,16 +10,16 @@ import {
 } from '@reelhost/daemon/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import type { JobEntry } from '../client/history.js';
 import { readUpStatus } from '../client/status-file.js';
-import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
 import { namesOf, ownValues, warnOfOtherValues } from './job-variables.js';
 import { lookUpTask } from './task-host.js';
 
 /** Retries with the proof that the owner asks. The broker needs it if the job, or one after it, has an order. */
 export async function retryAsOwner(client: BrokerClient, id: string): ReturnType<BrokerClient['retry']> {
-  const stateDir = stateDirOf(client);
+  const stateDir = requireStateDir(client);
   if (!hasOrdersFolder(stateDir)) return client.retry(id);
   openClaims(stateDir);
   const claim = claimJob(stateDir, id);
@@ -32,7 +32,7 @@ export async function retryAsOwner(client: BrokerClient, id: string): ReturnType
 
 /** A wrong key is a usual reason to retry. So jobs that carry `pass_env` values get this shell's, and others a warning. */
 export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[]): Promise<void> {
-  const stateDir = stateDirOf(client);
+  const stateDir = requireStateDir(client);
   if (!readUpStatus(stateDir)?.parts.some(({ variables }) => variables !== undefined)) return;
   const notes = new Set<string>();
   const cases = new Map<string, readonly [task: string, brought: readonly string[]]>();

@@ -2,6 +2,7 @@
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
+import { requireStateDir } from '../client/connection.js';
 import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
@@ -10,7 +11,6 @@ import { fieldsOf } from '../client/json-fields.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { kindOf, type Telling, tell } from '../run/outcome.js';
-import { stateDirOf } from '../run/submit.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
 import { follow } from './follow.js';
@@ -63,7 +63,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     if (!wait) return ExitCode.done;
     const followed = queued.map(({ id }) => ({ handle: client.attach(id) }));
     const asRecords = json || filter !== undefined || jobs.length > 1;
-    const order = asRecords ? null : readLocalOrder(stateDirOf(client), jobs[0]?.id ?? '');
+    const order = asRecords ? null : readLocalOrder(requireStateDir(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
       asRecords,
       tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
@@ -129,9 +129,9 @@ async function retryAll(
 /** A job of `run` needs its order, which expires by age. @returns why the job cannot run again */
 function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
   if (task !== LOCAL_RUN_TASK) return undefined;
-  const order = readLocalOrder(stateDirOf(client), id);
+  const order = readLocalOrder(requireStateDir(client), id);
   if (order === null) return 'its ffmpeg command is no longer kept; run it again';
   if (order.pipes !== undefined) return 'it used standard input or output; run the command again';
-  renewLocalOrder(stateDirOf(client), id);
+  renewLocalOrder(requireStateDir(client), id);
   return undefined;
 }

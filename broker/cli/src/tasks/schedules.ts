@@ -3,6 +3,7 @@ import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/broker-access.js';
+import { requireStateDir } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
@@ -10,7 +11,6 @@ import { type PathOptions, runningHost } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -94,7 +94,7 @@ export async function addSchedule(
     const added = await find();
     if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
     if (options.json === true)
-      printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, stateDirOf(client))) });
+      printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
     else {
       print(name);
       if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);

@@ -1,11 +1,10 @@
 /** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
+import { inspect, requireStateDir } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
-import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandOrder, serveCommands } from './command-job.js';
@@ -90,7 +89,7 @@ export async function readSubmission(
   return {
     task,
     inputs,
-    order: taskOrder(stateDirOf(client), task, facts, env, stdin),
+    order: taskOrder(requireStateDir(client), task, facts, env, stdin),
     warning: facts.warning,
     demands: facts.demands,
   };

@@ -5,7 +5,7 @@ import type { JobDemands } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { inspect, isEarlierRelease } from '../client/connection.js';
+import { inspect, isEarlierRelease, requireStateDir } from '../client/connection.js';
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
@@ -13,7 +13,6 @@ import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { stateDirOf } from '../run/submit.js';
 import { remark } from '../terminal/terminal.js';
 import { readDemands } from './job-demands.js';
 
@@ -56,7 +55,7 @@ export interface TaskFacts {
 /** Connects to the host that runs, or starts one. @throws CommandError */
 export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
   const client = await openHost({ ...options, needsFfmpeg: false }, remark);
-  if (options.attached !== true) warnOfOtherConfig(stateDirOf(client), hostPaths(options).config);
+  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), hostPaths(options).config);
   return client;
 }
 
@@ -99,7 +98,7 @@ export async function withTaskHostOnDemand<T>(
 export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
   for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
     const { data: runtimes } = await inspect(client, 'runtimes');
-    const up = readUpStatus(stateDirOf(client));
+    const up = readUpStatus(requireStateDir(client));
     const all = up?.parts ?? [];
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));

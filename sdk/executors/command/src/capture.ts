@@ -3,8 +3,7 @@
  * output files itself, which is much faster than through the broker and goes on while the broker is away.
  */
 import { isUtf8 } from 'node:buffer';
-import { dirname } from 'node:path';
-import { type OutputStream, OutputWriter, outputDirOf } from '@reelhost/daemon/internal';
+import { type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';
@@ -28,9 +27,10 @@ export class Capture {
     this.#stdout = new HeadBuffer(maxStdoutBytes);
     this.#log = new StderrLog(job.log.info);
     this.#warn = job.log.warn;
-    const { sessionsDir, maxOutputBytes, hostReserveBytes } = job.terms;
-    if (sessionsDir !== undefined && maxOutputBytes !== undefined)
-      this.#files = new OutputWriter(outputDirOf(dirname(sessionsDir)), job, { maxOutputBytes, hostReserveBytes });
+    const { maxOutputBytes, hostReserveBytes } = job.terms;
+    const stateDir = stateDirOf(job.terms);
+    if (stateDir !== undefined && maxOutputBytes !== undefined)
+      this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, hostReserveBytes });
     const copied = (level: keyof JobLog) => (message: string) => {
       job.log[level](message);
       const isInLine = (this.#stderrTail.bytes().at(-1) ?? LINE_FEED) !== LINE_FEED;

@@ -1,6 +1,5 @@
 /** Reads what a placeholder names of a dependency. A value is whole, or the job fails: nothing is cut or replaced. */
-import { dirname } from 'node:path';
-import { type AfterPlaceholder, hasCommandOrder, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import { type AfterPlaceholder, hasCommandOrder, outputDirOf, readOutput, stateDirOf } from '@reelhost/daemon/internal';
 import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseValues, type Values } from './arguments.js';
 
@@ -111,9 +110,9 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
   }
   // The files of a silent run may be those of an earlier attempt.
   if (outcome.state !== 'completed' && stdout === '') return;
-  const { sessionsDir } = job.terms;
+  const stateDir = stateDirOf(job.terms);
   let [isKept, hasGap, bytes] = [false, false, 0];
-  for (const piece of sessionsDir === undefined ? [] : readOutput(outputDirOf(dirname(sessionsDir)), from.jobId)) {
+  for (const piece of stateDir === undefined ? [] : readOutput(outputDirOf(stateDir), from.jobId)) {
     isKept = true;
     hasGap ||= piece.kind === 'gap';
     if (piece.kind !== 'bytes' || piece.stream !== 'stdout') continue;

@@ -1,5 +1,4 @@
 /** Reads what the owner has ordered for a job. Only the job's id counts: anybody may have sent the rest. */
-import { dirname } from 'node:path';
 import {
   hasCommandOrder,
   isCommandTask,
@@ -8,6 +7,7 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
+  stateDirOf,
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 
@@ -21,7 +21,7 @@ export interface JobOrder extends OrderedEnvironment {
 /** Undefined for a job that has none. @throws TaskError `no_order` if the job needs one that is not there */
 export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefined {
   if (!isCommandTask(task) && !hasCommandOrder(jobId)) return undefined;
-  const stateDir = terms.sessionsDir && dirname(terms.sessionsDir);
+  const stateDir = stateDirOf(terms);
   const environment = stateDir ? readOrderedEnvironment(stateDir, jobId) : null;
   const command = stateDir && isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : undefined;
   if (!stateDir || environment === null || command === null) {

@@ -15,7 +15,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFileSystems } from '@reelhost/daemon/internal';
+import { flushFileSystems, stateDirOf } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
@@ -57,12 +57,12 @@ const turns = new JobTurns();
 
 /** @returns outputs with their size, notices, and the end of the log @throws TaskError not_local, argv_not_allowed, ffmpeg_failed … */
 export async function runLocally(context: LocalContext, services: MediaServices): Promise<JsonObject> {
-  const { sessionsDir } = context.terms;
-  const order = sessionsDir === undefined ? null : readLocalOrder(dirname(sessionsDir), context.jobId);
-  if (order === null || sessionsDir === undefined) {
+  const stateDir = stateDirOf(context.terms);
+  const order = stateDir === undefined ? null : readLocalOrder(stateDir, context.jobId);
+  if (order === null || stateDir === undefined) {
     throw new TaskError('not_local', 'this job was not ordered by the user of this executor, with "reelhost run"');
   }
-  return await turns.run(context.jobId, () => runJob({ order, stateDir: dirname(sessionsDir), context, services }));
+  return await turns.run(context.jobId, () => runJob({ order, stateDir, context, services }));
 }
 
 function runJob(job: LocalJob): Promise<JsonObject> {

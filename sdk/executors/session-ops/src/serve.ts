@@ -8,11 +8,10 @@
  * scratch folder removed.
  */
 
-import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { SourceCacheFolder } from '@reelhost/daemon/internal';
+import { SourceCacheFolder, stateDirOf } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { watchGate } from '@reelhost/daemon/work-gate';
@@ -201,7 +200,7 @@ function sourceCacheOf(
   return ({ sessionsDir, hostReserveBytes }) => {
     if (sessionsDir === undefined) return undefined;
     const reserveBytes = Math.max(hostReserveBytes, diskReserveBytes);
-    const folder = new SourceCacheFolder(stateDir ?? dirname(sessionsDir));
+    const folder = new SourceCacheFolder(stateDir ?? stateDirOf({ sessionsDir }));
     if (cache?.folder.path !== folder.path || cache.options.reserveBytes !== reserveBytes) {
       cache = new SourceCache(folder, { limitBytes, reserveBytes, log });
     }

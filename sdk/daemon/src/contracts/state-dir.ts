@@ -1,0 +1,10 @@
+/** Where a broker keeps the files that travel beside its socket. */
+
+import { dirname } from 'node:path';
+
+/** The state directory, from the terms of `hello_ok`. Undefined for a Tay broker that is not reelhost's. */
+export function stateDirOf(terms: { readonly sessionsDir: string }): string;
+export function stateDirOf(terms: { readonly sessionsDir?: string | undefined } | undefined): string | undefined;
+export function stateDirOf(terms: { readonly sessionsDir?: string | undefined } | undefined): string | undefined {
+  return terms?.sessionsDir === undefined ? undefined : dirname(terms.sessionsDir);
+}
