@@ -103,6 +103,8 @@ export interface BridgeJob {
 export interface BridgeControlFile {
   readonly schema: 'reelhost.bridge-control/1';
   readonly paused: boolean;
+  /** `pause --now`: running work stops too. Since 0.4.0. */
+  readonly now?: boolean;
   /** At most {@link MAX_NOTE_CHARS} characters. */
   readonly note?: string;
   /** The pause ends by itself at this time. */

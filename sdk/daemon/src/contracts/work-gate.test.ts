@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { GuestStatusFile } from './host-files.js';
-import { OPEN_GATE, readGate, readPause, watchGate } from './work-gate.js';
+import { isPausedNow, OPEN_GATE, readGate, readPause, watchGate } from './work-gate.js';
 
 let dir: string;
 beforeEach(() => {
@@ -32,6 +32,17 @@ it('a pause has a note and an end; any other content is refused', () => {
   expect(readPause(over, Date.UTC(2026, 6, 1))).toEqual(OPEN_GATE);
   expect(readPause(pause({ paused: false }), 0)).toEqual(OPEN_GATE);
   for (const bad of ['', '{', '[]', 'null', '{"paused":"yes"}', '{}']) expect(readPause(bad, 0)).toBeNull();
+});
+
+it('only a pause with `now` stops running work at the request of the owner', () => {
+  const cases = [{ now: true }, {}, { now: 'yes' }, { now: true, paused: false }];
+  const answers = cases.map((more) => {
+    write('bridge.control.json', pause({ paused: true, ...more }));
+    return isPausedNow(readGate(dir));
+  });
+  expect(answers).toEqual([true, false, false, false]);
+  write('guest.status.json', JSON.stringify(guest(process.pid, 'pause')));
+  expect(isPausedNow(readGate(dir))).toBe(false);
 });
 
 it('the rules of a guest count while their process lives, and after the pause of the owner', () => {

@@ -36,7 +36,12 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
   const until = typeof value['until'] === 'string' ? value['until'] : null;
   const isOver = until !== null && Date.parse(until) <= wallMs;
   if (!value['paused'] || isOver) return OPEN_GATE;
-  return { isOpen: false, code: 'owner', note, until, holdsRunning: false };
+  return { isOpen: false, code: 'owner', note, until, holdsRunning: value['now'] === true };
+}
+
+/** The owner wants the CPUs at once (`reelhost pause --now`): local jobs are suspended, gateway jobs are handed back. */
+export function isPausedNow({ code, holdsRunning }: WorkGate): boolean {
+  return code === 'owner' && holdsRunning;
 }
 
 /** Reads the file of the `[guest]` rules; null when no living process has written it. */
