@@ -147,9 +147,14 @@ function collect(value: string, before: string[] = []): string[] {
 }
 
 function withTask(command: Command): Command {
+  // Not a negation: commander would let the last of the two flags win.
+  const noOutputs = new Option('--no-outputs', 'for a command: flush nothing before it succeeds').conflicts('outputs');
+  noOutputs.negate = false;
   return withJobFlags(command)
     .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
     .argument('[args...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
     .option('--retries <number>', 'further attempts after a failure (those of its task, or 0)', parseInteger)
-    .option('--queue <name>', "the broker's queue (default)");
+    .option('--queue <name>', "the broker's queue (default)")
+    .option('--outputs <file>', 'for a command: flush only this, not its file system; may be repeated', collect)
+    .addOption(noOutputs);
 }

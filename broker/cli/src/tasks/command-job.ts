@@ -1,5 +1,6 @@
 /** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
 import { existsSync, readFileSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -20,8 +21,14 @@ import { type Order, openOrders } from './order-writer.js';
 const DEFAULT_PATH = '/usr/bin:/bin';
 export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
 
+/** The flags that only a command takes. */
+export interface CommandFlags extends JobFlags {
+  readonly outputs?: readonly string[];
+  readonly noOutputs?: boolean;
+}
+
 /** @throws CommandError usage if the command could only fail */
-export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobFlags): Omit<Order, 'stdin'> {
+export function commandOrder(argv: readonly string[], env: EnvFlags, flags: CommandFlags): Omit<Order, 'stdin'> {
   const [program = ''] = argv;
   const cwd = process.cwd();
   if (/^\w+=/.test(program) && !existsSync(program))
@@ -36,10 +43,24 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: JobF
   for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
   for (const name of jobPlaceholdersOf(argv))
     remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
+  const outputs = outputsOf(flags, cwd);
   return {
-    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask(), oomScore: ownOomScore() },
+    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask(), oomScore: ownOomScore(), outputs },
     environment: { ...env, inherited: outsideJob(defined(process.env)) },
   };
+}
+
+/** The paths are not normalized, because `link/..` is not the folder of `link`. */
+function outputsOf({ outputs, noOutputs }: CommandFlags, cwd: string): string[] | undefined {
+  if (outputs?.includes('')) throw new CommandError(ExitCode.usage, '--outputs needs a path; for none: --no-outputs');
+  return noOutputs ? [] : outputs?.map((path) => (isAbsolute(path) ? path : `${cwd}/${path}`));
+}
+
+/** @throws CommandError usage if the job of a task is given outputs */
+export function refuseOutputs({ outputs, noOutputs }: CommandFlags): void {
+  if (outputs === undefined && !noOutputs) return;
+  const flag = noOutputs ? '--no-outputs' : '--outputs';
+  throw new CommandError(ExitCode.usage, `${flag} is for a command, after "--"; a [[task]] has the key "outputs"`);
 }
 
 function ownOomScore(): number | undefined {

@@ -58,6 +58,25 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     expect(files.filter((name) => readFileSync(join(folder, name)).includes('secret-a'))).toEqual([]);
   });
 
+  it('flushes only its declared outputs, as a submitted or retried command does', async () => {
+    const missing = `the output ${user.dir}/typo cannot be flushed`;
+    const outputs = ['--outputs', 'made', '--outputs', 'typo', '--'];
+    await user.ok('schedules', 'add', '--every', '1h', ...outputs, 'touch', 'made');
+    expect((await user.run('follow', (await schedules())[0].lastJobId)).err).toContain(missing);
+    await user.ok('schedules', 'remove', 'touch');
+    const { id } = JSON.parse((await user.run('submit', '--wait', '--json', ...outputs, 'rm', 'later')).out);
+    user.write('later');
+    await user.ok('retry', id);
+    expect((await user.run('follow', id)).err).toContain(missing);
+    const none = await user.ok('submit', '--no-outputs', '--', 'true');
+    expect(JSON.parse(readFileSync(join(folder, `${none}.command`), 'utf8')).outputs).toEqual([]);
+    for (const words of [['--no-outputs', ...outputs], ['--outputs', '', '--'], ['--no-outputs']])
+      expect(await user.run('submit', ...words, 'true')).toMatchObject({
+        code: 2,
+        err: expect.stringContaining('outputs'),
+      });
+  });
+
   it('is still a task if the host serves that name', async () => {
     user.configure('[[task]]\nname = "cat"\ncommand = ["cat", "{file}"]');
     const added = await user.ok('schedules', 'add', '--json', '--cron', '0 0 29 2 *', '--', 'cat', 'file=a');

@@ -4,13 +4,13 @@ import { basename } from 'node:path';
 import { readOrderedCommand } from '@reelhost/daemon/internal';
 import { SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
-import { type JobFlags, submitter } from '../client/job-options.js';
+import { submitter } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
 import type { ScheduleEntry } from '../client/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { remark } from '../terminal/terminal.js';
-import { commandOrder, serveCommands } from './command-job.js';
+import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { refuseDescriptorsIn } from './descriptor-paths.js';
 import { requireDemands } from './job-demands.js';
 import { type EnvFlags, namesOf, readEnvFlags, warnOfScheduledValues } from './job-variables.js';
@@ -32,7 +32,7 @@ export interface ScheduledWork {
 export async function readScheduledWork(
   words: readonly string[],
   isAfterSeparator: boolean,
-  flags: JobFlags & { readonly env?: readonly string[] },
+  flags: CommandFlags & { readonly env?: readonly string[] },
   openHost: OpenHost,
 ): Promise<ScheduledWork> {
   const env = readEnvFlags(flags.env);
@@ -40,6 +40,7 @@ export async function readScheduledWork(
     return scheduledCommand(words, env, flags, openHost);
   if (namesOf(env).length > 0)
     throw new CommandError(ExitCode.usage, 'a schedule takes --env only for a command, which goes after "--"');
+  refuseOutputs(flags);
   const [task = '', ...operands] = words;
   const argsFor = await readOperands(task, operands);
   const declare = async (declaration: Declaration): Promise<void> => {
@@ -71,7 +72,7 @@ export function withCommand(
 async function meansScheduledTask(
   words: readonly string[],
   env: EnvFlags,
-  flags: JobFlags,
+  flags: CommandFlags,
   openHost: OpenHost,
 ): Promise<boolean> {
   if (await meansTask(words, env, flags, openHost)) return true;
@@ -80,7 +81,12 @@ async function meansScheduledTask(
   return hasOperands && meansTask([name], env, flags, openHost, true);
 }
 
-function scheduledCommand(argv: readonly string[], env: EnvFlags, flags: JobFlags, openHost: OpenHost): ScheduledWork {
+function scheduledCommand(
+  argv: readonly string[],
+  env: EnvFlags,
+  flags: CommandFlags,
+  openHost: OpenHost,
+): ScheduledWork {
   if (hasUndecodedArgument())
     throw new CommandError(ExitCode.usage, 'an argument is not UTF-8, which all arguments of a job must be');
   const order = { ...commandOrder(argv, env, flags), stdin: undefined };

@@ -5,7 +5,7 @@ import { isZoneName } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/broker-access.js';
 import { requireStateDir } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
-import { type JobFlags, jobOptions } from '../client/job-options.js';
+import { jobOptions } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
@@ -14,6 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import type { CommandFlags } from './command-job.js';
 import { numericCron } from './cron-text.js';
 import { readScheduledWork, withCommand } from './scheduled-work.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -21,7 +22,7 @@ import { withTaskHostOnDemand } from './task-host.js';
 const ARGS_SHOWN = 60;
 
 /** The options of `schedules` and its subcommands. */
-export interface ScheduleOptions extends PathOptions, JobFlags {
+export interface ScheduleOptions extends PathOptions, CommandFlags {
   readonly cron?: string;
   /** Milliseconds. */
   readonly every?: number;

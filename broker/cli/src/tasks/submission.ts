@@ -2,12 +2,11 @@
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connection.js';
-import type { JobFlags } from '../client/job-options.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
-import { commandOrder, serveCommands } from './command-job.js';
+import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom } from './job-stdin.js';
 import {
@@ -23,7 +22,7 @@ import { type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, withCommandHint } from './task-or-command.js';
 
-export interface SubmissionFlags extends JobFlags {
+export interface SubmissionFlags extends CommandFlags {
   readonly jsonl?: string;
   readonly env?: readonly string[];
   readonly stdin?: string;
@@ -69,6 +68,7 @@ export async function readSubmission(
     if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
     return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
   }
+  refuseOutputs(flags);
   const [task = '', ...operands] = words;
   if (/^\{|^$/.test(task)) throw usage('name the task first: reelhost submit TASK [JSON]');
   if (flags.stdin === '-' && (flags.jsonl ?? operands[0]) === '-')

@@ -6,24 +6,23 @@
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connection.js';
 import { readHistory } from '../client/history.js';
-import type { JobFlags } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
 import { readSchedules } from '../client/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { isJsonObject } from './arguments.js';
-import { SHELL_TEXT, whyNoProgram } from './command-job.js';
+import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
 import { lookUpTask, type TaskFacts } from './task-host.js';
 
 /** Flags that came with commands, so no older script has them. */
-const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf'] as const;
+const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs'] as const;
 /** As in `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
 /** The newest jobs of a name, which tell whether it is a task. */
 const JOBS_READ = 100;
 
-type TaskFlags = JobFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
+type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
 
 /** `hasOperands`: words such as `key=value` follow the name, and may fill its placeholders. */
 export async function meansTask(

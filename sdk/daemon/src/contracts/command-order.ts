@@ -26,6 +26,8 @@ export interface OrderedCommand {
   readonly umask: number;
   /** The submitter's `oom_score_adj`, on Linux. */
   readonly oomScore?: number | undefined;
+  /** Absolute paths of the files to flush. Absent: whole file systems. */
+  readonly outputs?: readonly string[] | undefined;
 }
 
 /** The file `env`. Every order has one, and no job with an order runs without it. */

@@ -151,6 +151,9 @@ test("a queued command has its submitter's variables and none of the host's, and
   const launch = await launchOf(task, { OF_HOST: 'secret' }, { ...job, signal: new AbortController().signal });
   expect(launch).toMatchObject({ argv: argv.slice(1), cwd: stateDir, env: { OF_SHELL: 'a', NAMED: 'b' } });
   expect(launch.env).not.toHaveProperty('OF_HOST');
+  expect(launch.outputs).toBeUndefined();
+  order('command', { schema: 'reelhost.command/1', argv, cwd: stateDir, umask: 0o022, outputs: [] });
+  expect((await launchOf(task, {}, job)).outputs).toEqual([]);
   // Neither of two inputs may be dropped in silence.
   order('env', { schema: 'reelhost.environment/1', ...variables, hasStdin: true });
   await expect(launchOf({ ...task, stdin: STDOUT }, {}, job)).rejects.toMatchObject({ code: 'invalid_args' });

@@ -35,7 +35,7 @@ export interface Launch {
   readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
   /** The arguments and the values in them. Any may be a path. */
   readonly words: readonly string[];
-  /** Absolute paths. Undefined if the task declares none. */
+  /** Absolute paths. Undefined if none are declared. */
   readonly outputs: readonly string[] | undefined;
 }
 
@@ -88,6 +88,6 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
 }
 
 /** Nothing is filled in. */
-function asOrdered({ argv: [program = '', ...argv], cwd, umask, oomScore }: OrderedCommand): Program {
-  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs: undefined };
+function asOrdered({ argv: [program = '', ...argv], cwd, umask, oomScore, outputs }: OrderedCommand): Program {
+  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs };
 }
