@@ -6,6 +6,9 @@
 /** A session at the broker. `jobId` and `epoch` name the assignment, and come back with each event. */
 export type SessionRef = { readonly jobId: string; readonly epoch: number; readonly localId: string };
 
+/** The name and organisation of a remote job, for display only. */
+export type JobNames = { readonly name?: string; readonly org?: string };
+
 /** An op of a session. The same op of the same session is the same job at the broker, for ever. */
 export type OpRef = SessionRef & { readonly opId: string };
 
@@ -61,7 +64,7 @@ export type WorkOrder =
   | { readonly kind: 'probeHost' }
   /** Asks for a sign of life on behalf of an assignment. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
-  | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string }
+  | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string; readonly names: JobNames }
   | { readonly kind: 'closeSession'; readonly localId: string; readonly graceMs: number }
   | {
       readonly kind: 'enqueueOp';

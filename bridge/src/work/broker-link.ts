@@ -214,14 +214,15 @@ export class BrokerLink {
   }
 
   async #openSession(order: Extract<WorkOrder, { kind: 'openSession' }>): Promise<void> {
-    const { ref, task } = order;
+    const { ref, task, names } = order;
     const { jobId, epoch, localId } = ref;
     const refuse = (why: 'used' | 'lost' | 'full', message: string): void =>
       this.options.emit({ kind: 'sessionRefused', ref, why, message });
     const client = this.#client;
     if (client === null) return;
+    const labels = { remote: 'gateway', jobId, epoch: String(epoch), ...names };
     const openAs = (owner: string): ReturnType<BrokerClient['openSession']> =>
-      client.openSession({ sessionId: localId, task, labels: { owner, jobId, epoch: String(epoch) } });
+      client.openSession({ sessionId: localId, task, labels: { owner, ...labels } });
     try {
       const { owner, earlierOwner } = this.options;
       const session = await openAs(owner).catch((error: unknown) => {

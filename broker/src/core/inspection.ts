@@ -156,7 +156,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   const stopping =
     (isFinal(job.state) && [...core.executions.values()].some((run) => run.job.id === job.id)) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
-  const more = courseFields(job) + sharingOf(core, job) + tries + rawJobMember('error', error);
+  const more = courseFields(job) + sessionOf(core, job) + sharingOf(core, job) + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 

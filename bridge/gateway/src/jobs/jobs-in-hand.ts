@@ -225,7 +225,7 @@ export function isOverdue(job: Job | undefined, now: number): boolean {
   return job !== undefined && job.leaseExpiresAt !== null && job.leaseExpiresAt <= now;
 }
 
-/** The assign of a job. It must not name the session: hosts tell this gateway from ReelBolt's by that. */
+/** The assign of a job. It must not name the session: hosts of 0.3.0 tell this gateway from ReelBolt's by that. */
 export function assignOf(
   job: Omit<Offered, 'leaseExpiresAt' | 'answerBy' | 'sessionId'>,
   jobToken: string,
@@ -243,6 +243,7 @@ export function assignOf(
       requires: JSON.parse(job.requires),
       spec: new RawJson(job.spec),
       orgId: job.orgId,
+      ...(job.name && { display: { jobName: job.name } }),
     },
   };
 }

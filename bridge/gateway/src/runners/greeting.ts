@@ -13,6 +13,7 @@ import {
   PROTOCOL_VERSION,
   sameMajor,
 } from '@reelhost/reelbolt-protocol';
+import { GATEWAY_SOFTWARE } from '@reelhost/reelbolt-protocol/internal';
 import { checkCredential, type Dialled } from '../auth/credentials.js';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
@@ -217,7 +218,8 @@ export class Greeter {
         deadAfterSec: limits.deadAfterMs / 1000,
         maxInlineBytes: MAX_PAYLOAD_BYTES,
         gatewayInstance: this.parts.store.instance,
-        // Hosts tell this gateway from ReelBolt's by the milliseconds.
+        software: GATEWAY_SOFTWARE,
+        // Hosts of 0.3.0 tell this gateway from ReelBolt's by the milliseconds.
         serverTime: new Date(clock.now()).toISOString(),
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),

@@ -188,4 +188,4 @@ export class Queue {
 
 /** The columns of {@link Offered}. */
 const OFFERED = `id, execution_id, is_one_shot, job_type, org_id, timeout_sec, idle_timeout_sec, max_output_bytes, requires,
-  spec, attempt, lease_epoch, lease_expires_at, answer_by, session_id`;
+  spec, attempt, lease_epoch, lease_expires_at, answer_by, session_id, name`;

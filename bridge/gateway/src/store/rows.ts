@@ -84,6 +84,7 @@ export type Offered = Pick<
   | 'leaseEpoch'
   | 'leaseExpiresAt'
   | 'answerBy'
+  | 'name'
   | 'sessionId'
 >;
 

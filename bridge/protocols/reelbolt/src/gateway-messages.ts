@@ -28,6 +28,9 @@ import { llmFromGateway } from './llm-messages.js';
 import { CANCEL_REASONS } from './names.js';
 import { fromRunner, heldJobs, heldJobsOut } from './runner-messages.js';
 
+/** `welcome.software` of reelhost's gateway. */
+export const GATEWAY_SOFTWARE = 'reelhost-gateway';
+
 const MAX_DISPLAY_LENGTH = 200;
 
 const leaseAnswer = z.object({ jobId: idText, ok: z.boolean() });
@@ -49,10 +52,15 @@ const displayOf = <T extends z.ZodType>(field: T) => ({
   projectId: field,
   workflowId: field,
   executionId: field,
+  /** Not in the document: the name that an engine client gave the job at reelhost's gateway. */
+  jobName: field,
 });
 
 export const fromGateway = {
-  /** `orgId` is null for the pool. `gatewayInstance` and `serverTime` are empty when the gateway left them out. */
+  /**
+   * `orgId` is null for the pool. `gatewayInstance` and `serverTime` are empty when the gateway left them out.
+   * `software` is not in the document: the name of the gateway's program.
+   */
   welcome: {
     read: z.object({
       runnerId: shownName,
@@ -66,6 +74,7 @@ export const fromGateway = {
       serverTime: orElse(shownProse, ''),
       resumed: orElse(heldJobs, []),
       minAgentVersion: absent(shownName),
+      software: shownName.optional().catch(undefined).optional(),
     }),
     write: z.strictObject({
       runnerId: name,
@@ -79,6 +88,7 @@ export const fromGateway = {
       serverTime: timestamp,
       resumed: heldJobsOut,
       minAgentVersion: name.optional(),
+      software: name.optional(),
     }),
   },
   /** `ok: false`: the lease is lost. The runner stops that job and sends nothing more with that epoch. */

@@ -126,6 +126,8 @@ function readJob(job: Unread<BridgeJob>): BridgeJob {
     leaseLeftMs: numberOf(job.leaseLeftMs),
     op: textOf(job.op),
     ending: job.ending === true,
+    ...(typeof job.name === 'string' && { name: job.name }),
+    ...(typeof job.org === 'string' && { org: job.org }),
     ...(isFields(job.display) && { display: readDisplay(job.display) }),
   };
 }

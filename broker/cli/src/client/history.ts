@@ -51,6 +51,9 @@ export interface JobEntry {
   /** The gateway's id of the job, else the broker's. */
   readonly id: string;
   readonly from: 'gateway' | 'bencher' | 'local';
+  /** The name and organisation of a remote job, if its gateway gave them. */
+  readonly name?: string | undefined;
+  readonly org?: string | undefined;
   /** The job type, the task, or the command of `run` or `submit`. */
   readonly what: string;
   readonly task: string;
@@ -234,6 +237,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
   const { id = '', task = '', title, queue, session_id, session } = jobs[0] ?? {};
   const jobId = textOf(session?.labels['jobId']);
+  const remote = jobId === null ? undefined : session?.labels;
   const jobType = jobTypeOfTask(task);
   const isBencher = queue === 'bencher';
   const counted = ops.filter((_, at) => !foundNothing(jobs.at(-1 - at) ?? {}));
@@ -246,6 +250,8 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   return {
     id: jobId ?? (session_id || id),
     from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
+    name: textOf(remote?.['name']) ?? undefined,
+    org: textOf(remote?.['org']) ?? undefined,
     what:
       (session_id !== undefined && jobType) ||
       ((task === LOCAL_RUN_TASK || isCommandTask(task) || isBencher) && title) ||

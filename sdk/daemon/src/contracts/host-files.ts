@@ -91,6 +91,9 @@ export interface BridgeJob {
   readonly op: string | null;
   /** It has ended here; the gateway has not confirmed that yet. */
   readonly ending: boolean;
+  /** The job's name and organisation, if the gateway gave them. Printable, and for showing only. */
+  readonly name?: string | undefined;
+  readonly org?: string | undefined;
   /** What the gateway says that the job belongs to. Printable, and for showing only. */
   readonly display?: {
     readonly workspaceName?: string | undefined;

@@ -19,7 +19,7 @@ import { backoffMs, between } from '../../../core/back-off.js';
 import { blameOversized } from './answers.js';
 import { type CloseFacts, REDIAL, verdictOf } from './close-codes.js';
 import { resumed, unsendEndings } from './endings.js';
-import { hasMilliseconds } from './gateway-kind.js';
+import { gatewayKindOf } from './gateway-kind.js';
 import { sayHello } from './hello.js';
 import { beat, listedJobs, loseJob } from './leases.js';
 import { MAX_NOISE, noise } from './noise.js';
@@ -83,7 +83,7 @@ export function welcomed(turn: Turn, welcome: Welcome): void {
     welcome.runnerId,
     isTooOld ? minAgentVersion : null,
   );
-  state.link.hasMilliseconds = hasMilliseconds(welcome.serverTime);
+  state.link.gatewayKind = gatewayKindOf(welcome);
   if (state.retired !== null) turn.orders.push({ kind: 'destroyLink', generation: state.retired });
   state.retired = null;
   log(turn, 'info', 'link.open', { runnerId: welcome.runnerId, gatewayInstance: welcome.gatewayInstance });

@@ -32,6 +32,16 @@ describe('after the answer to close [RB-JOB-08]', () => {
     for (const rig of [namesSession, wholeSeconds]) expect(close(rig.input(probed)).types).toEqual(['op.response']);
   });
 
+  it.each([
+    ['reelhost-gateway', '00Z', ['op.response', 'complete']],
+    ['other', '00.000Z', ['op.response']],
+    [7, '00.000Z', ['op.response', 'complete']],
+  ])('welcome.software %s outranks the time', (software, seconds, types) => {
+    const welcome = WELCOME_020.replace('00.000Z"', `${seconds}","software":${JSON.stringify(software)}`);
+    const rig = new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).text(welcome);
+    expect(close(rig.text(assign020()).input(probed)).types).toEqual(types);
+  });
+
   it('a lost answer is repeated without complete', () => {
     const rig = close(new Rig().atReelBolt().held()).sessionGone().closed().advance(1_000);
     rig
@@ -74,6 +84,26 @@ it('status shows the names of a job as printable text, also after a restart, and
     { projectName: 'Café\ufffd[2J\ufffd', workflowName: 'w'.repeat(200) },
   ]);
   expect(shown('text')).toEqual([undefined]);
+});
+
+it.each([
+  [undefined, { org: 'o' }],
+  [
+    { jobName: 'Podcast\n12', projectName: 'p' },
+    { name: 'Podcast\ufffd12', org: 'o' },
+  ],
+  [
+    { workspaceName: 'Acme', projectName: 'p', workflowName: 'w'.repeat(300) },
+    { name: `p · ${'w'.repeat(196)}`, org: 'Acme' },
+  ],
+])('the session carries the names of its job, also after a restart: %#', (display, names) => {
+  const rig = at020()
+    .text(assign020(`,"display":${JSON.stringify(display ?? null)}`))
+    .input(probed)
+    .op('op-1');
+  expect(rig.did('openSession')[0].names).toEqual(names);
+  const { state, now } = rig.reborn();
+  expect(statusOf(state, now).jobs).toMatchObject([names]);
 });
 
 it('status quotes a close reason as printable text, and guesses only without one', () => {

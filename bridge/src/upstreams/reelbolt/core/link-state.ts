@@ -46,7 +46,7 @@ export class OpenLink {
   pressed = false;
   readonly relayWindow = new SendWindow();
   /** See gateway-kind.ts. */
-  hasMilliseconds = false;
+  gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
   /** Until then the gateway may still repeat the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;

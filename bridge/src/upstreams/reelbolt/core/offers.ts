@@ -157,6 +157,7 @@ function jobOf(message: AssignMessage, now: number): Assignment {
     maxOutputBytes: payload.limits.maxOutputBytes ?? 0,
     specText: message.specText,
     display: payload.display,
+    orgId: payload.orgId,
     acceptedAt: now,
     leaseUntil: now + LEASE_MS,
     lastOpAt: now,

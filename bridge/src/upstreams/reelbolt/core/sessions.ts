@@ -6,6 +6,7 @@ import { sessionTaskKey, writeSessionOrder } from '@reelhost/protocol';
 import type { SessionRef, WorkEvent } from '../../../core/work.js';
 import { answer, problem } from './answers.js';
 import { endJob, failure } from './endings.js';
+import { namesOf } from './job-names.js';
 import type { Assignment, RunningOp, Session } from './state.js';
 import { keepJob, type Turn } from './turn.js';
 
@@ -24,7 +25,8 @@ type SessionRefused = Extract<WorkEvent, { kind: 'sessionRefused' }>;
 
 export function openSession(turn: Turn, job: Assignment, localId: string): void {
   const { jobId, epoch, jobType } = job;
-  turn.orders.push({ kind: 'openSession', ref: { jobId, epoch, localId }, task: sessionTaskKey(jobType) });
+  const ref = { jobId, epoch, localId };
+  turn.orders.push({ kind: 'openSession', ref, task: sessionTaskKey(jobType), names: namesOf(job) });
 }
 
 export function enqueue(turn: Turn, job: Assignment, session: Session, op: RunningOp): void {

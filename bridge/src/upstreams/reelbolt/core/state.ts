@@ -119,6 +119,7 @@ export type Assignment = {
   /** `assign.spec` as JSON text. */
   readonly specText: string;
   readonly display?: Assign['display'];
+  readonly orgId?: string | undefined;
   readonly acceptedAt: number;
   /** End of the lease: time of asking plus 45 s. */
   leaseUntil: number;

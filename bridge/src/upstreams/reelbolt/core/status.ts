@@ -2,6 +2,7 @@
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
 import { isOwnGateway } from './gateway-kind.js';
+import { namesOf } from './job-names.js';
 import { relayView } from './relay/relay-state.js';
 import type { BridgeState, Trouble } from './state.js';
 import { freeSlots, lowSpaceText } from './turn.js';
@@ -46,6 +47,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
       leaseLeftMs: Math.max(0, Math.round(job.leaseUntil - now)),
       op: job.op === null ? null : printable(job.op.op.slice(0, 64)),
       ending: job.ending !== null,
+      ...namesOf(job),
       ...(job.display !== undefined && { display: job.display }),
     })),
   };
