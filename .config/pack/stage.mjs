@@ -110,7 +110,8 @@ function addCommonJsTypes({ exports, files }, target) {
     filter: (path) => path.endsWith('.d.ts') || statSync(path).isDirectory(),
   });
   writeFileSync(join(target, 'types-cjs/package.json'), '{ "type": "commonjs" }\n');
-  const entries = Object.entries(exports).map(([path, entry]) => {
+  const modules = Object.entries(exports).filter(([path]) => !path.endsWith('.json'));
+  const entries = modules.map(([path, entry]) => {
     const both = typeof entry === 'string' ? { types: entry.replace(/\.js$/, '.d.ts'), default: entry } : entry;
     return { path, ...both };
   });
@@ -121,7 +122,7 @@ function addCommonJsTypes({ exports, files }, target) {
   const subpaths = entries.filter(({ path }) => path !== '.').map(({ path, types }) => [path.slice(2), [types]]);
   return {
     files: [...files, 'types-cjs'],
-    exports: Object.fromEntries(conditions),
+    exports: { ...exports, ...Object.fromEntries(conditions) },
     types: entries.find(({ path }) => path === '.')?.types,
     typesVersions: { '*': Object.fromEntries(subpaths) },
   };

@@ -40,15 +40,9 @@ test('every cell of the transition table: allowed moves are made, all others thr
   }
 });
 
-test('docs/reference/local-protocol.md shows every move of a job, and no other', () => {
-  const page = readFileSync(new URL('../../../docs/reference/local-protocol.md', import.meta.url), 'utf8');
-  const rows = page.split('\n| from | to | when |\n')[1]?.split('\n\n')[0]?.split('\n').slice(1) ?? [];
-  const states = (cell: string | undefined): string[] =>
-    [...(cell ?? '').matchAll(/`(\w+)`/g)].map(([, state]) => state ?? '');
-  const shown = rows.flatMap((row) => {
-    const [from, to] = row.split(' | ');
-    return states(from).flatMap((before) => states(to).map((after) => `${before} ${after}`));
-  });
+test('the diagram of docs/jobs.md shows every move of a job, and no other', () => {
+  const page = readFileSync(new URL('../../../docs/jobs.md', import.meta.url), 'utf8');
+  const shown = [...page.matchAll(/^ +(\w+) --> (\w+)/gm)].map(([, from, to]) => `${from} ${to}`);
   const moves = JOB_STATES.flatMap((from) => JOB_TRANSITIONS[from].map((to) => `${from} ${to}`));
   expect(shown.sort()).toEqual(moves.sort());
 });

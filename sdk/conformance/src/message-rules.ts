@@ -26,20 +26,20 @@ export function helloFaultOf({
 }: {
   readonly [field: string]: unknown;
 }): string | undefined {
-  if (pid !== undefined && pid !== null && !Number.isInteger(pid)) return 'pid must be a whole number';
+  if (pid !== undefined && pid !== null && !Number.isInteger(pid)) return 'pid must be an integer';
   for (const [name, text] of Object.entries({ pid_namespace, instance_id })) {
-    if (!isId(text ?? 'absent')) return `${name} must be a text of 1 to 128 bytes without NUL`;
+    if (!isId(text ?? 'absent')) return `${name} must be a string of 1 to 128 bytes without NUL`;
   }
   if (typeof (after_results ?? false) !== 'boolean') return 'after_results must be a boolean';
   const silenceMs = max_silence_ms ?? 1;
   if (!Number.isInteger(silenceMs) || Number(silenceMs) < 1 || Number(silenceMs) > 86_400_000) {
-    return 'max_silence_ms must be a whole number from 1 to 86,400,000';
+    return 'max_silence_ms must be an integer from 1 to 86,400,000';
   }
   if (resume === undefined || resume === null) return undefined;
   if (!Array.isArray(resume)) return 'resume must be an array';
   for (const entry of resume) {
     for (const name of ['execution_id', 'reservation_id', 'job_id']) {
-      if (typeof entry?.[name] !== 'string') return `each entry of resume must have the ${name} of its order`;
+      if (typeof entry?.[name] !== 'string') return `each entry of resume must have the ${name} of its execute`;
     }
     if (entry.state !== 'running' && entry.state !== 'finished') return 'the state in resume is running or finished';
   }
@@ -58,5 +58,5 @@ export function faultOf(message: { readonly [field: string]: unknown }, text: st
   if (typeof type !== 'string') return 'a message without a type';
   // The last words of a broker have no request id.
   if (type === 'error' && id === undefined) return undefined;
-  return isId(id) ? undefined : `${type} without a correct request_id; send a text of 1 to 128 bytes without NUL`;
+  return isId(id) ? undefined : `${type} without a correct request_id; send a string of 1 to 128 bytes without NUL`;
 }

@@ -1,4 +1,4 @@
-"""An executor without an SDK, in plain Tay v1: docs/reference/local-protocol.md, part 1.
+"""An executor without an SDK, in plain Tay v1: docs/reference/executor-protocol.md.
 
 Start it with TAY_SOCKET_PATH set to the socket that `reelhost paths` prints, or add it to the configuration. Then:
     reelhost submit demo.upper.v1 '{"text":"hello"}' --wait
