@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { eventLog } from '@reelhost/daemon/bounded-log';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { watchGate } from '@reelhost/daemon/work-gate';
+import { type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { UpstreamInput } from './core/upstream.js';
 import { Driver } from './driver.js';
 import { openJournal } from './journal.js';
@@ -14,6 +14,7 @@ import { SocketLink } from './link/socket-link.js';
 import { suspendClock } from './link/suspend-clock.js';
 import { ModelServer } from './model/model-server.js';
 import type { BridgeOptions } from './options.js';
+import { pauseDetails } from './pause-details.js';
 import { openStatusFile } from './status-file.js';
 import { BrokerLink } from './work/broker-link.js';
 
@@ -32,9 +33,13 @@ export async function serve(options: BridgeOptions): Promise<number> {
   log('info', 'bridge.started', { version, gateway: gateway.host, kind: identity.kind, restoredJobs: rows.length });
   let driver: Driver | undefined;
   const emit = (input: UpstreamInput): void => driver?.input(input);
+  const emitPause = (state: WorkGate): void => {
+    const details = pauseDetails(stateDir, state, clock.now());
+    emit({ kind: 'pauseChanged', paused: !state.isOpen, holdsRunning: state.holdsRunning, details });
+  };
   const gate = watchGate(
     () => stateDir,
-    ({ isOpen, holdsRunning }) => emit({ kind: 'pauseChanged', paused: !isOpen, holdsRunning }),
+    emitPause,
     () => log('warn', 'control.unreadable', { file: 'bridge.control.json' }),
   );
   const upstream = options.create({ rows, paused: !gate.current().isOpen, now: clock.now(), version });
@@ -68,6 +73,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
     return await new Promise<number>((onExit) => {
       driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, onExit });
       driver.input({ kind: 'timePassed' });
+      emitPause(gate.current());
       work.start();
     });
   } finally {

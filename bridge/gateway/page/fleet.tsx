@@ -93,11 +93,13 @@ function lost(since: number, now: number): string {
   return `No connection to the gateway since ${at.toLocaleTimeString()} (${age(at.toISOString(), now)}). Trying again.`;
 }
 
-function summary({ online, paused, draining, quarantined, away, waiting, held }: Seen['counts']): string {
+function summary(counts: Seen['counts']): string {
+  const { online, paused, draining, faulty, quarantined, away, waiting, held } = counts;
+  const resting = paused + draining - faulty;
   const machines = [
     `${count(online, 'runner')} online`,
-    paused > 0 && `${paused} paused`,
-    draining > 0 && `${draining} draining`,
+    resting > 0 && `${resting} paused`,
+    faulty > 0 && `${faulty} with a fault`,
     quarantined > 0 && `${quarantined} quarantined`,
     away > 0 && `${away} offline`,
   ];

@@ -1,11 +1,11 @@
 /** The four lists. Each row says what happens, and what a person can do about it. */
-import type { JSX } from 'preact';
+import { Fragment, type JSX } from 'preact';
 import type { Failure, Machine, Part, QueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';
 import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
 import { Cell, List } from './table.tsx';
-import { advice, age, count, doing, pace, STATES } from './words.ts';
+import { advice, age, count, doing, pace, STATES, timeLeft } from './words.ts';
 
 export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.Element {
   return (
@@ -14,7 +14,7 @@ export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.El
       groups={grouped}
       part={part}
       empty="No job is running."
-      heads={{ Job: '27%', Runner: '15%', Activity: '17%', Progress: '26%', Since: '7%', '': '8%' }}
+      heads={{ Job: '27%', Runner: '15%', Activity: '17%', Progress: '26%', Elapsed: '7%', '': '8%' }}
       row={(work) => {
         const { jobId, name, executionId, machine, percent, detail, startedAt } = work;
         return (
@@ -33,7 +33,7 @@ export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.El
               )}
               <small title={detail ?? ''}>{pace(detail)}</small>
             </Cell>
-            <Cell name="Since">{age(startedAt, now)}</Cell>
+            <Cell name="Elapsed">{age(startedAt, now)}</Cell>
             <Cell name="">
               <CancelJob job={{ ...work, id: jobId }} disabled={work.state === 'stopping'} />
             </Cell>
@@ -50,21 +50,20 @@ export function Queue({ part, now }: { part: Part<QueueRow>; now: number }): JSX
       title="Queue"
       part={part}
       empty="No job is waiting."
-      heads={{ Type: '59%', For: '14%', Waiting: '9%', Longest: '9%', Running: '9%' }}
+      heads={{ Type: '59%', Target: '14%', Waiting: '9%', Oldest: '9%', Running: '9%' }}
       row={(row) => (
         <tr key={row.target + row.jobType}>
           <Cell name="Type">
             {row.jobType}
             {row.unserved > 0 && (
               <p class="bad">
-                {count(row.unserved, 'job')} cannot start: {row.unservedWhy}. <code>reelhost status</code> on a host
-                lists what it offers.
+                {count(row.unserved, 'job')} cannot start: {row.unservedWhy}.
               </p>
             )}
           </Cell>
-          <Cell name="For">{row.target === 'CloudPool' ? 'the pool' : 'organisations'}</Cell>
+          <Cell name="Target">{row.target === 'CloudPool' ? 'pool workers' : 'joined hosts'}</Cell>
           <Cell name="Waiting">{row.waiting.toLocaleString('en')}</Cell>
-          <Cell name="Longest">{age(row.oldestAt, now)}</Cell>
+          <Cell name="Oldest">{age(row.oldestAt, now)}</Cell>
           <Cell name="Running">{row.held.toLocaleString('en')}</Cell>
         </tr>
       )}
@@ -80,20 +79,7 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
       empty="No runner has connected yet."
       heads={{ Name: '14%', Organisation: '10%', State: '30%', Jobs: '7%', Activity: '13%', Version: '11%', '': '15%' }}
       row={(machine) => {
-        const {
-          key,
-          name,
-          kind,
-          orgId,
-          state,
-          isPaused,
-          since,
-          slots,
-          jobs,
-          doing: first,
-          version,
-          ffmpegVersion,
-        } = machine;
+        const { key, name, kind, orgId, isPaused, slots, jobs, doing: first, version, ffmpegVersion } = machine;
         return (
           <tr key={key}>
             <Cell name="Name">
@@ -102,8 +88,7 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
             </Cell>
             <Cell name="Organisation">{orgId ?? 'pool'}</Cell>
             <Cell name="State">
-              <i class={machine.offersNothing ? 'paused' : state} /> {STATES[state]}{' '}
-              <small>{since !== null && age(since, now)}</small>
+              <State machine={machine} now={now} />
               <Problems machine={machine} now={now} />
             </Cell>
             <Cell name="Jobs">
@@ -113,7 +98,7 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
             <Cell name="Version">
               {version}
               {ffmpegVersion && ffmpegVersion !== 'none' && <p class="soft">ffmpeg {ffmpegVersion}</p>}
-              {machine.isOutdated && <p class="bad">Too old to get work. Update reelhost there.</p>}
+              {machine.isOutdated && <p class="bad">Below the minimum version. Update reelhost on this host.</p>}
             </Cell>
             <Cell name="">
               <Act
@@ -126,7 +111,7 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
                   call={['DELETE', `api/devices/${encodeURIComponent(key.slice('device:'.length))}`]}
                   name="Revoke"
                   about={name}
-                  question="It loses its jobs at once, and its key is no longer accepted. To come back it needs a new invitation."
+                  question="The host loses its jobs at once, and its key is no longer accepted. To rejoin, it needs a new invitation."
                 />
               )}
             </Cell>
@@ -135,6 +120,37 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
       }}
     />
   );
+}
+
+function State({ machine, now }: { machine: Machine; now: number }): JSX.Element {
+  const { state, since, causes, offersNothing } = machine;
+  return (
+    <>
+      {(causes.length === 0 || state === 'away') && (
+        <p>
+          <i class={offersNothing ? 'faulty' : state} /> {STATES[state]} <Since at={since} now={now} />
+        </p>
+      )}
+      {causes.map(({ code, text, isFault, since: at, until, note }) => (
+        <Fragment key={code}>
+          <p>
+            <i class={isFault ? 'faulty' : 'paused'} /> {isFault ? <b class="fault">{text}</b> : text}{' '}
+            <Since at={at} now={now} />
+          </p>
+          {until !== null && <p class="soft">Resumes in {timeLeft(until, now)}.</p>}
+          {note !== null && (
+            <p class="soft">
+              Owner's note: <bdi>{note}</bdi>
+            </p>
+          )}
+        </Fragment>
+      ))}
+    </>
+  );
+}
+
+function Since({ at, now }: { at: string | null; now: number }): JSX.Element | null {
+  return at === null ? null : <small title={`since ${new Date(at).toLocaleString()}`}>for {age(at, now)}</small>;
 }
 
 function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Element {
@@ -148,15 +164,15 @@ function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Elem
           </p>
           <span class="soft">
             {Date.parse(quarantine.until) > now
-              ? `Next trial in ${age(new Date(now).toISOString(), Date.parse(quarantine.until))}.`
-              : 'On trial: one job at a time.'}
+              ? `Gets a test job in ${timeLeft(quarantine.until, now)}.`
+              : 'Gets one job at a time until one succeeds.'}
           </span>{' '}
           <Act call={['DELETE', `api/runners/${encodeURIComponent(key)}/quarantine`]} name="Release" about={name} />
         </>
       )}
       {offersNothing && (
         <p class="bad">
-          Offers no job type. Run <code>reelhost doctor</code> there.
+          Offers no job type. Run <code>reelhost doctor</code> on this host.
         </p>
       )}
       {sharedKeyAt !== null && (
@@ -178,7 +194,7 @@ export function Failures({ part, now }: { part: Part<Failure>; now: number }): J
       groups={grouped}
       part={part}
       empty="Nothing has failed."
-      heads={{ Job: '27%', Runner: '15%', Reason: '50%', Ago: '8%' }}
+      heads={{ Job: '27%', Runner: '15%', Reason: '50%', Age: '8%' }}
       row={(failure) => (
         <tr key={failure.jobId + failure.at + failure.op + failure.code}>
           <Cell name="Job">
@@ -197,7 +213,7 @@ export function Failures({ part, now }: { part: Part<Failure>; now: number }): J
               )}
             </p>
           </Cell>
-          <Cell name="Ago">{age(failure.at, now)}</Cell>
+          <Cell name="Age">{age(failure.at, now)}</Cell>
         </tr>
       )}
     />

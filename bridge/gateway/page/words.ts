@@ -17,6 +17,10 @@ export function age(at: string | null, now: number): string {
   return `${Math.floor(seconds / size)} ${name}`;
 }
 
+export function timeLeft(until: string, now: number): string {
+  return age(new Date(now).toISOString(), Date.parse(until));
+}
+
 export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 }

@@ -7,6 +7,15 @@ import type { LinkEvent, LinkOrder } from './link.js';
 import type { ModelEvent, ModelOrder } from './model-server.js';
 import type { WorkEvent, WorkOrder } from './work.js';
 
+/** Why the host is paused. Times are those of the core's clock, or null if unknown. */
+export type PauseDetails = {
+  /** `owner`, or a `[guest]` rule. */
+  readonly code: string;
+  readonly note: string | null;
+  readonly since: number | null;
+  readonly until: number | null;
+};
+
 /** Everything that can happen to an upstream, in the past tense. */
 export type UpstreamInput =
   | LinkEvent
@@ -15,7 +24,12 @@ export type UpstreamInput =
   /** Comes several times a second. */
   | { readonly kind: 'timePassed' }
   /** `holdsRunning`: running work must stop too. */
-  | { readonly kind: 'pauseChanged'; readonly paused: boolean; readonly holdsRunning?: boolean }
+  | {
+      readonly kind: 'pauseChanged';
+      readonly paused: boolean;
+      readonly details?: PauseDetails | undefined;
+      readonly holdsRunning?: boolean;
+    }
   /** A signal asked the process to end. The second one means: at once. */
   | { readonly kind: 'stopRequested'; readonly reason: string };
 

@@ -2,6 +2,7 @@
  * The fleet as people look at it: what waits, which machines are there, what they do, what failed. A snapshot is made
  * once for all who look. {@link viewOf} cuts it to what one of them has asked for, so that an answer stays small.
  */
+import type { Cause } from './causes.js';
 import type { Quarantine } from './quarantine.js';
 import type { Candidate } from './waiting.js';
 
@@ -44,7 +45,9 @@ export interface Machine {
   readonly state: MachineState;
   /** Also while it is away. */
   readonly isPaused: boolean;
-  /** When it came, was paused, or went. Null if nobody knows. */
+  /** Why it is `paused` or `draining`. A runner that is away can have only the operator's pause. */
+  readonly causes: readonly Cause[];
+  /** When its state began. Null if nobody knows. */
   readonly since: string | null;
   readonly slots: number;
   readonly version: string | null;
@@ -108,9 +111,9 @@ export interface Part<T> {
   readonly list: readonly T[];
 }
 
-/** What somebody sees. `counts` are those of the whole fleet, whatever was asked. */
+/** What somebody sees. `counts` are those of the whole fleet, whatever was asked; `faulty` is a part of `draining`. */
 export interface Fleet {
-  readonly counts: Readonly<Record<MachineState | 'waiting' | 'held' | 'slots', number>>;
+  readonly counts: Readonly<Record<MachineState | 'faulty' | 'waiting' | 'held' | 'slots', number>>;
   readonly queue: Part<QueueRow>;
   readonly machines: Part<Machine>;
   readonly work: Part<Work>;
@@ -134,9 +137,20 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     return { total: found.length, list: found.slice(0, most) };
   };
   const { queue, machines, work, failures } = snapshot;
-  const counts = { online: 0, paused: 0, draining: 0, quarantined: 0, away: 0, waiting: 0, held: 0, slots: 0 };
-  for (const { state, slots } of machines) {
+  const counts = {
+    online: 0,
+    paused: 0,
+    draining: 0,
+    quarantined: 0,
+    away: 0,
+    faulty: 0,
+    waiting: 0,
+    held: 0,
+    slots: 0,
+  };
+  for (const { state, slots, causes } of machines) {
     counts[state] += 1;
+    if (state === 'draining' && causes.some(({ isFault }) => isFault)) counts.faulty += 1;
     if (state === 'online') counts.slots += slots;
   }
   for (const { waiting, held } of queue) {
@@ -146,8 +160,9 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
   return { counts, queue: part(queue), machines: part(machines), work: part(work), failures: part(failures) };
 }
 
-function has(row: object, wanted: string): boolean {
-  return Object.values(row).some((value) => typeof value === 'string' && value.toLowerCase().includes(wanted));
+function has(row: { readonly causes?: readonly Cause[] }, wanted: string): boolean {
+  const values = [...Object.values(row), ...(row.causes ?? []).map(({ text }) => text)];
+  return values.some((value) => typeof value === 'string' && value.toLowerCase().includes(wanted));
 }
 
 /** A text of a stranger, cut to what a row can show. */

@@ -26,14 +26,11 @@ export interface Waiting {
 }
 
 export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: readonly Candidate[]): Waiting {
-  const { jobType, target, orgId } = lane;
+  const { jobType } = lane;
   const offering = candidates.filter(
     ({ identity, capabilities }) => isOfTarget(lane, identity) && capabilities.jobTypes.includes(jobType),
   );
-  if (offering.length === 0) {
-    const owner = target === 'CloudPool' ? 'the pool' : `organisation ${orgId}`;
-    return blocked('no_runner', `no connected runner of ${owner} offers ${jobType}`);
-  }
+  if (offering.length === 0) return blocked('no_runner', whyNoRunner(lane, candidates));
 
   const job = { jobType, requires: requiresOf(lane), maxOutputBytes };
   const lacks = offering.map(({ capabilities }) => allUnmet(job, capabilities));
@@ -60,6 +57,23 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
         .sort()
         .at(-1) ?? null,
   };
+}
+
+/** Names no other organisation, because an engine may show the message to its customer. */
+function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
+  const { jobType, target, orgId } = lane;
+  const isPool = target === 'CloudPool';
+  if (candidates.some(({ identity }) => isOfTarget(lane, identity))) {
+    return `no connected runner of ${isPool ? 'the pool' : `organisation ${orgId}`} offers ${jobType}`;
+  }
+  const has = (kind: RunnerIdentity['kind']): boolean => candidates.some(({ identity }) => identity.kind === kind);
+  if (isPool) {
+    const hint = has('Desktop') ? '; joined hosts take only jobs with target OrgRunner' : '';
+    return `no pool worker is connected${hint}`;
+  }
+  const otherOrgs = has('Desktop') ? '; the connected hosts joined with another orgId' : '';
+  const pool = has('CloudPool') ? '; pool workers take only jobs with target CloudPool' : '';
+  return `no host of organisation ${orgId} is connected${otherOrgs}${pool}`;
 }
 
 /** `lacks` has the unmet requirements of each runner. */

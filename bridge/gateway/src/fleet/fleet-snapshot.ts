@@ -1,6 +1,7 @@
 /** Puts together what the database and the gateways know about the fleet. */
 import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reelbolt-protocol';
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
+import { causesOf } from '../core/causes.js';
 import {
   type Failure,
   type Machine,
@@ -98,6 +99,7 @@ function machineOf(
   const kind = key.startsWith('pool:') ? 'CloudPool' : 'Desktop';
   const version = capabilities?.agentVersion;
   const [first] = work;
+  const causes = causesOf(time(pausedAt), live?.drain ?? null);
   const machine: Machine = {
     key,
     name: short(row.name ?? idOf(key), NAME_LENGTH),
@@ -105,7 +107,8 @@ function machineOf(
     orgId,
     state: isHere ? resting : 'away',
     isPaused: pausedAt !== null,
-    since: time(isHere ? (pausedAt ?? quarantine?.since ?? connectedAt) : seenAt),
+    causes,
+    since: isHere ? (causes[0]?.since ?? time(quarantine?.since ?? connectedAt)) : time(seenAt),
     slots: capabilities?.slots ?? 0,
     version: version === undefined ? null : short(version, NAME_LENGTH),
     isOutdated: version !== undefined && minAgentVersion !== undefined && compareVersions(version, minAgentVersion) < 0,
@@ -133,7 +136,8 @@ function machineOf(
   return { machine, candidate };
 }
 
-function obstacleOf({ state, quarantine, isOutdated, slots }: Machine): string | undefined {
+function obstacleOf({ state, causes: [cause], quarantine, isOutdated, slots }: Machine): string | undefined {
+  if (state === 'draining' && cause !== undefined) return cause.isFault ? `unavailable (${cause.text})` : cause.text;
   if (state === 'quarantined') return `quarantined (${quarantine?.code})`;
   if (state !== 'online') return state;
   if (isOutdated) return 'outdated';

@@ -4,6 +4,7 @@
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
+import type { Drain } from '../core/causes.js';
 import type { Quarantine } from '../core/quarantine.js';
 import { type Lane, type RunnerIdentity, runnerIdOf, unmet } from '../core/routing.js';
 import type { Ops } from '../jobs/ops.js';
@@ -85,6 +86,8 @@ export interface RunnerView {
   readonly slots: number;
   readonly freeSlots: number;
   readonly draining: boolean;
+  /** Absent unless the runner sent `drain`. */
+  readonly drain?: Drain;
   readonly paused: boolean;
   readonly quarantined: boolean;
   readonly connectedAt: string | null;
@@ -124,7 +127,7 @@ export function runnersView(
   caps: readonly string[],
 ): (RunnerView & RunnerPresence)[] {
   return runners.all.flatMap((connection) => {
-    const { welcomed, freeSlots, isDraining, isPaused, held } = connection;
+    const { welcomed, freeSlots, isDraining, drain, isPaused, held } = connection;
     if (welcomed === undefined) return [];
     const { identity, capabilities, since } = welcomed;
     if (org !== undefined && identity.kind === 'Desktop' && identity.orgId !== org) return [];
@@ -139,6 +142,7 @@ export function runnersView(
     return [
       {
         ...{ runnerId, kind, orgId, slots, freeSlots, draining: isDraining, paused: isPaused },
+        ...(drain !== undefined && { drain }),
         ...{ quarantined, connectedAt: time(since), capabilities, jobs },
         ...{ name: runnerId, running: jobs.length, jobTypes, container, agentVersion },
       },

@@ -4,6 +4,8 @@
  */
 
 import type { Context } from '../context.js';
+import type { Cause } from '../core/causes.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import { quarantineView, time } from '../fleet/views.js';
 import { type HttpAnswer, HttpError, json, textOfPath } from '../http/http-answer.js';
@@ -16,8 +18,11 @@ interface DevicesParts extends Context {
 }
 
 /** `GET /devices` */
-export async function listDevices({ store, clock, health }: DevicesParts): Promise<HttpAnswer> {
-  return json(200, { devices: (await store.devices.list(clock.now())).map((device) => deviceView(device, health)) });
+export async function listDevices(parts: DevicesParts & { readonly fleet: FleetWatch }): Promise<HttpAnswer> {
+  const { store, clock, health, fleet } = parts;
+  const causes = new Map((await fleet.now()).machines.map((machine) => [machine.key, machine.causes]));
+  const devices = await store.devices.list(clock.now());
+  return json(200, { devices: devices.map((one) => deviceView(one, health, causes.get(`device:${one.deviceId}`))) });
 }
 
 /** `DELETE /devices/{id}`. The device stays in the list, and its key opens nothing any more. */
@@ -35,7 +40,7 @@ export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: str
   return isKnown;
 }
 
-function deviceView(device: PairedDevice, { quarantines }: Health): object {
+function deviceView(device: PairedDevice, { quarantines }: Health, causes: readonly Cause[] = []): object {
   const { deviceId, name, orgId, pairedAt, revokedAt, isConnected, lastSeenAt, sharedKeyAt } = device;
   return {
     deviceId,
@@ -44,6 +49,7 @@ function deviceView(device: PairedDevice, { quarantines }: Health): object {
     pairedAt: time(pairedAt),
     revokedAt: time(revokedAt),
     connected: isConnected && revokedAt === null,
+    causes: revokedAt === null ? causes : [],
     lastSeenAt: time(lastSeenAt),
     sharedKeyAt: time(sharedKeyAt),
     quarantine: quarantineView(quarantines.get(`device:${deviceId}`)),

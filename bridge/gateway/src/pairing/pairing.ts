@@ -41,8 +41,9 @@ export async function invite(
   const expiresAt = clock.now() + limits.invitationMs;
   await store.devices.invite(hashOfCode(code) ?? '', orgId, expiresAt);
   const gateway = publicUrl();
-  const command = `reelhost join ${gateway} ${inGroups(code + fingerprint)}`;
-  return json(201, { code: inGroups(code), orgId, expiresAt: time(expiresAt), gateway, command });
+  const joinCode = inGroups(code + fingerprint);
+  const command = `reelhost join ${gateway} ${joinCode}`;
+  return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command });
 }
 
 /** The public route. */

@@ -18,6 +18,7 @@ import {
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
 import type { GatewayClock } from '../clock.js';
+import type { Drain } from '../core/causes.js';
 import type { GatewayLimits } from '../core/limits.js';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { Hold } from '../store/rows.js';
@@ -111,8 +112,11 @@ export class Connection implements ChannelListener, Speaker {
   /** Slots for which a claim is under way. */
   reservedSlots = 0;
   isDraining = false;
-  /** Somebody paused this runner. It is not told, because a drain would end a pool worker for good. */
+  /** The runner's latest `drain`. */
+  drain: Drain | undefined;
+  /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
   isPaused = false;
+  #isPauseAnnounced = false;
   /** 0 in quarantine, 1 on trial. */
   slotLimit: number | undefined;
   saidBye = false;
@@ -259,6 +263,13 @@ export class Connection implements ChannelListener, Speaker {
     this.channel.send(written.text);
     this.cutIfSlow();
     return true;
+  }
+
+  /** Tells the runner when {@link isPaused} has changed. Call it only after the welcome was sent. */
+  announcePause(): void {
+    if (this.#isPauseAnnounced === this.isPaused) return;
+    this.#isPauseAnnounced = this.isPaused;
+    this.send({ type: 'pause', payload: { paused: this.isPaused } });
   }
 
   /** @deprecated Use {@link send}. */

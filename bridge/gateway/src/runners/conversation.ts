@@ -22,6 +22,7 @@ import { DatabaseAway } from '../store/database.js';
 import type { Ending } from '../store/jobs.js';
 import type { Moved } from '../store/rows.js';
 import type { Connection, FromRunner } from './connection.js';
+import { drainOf } from './drain.js';
 import type { Held, Runners } from './runners.js';
 
 type Heartbeat = Extract<RunnerMessage, { readonly type: 'heartbeat' }>['payload'];
@@ -75,6 +76,7 @@ export class Conversation {
         return undefined;
       case 'drain':
         connection.isDraining = true;
+        connection.drain = drainOf(message.payload, this.parts.clock.now());
         this.parts.log('info', 'runner.draining', { connection: connection.id, reason: message.payload.reason });
         return undefined;
       case 'bye':

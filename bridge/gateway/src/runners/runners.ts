@@ -69,6 +69,7 @@ export class Runners {
     this.#paused = paused;
     for (const [key, connection] of this.#byKey) {
       connection.isPaused = paused.has(key);
+      connection.announcePause();
       if (connection.freeSlots > 0) this.free.add(connection);
     }
   }

@@ -152,6 +152,8 @@ export const fromGateway = {
     write: fromRunner.drain.write,
   },
   bye: { read: z.object({ reason: orElse(shownProse, '') }), write: fromRunner.bye.write },
+  /** Our extension: the operator paused or resumed this runner. It is for display; the gateway enforces the pause. */
+  pause: { read: z.object({ paused: z.boolean() }), write: z.strictObject({ paused: z.boolean() }) },
   ...llmFromGateway,
 } as const;
 export type Welcome = z.infer<typeof fromGateway.welcome.read>;

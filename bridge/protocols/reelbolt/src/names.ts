@@ -45,6 +45,8 @@ export const SCOPES = {
   'llm.response.end': 'connection',
   'llm.error': 'connection',
   'llm.cancel': 'connection',
+  /** Not in the catalogue. Other peers ignore it, like any unknown type. */
+  pause: 'connection',
 } as const;
 export type MessageType = keyof typeof SCOPES;
 

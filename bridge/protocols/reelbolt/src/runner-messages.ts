@@ -101,6 +101,11 @@ const okFields = { ...fence, opId: echoedOpId, ok: z.literal(true), result: json
 const notOkFields = { ...fence, opId: echoedOpId, ok: z.literal(false) };
 const failFields = { ...fence, ...opError.shape };
 
+/** Ten years. A gateway turns these durations into dates. */
+const drainSec = count.max(315_360_000);
+/** For extensions that are only displayed: a wrong value must not cost the message. */
+const ignoredIfInvalid = <T extends z.ZodType>(field: T) => field.optional().catch(undefined).optional();
+
 export const fromRunner = {
   hello: {
     read: z.object({
@@ -177,8 +182,23 @@ export const fromRunner = {
     write: z.strictObject({ ...failFields, class: z.enum(FAIL_CLASSES) }),
   },
   drain: {
-    read: z.object({ reason: name, deadlineSec: absent(count) }),
-    write: z.strictObject({ reason: name, deadlineSec: count.optional() }),
+    read: z.object({
+      reason: name,
+      deadlineSec: absent(count),
+      cause: ignoredIfInvalid(name),
+      ageSec: ignoredIfInvalid(drainSec),
+      remainingSec: ignoredIfInvalid(drainSec),
+      note: ignoredIfInvalid(prose),
+    }),
+    /** All but `reason` and `deadlineSec` are our extensions: the exact cause, its age and end, and the owner's note. */
+    write: z.strictObject({
+      reason: name,
+      deadlineSec: count.optional(),
+      cause: name.optional(),
+      ageSec: count.optional(),
+      remainingSec: count.optional(),
+      note: prose.optional(),
+    }),
   },
   bye: { read: z.object({ reason: name }), write: z.strictObject({ reason: name }) },
   ...llmFromRunner,

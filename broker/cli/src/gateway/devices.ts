@@ -2,9 +2,20 @@
 
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
-import { table } from '../terminal/table.js';
+import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
+
+const MAX_NAME_WIDTH = 30;
+const MAX_STATE_WIDTH = 80;
+
+interface Cause {
+  readonly text: string;
+  readonly isFault: boolean;
+  readonly since: string;
+  readonly until: string | null;
+  readonly note: string | null;
+}
 
 interface Device extends Readonly<Record<string, unknown>> {
   readonly deviceId: string;
@@ -13,6 +24,8 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly pairedAt: string;
   readonly revokedAt: string | null;
   readonly connected: boolean;
+  /** Absent at gateways before 0.4.0. */
+  readonly causes?: readonly Cause[];
   readonly lastSeenAt: string | null;
   readonly sharedKeyAt?: string | null;
   readonly quarantine?: { readonly code: string; readonly message: string } | null;
@@ -30,19 +43,42 @@ export async function devices(options: GatewayPlace & { json?: boolean; color: C
     return ExitCode.done;
   }
   if (found.length === 0) {
-    print('no computer has joined yet; invite one: reelhost gateway invite');
+    print('no host has joined yet; invite one: reelhost gateway invite');
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
-  const when = (time: string | null): string => (time === null ? 'never' : formatMoment(new Date(time)));
-  const standing = ({ revokedAt, connected, lastSeenAt }: Device): string => {
-    if (revokedAt !== null) return `revoked ${when(revokedAt)}`;
-    return connected ? 'connected' : `last seen ${when(lastSeenAt)}`;
-  };
-  const rows = found.map((one) => [one.name ?? '', one.orgId, when(one.pairedAt), standing(one), one.deviceId]);
-  const [head = '', ...lines] = table(['name', 'organisation', 'joined', 'now', 'device'], rows);
-  print(colors.dim(head), ...lines, ...found.flatMap(warningsOf));
+  const rows = found.map((one) => {
+    const name = cut(one.name ?? '', MAX_NAME_WIDTH);
+    return [name, cut(one.orgId, MAX_NAME_WIDTH), when(one.pairedAt), stateOf(one), one.deviceId];
+  });
+  const [head = '', ...lines] = table(['name', 'organisation', 'joined', 'state', 'device'], rows, MAX_STATE_WIDTH);
+  print(colors.dim(head), ...lines, ...found.flatMap(detailsOf), ...found.flatMap(warningsOf).map(colors.red));
   return ExitCode.done;
+}
+
+function when(time: string | null): string {
+  return time === null ? 'never' : formatMoment(new Date(time));
+}
+
+function stateOf({ revokedAt, connected, lastSeenAt, causes: [cause] = [], quarantine }: Device): string {
+  if (revokedAt !== null) return `revoked ${when(revokedAt)}`;
+  if (!connected) return `last seen ${when(lastSeenAt)}`;
+  if (cause !== undefined) return causeText(cause);
+  return quarantine ? 'quarantined' : 'connected';
+}
+
+function causeText({ text, isFault, since }: Cause): string {
+  return `${isFault ? 'FAULT: ' : ''}${text} since ${when(since)}`;
+}
+
+/** What the table has no room for: a second cause, the end of a pause, the owner's note. */
+function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[] {
+  return causes.flatMap((cause, at) => {
+    const { until, note } = cause;
+    if (connected && at === 0 && until === null && note === null) return [];
+    const end = until === null ? '' : `, until ${when(until)}`;
+    return `${name ?? deviceId}: ${causeText(cause)}${end}${note === null ? '' : `; note: ${JSON.stringify(note)}`}`;
+  });
 }
 
 /** Revokes one. @param wanted its id, the beginning of its id, or its name */
@@ -53,9 +89,9 @@ export async function revoke(wanted: string, options: GatewayPlace & { json?: bo
   if (options.json === true) printJson({ schema: 'reelhost.device-revoked/1', ...revoked });
   else {
     print(
-      `${device.name ?? device.deviceId} is revoked: its connection ends within 10 s, and its work goes to others.`,
+      `${device.name ?? device.deviceId} is revoked: its connection ends within 10 s, and its jobs move to other hosts.`,
     );
-    print('To let it in again: reelhost gateway invite');
+    print('To let it rejoin: reelhost gateway invite');
   }
   return ExitCode.done;
 }
@@ -80,6 +116,7 @@ export async function findDevice(wanted: string, place: GatewayPlace): Promise<D
   const [device, ...others] = exact.length > 0 ? exact : similar;
   if (device !== undefined && others.length === 0) return device;
   const advice = 'see: reelhost gateway devices';
-  if (device === undefined) throw new CommandError(ExitCode.usage, `no computer "${wanted}" is paired here; ${advice}`);
-  throw new CommandError(ExitCode.usage, `several computers are called "${wanted}"; give the id of one, ${advice}`);
+  if (device === undefined)
+    throw new CommandError(ExitCode.usage, `no host "${wanted}" has joined this gateway; ${advice}`);
+  throw new CommandError(ExitCode.usage, `several hosts match "${wanted}": give a device id; ${advice}`);
 }

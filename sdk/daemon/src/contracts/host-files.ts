@@ -49,6 +49,8 @@ export interface BridgeView {
   readonly slots: number;
   readonly freeSlots: number;
   readonly paused: boolean;
+  /** The gateway's operator has paused this runner. Absent otherwise. Since 0.4.0. */
+  readonly pausedByGateway?: boolean;
   readonly broker: 'absent' | 'ready' | 'wedged' | 'full';
   /** The job types that the gateway may assign. */
   readonly jobTypes: readonly string[];

@@ -10,6 +10,43 @@ const taken = (isHostTaken: boolean): UpstreamInput => ({ kind: 'hostChanged', i
 const back: UpstreamInput = { kind: 'brokerConnected' };
 const drains = (rig: Rig) => rig.of('drain').map(({ payload }) => payload.reason);
 
+describe('causes', () => {
+  const OWN = { software: 'reelhost-gateway' };
+  const payloads = (rig: Rig) => rig.of('drain').map(({ payload }) => payload);
+  const byOwner = ({ now }: Rig): UpstreamInput => ({
+    kind: 'pauseChanged',
+    paused: true,
+    details: { code: 'owner', note: 'editing', since: now - 600_000, until: now + 60_000 },
+  });
+
+  it('tells our gateway each new cause with its own age, also after a reconnect', () => {
+    const rig = new Rig().brokerUp().welcome([], OWN).answered();
+    rig.input(byOwner(rig)).advance(10_000).input(lowSpace(1)).advance(20_000).input(pause(false));
+    rig.closed().advance(5_000).welcome([], OWN);
+    expect(payloads(rig)).toEqual([
+      { reason: 'paused_by_user', cause: 'owner', ageSec: 600, remainingSec: 60, note: 'editing' },
+      { reason: 'disk_full', cause: 'disk_full', ageSec: 20 },
+      { reason: 'disk_full', cause: 'disk_full', ageSec: 25 },
+    ]);
+  });
+
+  it("keeps the owner's note from other gateways", () => {
+    for (const rig of [new Rig().atReelBolt(), new Rig().connected()]) {
+      rig.input(byOwner(rig)).input(lowSpace(1)).input(pause(false));
+      expect(payloads(rig)).toEqual([{ reason: 'paused_by_user' }]);
+    }
+  });
+
+  it("shows the operator's pause in the status, and stays connected", () => {
+    const rig = new Rig().brokerUp().welcome([], OWN);
+    const status = (paused: boolean) => statusOf(rig.gateway({ type: 'pause', payload: { paused } }).state, rig.now);
+    expect(status(true)).toMatchObject({ state: 'paused', pausedByGateway: true, paused: false, freeSlots: 0 });
+    expect(status(false)).toMatchObject({ state: 'connected', freeSlots: 1 });
+    expect(status(false)).not.toHaveProperty('pausedByGateway');
+    expect([payloads(rig), rig.state.dials]).toEqual([[], 1]);
+  });
+});
+
 describe('a host that cannot work [RB-DRN-05]', () => {
   it.each<[string, UpstreamInput, UpstreamInput, number]>([
     ['paused_by_user', pause(true), pause(false), 0],

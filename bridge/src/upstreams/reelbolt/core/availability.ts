@@ -5,6 +5,7 @@
  */
 import { sameCapabilities } from './capabilities.js';
 import { leave } from './connection.js';
+import { drainDetails, hasNewCause, trackCauses } from './drain-cause.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { beginHandover } from './handover.js';
 import { beat } from './leases.js';
@@ -32,18 +33,23 @@ const RENEW_MS = 3_000;
 /** If the gaps between relayed requests have been too short for a dial this long, it begins during a request. */
 const EARLY_DIAL_MS = 30_000;
 
-/** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. */
+/** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. Our gateway gets each new cause. */
 export function announceDrain(turn: Turn): void {
   const { state, now } = turn;
   const { drain, availability } = state;
-  const obstacle = obstacleOf(state);
+  const obstacles = obstaclesOf(state);
+  const [obstacle = null] = obstacles;
+  trackCauses(turn, obstacles);
   if ((obstacle === null) !== (availability.obstacle === null)) availability.since = now;
   availability.obstacle = obstacle;
   const link = openLink(state);
-  if (link === null || link.drainSent) return;
+  if (link === null) return;
+  if (link.drainSent && !hasNewCause(state, link, drain?.reason ?? obstacle)) return;
   if (drain !== null) {
     const deadlineSec = Math.max(0, Math.ceil((drain.deadline - now) / 1_000));
     sendDrain(turn, link, { reason: drain.reason, deadlineSec });
+  } else if (obstacle !== null && link.drainSent) {
+    sendDrain(turn, link, { reason: obstacle });
   } else if (obstacle !== null && now >= availability.since + GRACE_MS[obstacle]) {
     const { last } = availability;
     const isRelapse = obstacle !== 'paused_by_user' && last?.obstacle === obstacle && now < last.overAt + RELAPSE_MS;
@@ -55,17 +61,19 @@ export function announceDrain(turn: Turn): void {
 }
 
 /** Busy slots are no obstacle. Nor is a missing executor: the next `hello` leaves out its job types. */
-function obstacleOf(state: BridgeState): Obstacle | null {
-  if (state.paused || state.isPausedByGateway) return 'paused_by_user';
-  if (openLink(state)?.updateRequired != null) return 'update_required';
-  if (state.lowSpace !== null || state.broker === 'full') return 'disk_full';
-  if (state.broker !== 'ready') return 'broker_unavailable';
+function obstaclesOf(state: BridgeState): Obstacle[] {
+  const obstacles: Obstacle[] = [];
+  if (state.paused || state.isPausedByGateway) obstacles.push('paused_by_user');
+  if (openLink(state)?.updateRequired != null) obstacles.push('update_required');
+  if (state.lowSpace !== null || state.broker === 'full') obstacles.push('disk_full');
+  if (state.broker !== 'ready') obstacles.push('broker_unavailable');
   // Our own engine client waits for a busy host, and gives up on a draining one.
-  return state.isHostTaken && !isOwnGateway(state) ? 'host_taken' : null;
+  if (state.isHostTaken && !isOwnGateway(state)) obstacles.push('host_taken');
+  return obstacles;
 }
 
 function sendDrain(turn: Turn, link: OpenLink, payload: { reason: string; deadlineSec?: number }): void {
-  send(turn, { type: 'drain', id: nextId(turn), payload });
+  send(turn, { type: 'drain', id: nextId(turn), payload: { ...payload, ...drainDetails(turn, link, payload.reason) } });
   link.drainSent = true;
   link.announced = null;
 }

@@ -36,6 +36,10 @@ export class OpenLink {
   announcedSeq = 0;
   hasAcceptedSinceBeat = false;
   drainSent = false;
+  /** Identifies the cause in the latest `drain`, so that our own gateway learns of a new one. */
+  drainCause = '';
+  /** The gateway sent `pause`: its operator has paused this runner. */
+  isPausedByOperator = false;
   /** The gateway sent `drain`: no new work on this connection. */
   gatewayDrains = false;
   /** The gateway's deadline for its drain. Held jobs then move to another connection. Infinity: it named none. */

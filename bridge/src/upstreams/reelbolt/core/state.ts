@@ -5,7 +5,7 @@
  * sleeps, and is the same for all processes of one boot.
  */
 import { type Assign, DRAIN_SEC, type GatewayMessage } from '@reelhost/reelbolt-protocol';
-import type { StatusView } from '../../../core/upstream.js';
+import type { PauseDetails, StatusView } from '../../../core/upstream.js';
 import type { Progress } from '../../../core/work.js';
 import { NO_CAPABILITIES } from './capabilities.js';
 import type { Link } from './link-state.js';
@@ -193,6 +193,9 @@ export type Availability = {
   obstacle: Obstacle | null;
   /** When the host last became able or unable. */
   since: number;
+  /** When each present cause began. One may hide behind another, like a full disk behind a pause. */
+  causes: ReadonlyMap<string, number>;
+  pause: PauseDetails | undefined;
   /** The last obstacle that was announced. It must be absent for `calmMs` before a renewal; that began at `overAt`. */
   last: { readonly obstacle: Obstacle; readonly calmMs: number; overAt: number } | null;
 };
@@ -250,7 +253,7 @@ export class BridgeState {
     this.link = { phase: 'down', redialAt: lastStepAt + FIRST_DIAL_MS };
     this.capabilitiesSince = lastStepAt;
     this.relay = settings.relay === undefined ? null : new Relay(settings.relay);
-    this.availability = { obstacle: null, since: lastStepAt, last: null };
+    this.availability = { obstacle: null, since: lastStepAt, causes: new Map(), pause: undefined, last: null };
     // Idle time counts from now: an op may have run in a restored session all the time.
     this.jobs = new Map(jobs.map((job) => [job.jobId, { ...job, lastOpAt: lastStepAt }]));
   }

@@ -32,8 +32,9 @@ export function statusOf(state: BridgeState, now: number): StatusView {
     dialAt: isWaiting && Number.isFinite(link.redialAt) ? link.redialAt : null,
     runnerId: link.phase === 'open' ? link.runnerId : null,
     slots: state.settings.slots,
-    freeSlots: link.phase === 'open' ? freeSlots(state) : 0,
+    freeSlots: link.phase === 'open' && !link.isPausedByOperator ? freeSlots(state) : 0,
     paused: state.paused,
+    ...((state.isPausedByGateway || (link.phase === 'open' && link.isPausedByOperator)) && { pausedByGateway: true }),
     broker: state.broker,
     jobTypes: state.capabilities.jobTypes,
     notOffered: state.notOffered,
@@ -73,6 +74,7 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.lowSpace !== null) return ['disk_low', lowSpaceText(state.lowSpace)];
   if (state.paused) return ['paused', 'this host takes no new work now'];
   if (state.isPausedByGateway) return ['paused', 'paused at the gateway: resume it there, or restart this host'];
+  if (link.isPausedByOperator) return ['paused', "paused by the gateway's operator"];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];

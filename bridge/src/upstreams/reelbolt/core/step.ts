@@ -93,6 +93,9 @@ function apply(turn: Turn, input: Input): void {
     case 'brokerConnected':
       endings.retryTeardowns(turn, true);
       return sessions.resubmit(turn);
+    case 'pauseChanged':
+      state.availability.pause = input.details;
+      return;
     case 'hostChanged':
       state.isHostTaken = input.isHostTaken;
       return;
@@ -163,6 +166,9 @@ function received(turn: Turn, data: Uint8Array): void {
       return endings.cancelled(turn, message.jobId, message.payload);
     case 'drain':
       return draining.gatewayDrained(turn, link, message.payload.reason, message.payload.deadlineSec);
+    case 'pause':
+      link.isPausedByOperator = message.payload.paused;
+      return;
     case 'llm.request':
       return requests.requested(turn, link, message.payload);
     case 'llm.cancel':

@@ -1,0 +1,29 @@
+/** What a gateway's operator may learn about a pause of this host. */
+import { type BridgeControlFile, readHostFile } from '@reelhost/daemon/host-files';
+import type { WorkGate } from '@reelhost/daemon/work-gate';
+import type { PauseDetails } from './core/upstream.js';
+
+/** Undefined while the gate is open. `now` is the time of the core's clock, which the result uses too. */
+export function pauseDetails(stateDir: string, gate: WorkGate, now: number): PauseDetails | undefined {
+  if (gate.isOpen || gate.code === null) return undefined;
+  const coreTime = (wallTime: string | null | undefined): number | null => {
+    const at = Date.parse(wallTime ?? '');
+    return Number.isNaN(at) ? null : now + at - Date.now();
+  };
+  const isOwner = gate.code === 'owner';
+  return {
+    code: gate.code,
+    note: isOwner ? gate.note : null,
+    since: isOwner ? coreTime(requestedAt(stateDir)) : null,
+    until: coreTime(gate.until),
+  };
+}
+
+function requestedAt(stateDir: string): string | undefined {
+  try {
+    return (JSON.parse(readHostFile(stateDir, 'bridgeControl')) as Partial<BridgeControlFile>).requestedAt;
+  } catch {
+    // The gate has logged an unreadable file. The pause then counts from now.
+    return undefined;
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * What our own gateway learns with a `drain`: the exact cause, its age and end, and the owner's note. Only a gateway that
+ * names itself gets them.
+ */
+import type { PauseDetails } from '../../../core/upstream.js';
+import type { BridgeState, Obstacle, OpenLink } from './state.js';
+import type { Turn } from './turn.js';
+
+type DrainDetails = { cause?: string; ageSec?: number; remainingSec?: number; note?: string };
+
+/** Records when each cause began. That outlasts a connection. */
+export function trackCauses({ state, now }: Turn, obstacles: readonly Obstacle[]): void {
+  const { availability } = state;
+  if (obstacles.length === 0 && availability.causes.size === 0) return;
+  const codes = obstacles.map((obstacle) => pauseOf(state, obstacle)?.code ?? obstacle);
+  availability.causes = new Map(codes.map((code) => [code, availability.causes.get(code) ?? now]));
+}
+
+export function hasNewCause(state: BridgeState, link: OpenLink, reason: string | null): boolean {
+  return link.gatewayKind === 'own' && reason !== null && link.drainCause !== keyOf(state, reason);
+}
+
+/** The fields for a `drain` that is sent now. Times travel as durations, because the gateway's clock may differ. */
+export function drainDetails({ state, now }: Turn, link: OpenLink, reason: string): DrainDetails {
+  if (link.gatewayKind !== 'own') return {};
+  link.drainCause = keyOf(state, reason);
+  const pause = pauseOf(state, reason);
+  const cause = pause?.code ?? reason;
+  const since = state.drain?.since ?? pause?.since ?? state.availability.causes.get(cause) ?? now;
+  return {
+    cause,
+    ageSec: seconds(now - since),
+    ...(pause?.until != null && { remainingSec: seconds(pause.until - now) }),
+    ...(pause?.note != null && { note: pause.note }),
+  };
+}
+
+function pauseOf({ availability }: BridgeState, reason: string): PauseDetails | undefined {
+  return reason === 'paused_by_user' ? availability.pause : undefined;
+}
+
+function keyOf(state: BridgeState, reason: string): string {
+  return JSON.stringify([reason, pauseOf(state, reason)]);
+}
+
+function seconds(ms: number): number {
+  return Math.max(0, Math.round(ms / 1_000));
+}
