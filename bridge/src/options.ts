@@ -22,19 +22,17 @@ export function definitionOf(argv: readonly string[]): UpstreamDefinition {
 /** Returns an exit code after --help (0) or wrong usage (2). @throws ConfigError */
 export function readOptions(argv: readonly string[]) {
   const command = new Command('reelhost bridge')
-    .description('Hold the one connection to a gateway and turn its jobs into local ones')
-    .option('--socket <path>', 'Unix socket of the broker (default: found as the other commands find it)')
+    .description('Connect to a gateway and run its jobs through the local broker')
+    .option('--socket <path>', 'Unix socket of the broker (default: auto-detected)')
     .requiredOption('--state-dir <dir>', 'where the bridge keeps its journal and status file')
     .addOption(
       new Option('--protocol <name>', 'the remote protocol; each has its own flags')
         .choices(UPSTREAMS.map(({ protocol }) => protocol))
         .default(UPSTREAMS[0].protocol),
     )
-    .option('--ca-file <file>', 'further root certificates (PEM), added to the default ones')
+    .option('--ca-file <file>', 'additional CA certificates (PEM), added to the default ones')
     .option('--check', 'check options and the files they name, start nothing', false)
-    .addOption(
-      new Option('--log-level <level>', 'minimum level of the log on stderr').choices(LOG_LEVELS).default('info'),
-    )
+    .addOption(new Option('--log-level <level>', 'minimum log level').choices(LOG_LEVELS).default('info'))
     .exitOverride();
   const definition = definitionOf(argv);
   definition.declare(command);

@@ -60,15 +60,15 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
     .description(
       'The per-host daemon: owns the socket and the journal, hands jobs to executors. Runs until SIGTERM or SIGINT.',
     )
-    .addOption(new Option('--socket <path>', 'socket path; default: TAY_SOCKET_PATH, then the usual places'))
+    .addOption(new Option('--socket <path>', 'socket path (default: TAY_SOCKET_PATH, else auto-detected)'))
     .addOption(new Option('--socket-mode <mode>', 'mode of the socket').choices(['0600', '0660']).default('0600'))
-    .requiredOption('--state-dir <dir>', 'directory of the journal and of the sessions; made when it is missing')
+    .requiredOption('--state-dir <dir>', 'directory for the journal and sessions; created if missing')
     .addOption(
       new Option('--durability <level>', 'full: survives a power cut; normal: survives a crash')
         .choices(['full', 'normal'])
         .default('full'),
     )
-    .addOption(new Option('--log-level <level>', 'least severe line to log').choices([...LOG_LEVELS]).default('info'));
+    .addOption(new Option('--log-level <level>', 'minimum log level').choices([...LOG_LEVELS]).default('info'));
   for (const [flag, key] of FLAGS) {
     const { meaning, value } = LIMITS[key];
     command.option(flag, `${meaning} (default: ${value})`, (text: string) => {
@@ -81,9 +81,9 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
     .option('--limit <name=value>', 'sets one of the limits that --limits shows; may be repeated', (text: string) => {
       named = readLimit(text, named);
     })
-    .option('--check', 'check options and places, start nothing', false)
+    .option('--check', 'validate options and paths, then exit', false)
     .addOption(new Option('--borrow').hideHelp())
-    .option('--limits', 'print the names, defaults and ranges of all limits, and end')
+    .option('--limits', 'print the names, defaults and ranges of all limits, then exit')
     .addHelpText('after', '\nLimits take units: --limit max_frame_bytes=2MiB --limit hello_timeout_ms=5s')
     .allowExcessArguments(false)
     .exitOverride();

@@ -43,39 +43,37 @@ export function readFlags(argv: readonly string[]): Flags {
       return Number(text);
     };
   const command = new Command('reelhost gateway')
-    .description('Queue work for many hosts and give it to those that connect here')
+    .description('Run a gateway: queue jobs and assign them to the hosts that connect')
     .requiredOption('--state-dir <dir>', 'where the gateway keeps its queue, its files and its secrets')
-    .option('--host <address>', 'address to listen on; 0.0.0.0 lets other hosts in', '127.0.0.1')
+    .option('--host <address>', 'address to listen on; 0.0.0.0 accepts other hosts', '127.0.0.1')
     .option('--port <number>', 'port to listen on, 0 for any', port, 8787)
     .option('--database <url>', 'PostgreSQL for several gateways: postgres://…, without the password (see PGPASSFILE)')
     .option('--database-schema <name>', 'PostgreSQL schema for its tables; created if missing')
-    .option('--tls-cert <file>', 'certificate (PEM); with --tls-key the gateway speaks wss and https')
+    .option('--tls-cert <file>', 'certificate (PEM); with --tls-key, serve TLS')
     .option('--tls-key <file>', 'private key (PEM)')
-    .option('--tls-own', 'speak wss and https with a certificate of its own; hosts that join trust it')
-    .option('--insecure-dev', 'let other hosts in without TLS; everybody between can read the secrets')
-    .option('--public-host <name...>', 'names by which other hosts dial this gateway')
+    .option('--tls-own', 'serve TLS with a generated certificate, which joining hosts pin')
+    .option('--insecure-dev', 'accept other hosts without TLS; secrets cross the network in clear text')
+    .option('--public-host <name...>', 'hostnames by which other hosts reach this gateway')
     .option('--bucket <url>', 'keep the files in an S3 bucket: https://s3.example.com/bucket')
     .option(
       '--bucket-credentials-file <file>',
       'JSON from "aws configure export-credentials"; may be renewed at any time',
     )
-    .option('--files-gib <number>', 'without a bucket: the most that all files may take', upTo(999_999), 100)
-    .option('--files-share <percent>', 'the part of it that one organisation may fill while it is alone', upTo(100), 80)
-    .option('--public-url <url>', 'the gateway as its runners reach it, if a proxy stands before it')
-    .option('--trusted-proxy <address...>', 'proxies whose X-Forwarded-For tells who sends a request')
-    .option('--internal-token-file <file>', "bearer token of the engine's API (default: made once)")
-    .option('--page-token-file <file>', 'token that opens the dashboard (default: made once)')
-    .option('--pool-credential-file <file>', 'credentials of pool workers, one a line (default: one, made once)')
+    .option('--files-gib <number>', 'without a bucket: the size limit of the file store in GiB', upTo(999_999), 100)
+    .option('--files-share <percent>', 'the largest share of it that one organisation may use', upTo(100), 80)
+    .option('--public-url <url>', 'the URL that runners use, when behind a proxy')
+    .option('--trusted-proxy <address...>', 'proxies whose X-Forwarded-For header is trusted')
+    .option('--internal-token-file <file>', "bearer token of the engine's API (default: generated)")
+    .option('--page-token-file <file>', 'token that opens the dashboard (default: generated)')
+    .option('--pool-credential-file <file>', 'credentials of pool workers, one per line (default: one is generated)')
     .option('--instance <name>', 'name of this gateway, new at each start (default: a random one)')
-    .option('--address <url>', 'where other gateways of the same database reach this one (default: where it listens)')
+    .option('--address <url>', 'the URL at which other replicas reach this one (default: its listen address)')
     .option('--min-agent-version <version>', 'runners older than this get no work')
-    .option('--keep-days <number>', 'an ended job is forgotten after so many days', upTo(9_999), 90)
-    .addOption(
-      new Option('--log-level <level>', 'least level of the log on stderr').choices(LOG_LEVELS).default('info'),
-    )
+    .option('--keep-days <number>', 'days to keep finished jobs', upTo(9_999), 90)
+    .addOption(new Option('--log-level <level>', 'minimum log level').choices(LOG_LEVELS).default('info'))
     .addHelpText(
       'after',
-      '\nWhile it runs:\n  reelhost gateway invite          let one more host join\n  reelhost gateway devices         list those that joined\n  reelhost gateway revoke DEVICE   shut one out\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
+      '\nWhile it runs:\n  reelhost gateway invite          invite a host to join\n  reelhost gateway devices         list the hosts that joined\n  reelhost gateway revoke DEVICE   revoke access for a host\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
     )
     .exitOverride();
   command.parse([...argv], { from: 'user' });

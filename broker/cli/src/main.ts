@@ -20,6 +20,8 @@ export async function main(argv: string[]): Promise<number> {
 /** Runs a daemon with its arguments as they are; undefined for any other command. */
 async function asDaemon(argv: string[]): Promise<number | undefined> {
   const [command, second, ...rest] = argv;
+  // `help gateway` lists the gateway's subcommands instead.
+  if (command === 'help' && second !== undefined && second !== 'gateway') return asDaemon([second, ...rest, '--help']);
   const isFlag = second === undefined || second.startsWith('-');
   if (command === 'broker') return (await import('./config/handover.js')).runBroker(argv.slice(1));
   if (command === 'bridge') return (await import('./config/handover.js')).runBridge(argv.slice(1));
@@ -54,7 +56,7 @@ function quietWhenTheReaderLeaves(): void {
   process.stderr.on('error', () => undefined);
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(ExitCode.done);
-    process.stderr.write(`reelhost: cannot write the answer: ${error.message}\n`);
+    process.stderr.write(`reelhost: cannot write to standard output: ${error.message}\n`);
     process.exit(ExitCode.unexpected);
   });
 }

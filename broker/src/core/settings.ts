@@ -99,9 +99,16 @@ export const LIMITS = {
   recentJobs: row('count', 256, 0, 1_000_000, 'read from disk', 'finished jobs in memory'),
   recentBytes: row('bytes', 32 * MIB, 0, 16 * GIB, 'read from disk', 'their arguments and results in memory'),
   residentArgsBytes: row('bytes', 64 * MIB, 0, 16 * GIB, 'read from disk', 'arguments of waiting jobs in memory'),
-  retainHours: row('hours', 168, 1, 87_600, '`not_found`', 'age at which a finished job is forgotten'),
+  retainHours: row('hours', 168, 1, 87_600, '`not_found`', 'hours to keep finished jobs'),
   retainJobs: row('count', 200_000, 0, 100_000_000, '`not_found`', 'finished jobs that are kept'),
-  retainMib: row('MiB', 1_024, 1, 1_048_576, '`not_found`', 'journal size above which the oldest finished jobs go'),
+  retainMib: row(
+    'MiB',
+    1_024,
+    1,
+    1_048_576,
+    '`not_found`',
+    'journal size above which the oldest finished jobs are removed',
+  ),
   maxOutputBytes: row('bytes', 64 * MIB, 1_024, 1_024 * GIB, 'its middle goes', 'output of a job'),
   maxOutputTotalBytes: row(
     'bytes',

@@ -37,7 +37,7 @@ function declare(command: Command): void {
     .addOption(new Option('--runner <name>', "the runner's slug or UUID").env('BENCHER_RUNNER'))
     .option('--key-file <file>', 'file with the runner key, mode 0600 (default: BENCHER_RUNNER_KEY)')
     .option('--insecure-http', 'allow http:// beyond loopback', false)
-    .option('--claim-while-busy', 'ask for a job also while other work runs on the host', false)
+    .option('--claim-while-busy', 'claim jobs even while other work runs on the host', false)
     .option(
       '--poll-timeout <sec>',
       `length of one poll (default: ${SHORT_POLL_SEC}, or ${LONG_POLL_SEC} with --claim-while-busy)`,

@@ -33,7 +33,7 @@ export function declareRelay(command: Command): void {
     .option('--model-unit <name=unit>', 'the named unit of it that the server runs on (repeatable)', addUnit)
     .option(
       '--model-unload <arg>',
-      'one word of the command that unloads the model before a job (repeatable)',
+      'one argument of the command that unloads the model before a job (repeatable)',
       addWord,
     );
 }

@@ -48,10 +48,15 @@ function declare(command: Command): void {
     .option('--slots <n>', 'jobs at the same time', wholeNumber(1, MAX_SLOTS), DEFAULT_SETTINGS.slots)
     .option('--job-type <name>', 'offer this job type too; the gateway must know it (repeatable)', addJobType, [])
     .option('--label <text>', 'a label that jobs can require, such as site=berlin (repeatable)', addLabel, [])
-    .option('--drain-limit-sec <sec>', 'longest drain', wholeNumber(1, 3_600), DEFAULT_SETTINGS.drainLimitMs / 1_000)
+    .option(
+      '--drain-limit-sec <sec>',
+      'how long a shutdown waits for running jobs',
+      wholeNumber(1, 3_600),
+      DEFAULT_SETTINGS.drainLimitMs / 1_000,
+    )
     .option(
       '--drain-idle-sec <sec>',
-      'a drain ends an idle session after this',
+      'at shutdown, end a session that is idle for this long',
       wholeNumber(0, 3_600),
       DEFAULT_SETTINGS.drainIdleMs / 1_000,
     );

@@ -17,11 +17,13 @@ export function declareBencherCommands(maker: CommandMaker): void {
     .option('--host <url>', "Bencher's API server (BENCHER_HOST; default: Bencher Cloud)")
     .option('--runner <name>', "the runner's slug or UUID (BENCHER_RUNNER)")
     .option('--key-file <file>', 'file with the runner key, mode 0600 (default: BENCHER_RUNNER_KEY)')
-    .addOption(new Option('--key <key>', 'the key itself; other users can see it').conflicts('keyFile'))
-    .option('--claim-while-busy', 'ask for a job also while other work runs')
+    .addOption(
+      new Option('--key <key>', 'the key itself; visible to other users in the process list').conflicts('keyFile'),
+    )
+    .option('--claim-while-busy', 'claim jobs even while other work runs')
     .option('--poll-timeout <sec>', 'length of one poll (2; 55 with --claim-while-busy)', parseWhole)
     .option('--insecure-http', 'allow http:// beyond loopback')
-    .option('--ca-file <file>', 'further root certificates (PEM)')
+    .option('--ca-file <file>', 'additional CA certificates (PEM)')
     .option('--max-message-bytes <n>', "the server's request_body_max_bytes (1048576)", parseWhole)
     .option('--max-wait-sec <sec>', 'longest time from the claim to the start (3600)', parseWhole)
     .option('--drain-limit-sec <sec>', 'how long a shutdown waits for a benchmark (120)', parseWhole)

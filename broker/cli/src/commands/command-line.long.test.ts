@@ -33,10 +33,11 @@ describe('the command line', () => {
   it('helps with examples and the exit codes', () => {
     const { code, out } = reelhost('--help');
     expect(code).toBe(0);
-    expect(out).toContain('Examples:');
+    expect(out).toContain('$ reelhost submit');
     expect(out).toContain('77 not paired');
     expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80);
     expect(reelhost('help').out).toBe(out);
+    expect(reelhost('help', 'conformance').out).toContain('usage: reelhost conformance');
   });
 
   it.each([

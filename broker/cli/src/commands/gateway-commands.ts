@@ -21,16 +21,16 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     )
     .argument('<url>', 'the https:// address of the platform or gateway')
     .argument('[code...]', 'the code that "reelhost gateway invite" printed; none for a platform')
-    .option('--name <name>', 'its name in the list of the gateway (default: the name of this host)')
-    .option('--ca-file <file>', 'root certificate (PEM) of the authority that signed for the gateway')
+    .option('--name <name>', 'the name that the gateway shows (default: the hostname)')
+    .option('--ca-file <file>', 'CA certificate (PEM) of the gateway')
     .option(
       '--allow-store <entry>',
       'allow a private object store, such as http://minio.lan:9000 (repeatable)',
       (entry, others: string[] = []) => [...others, entry],
     )
-    .option('--allow-gateway <host>', "accept this gateway although it is outside the platform's domain")
+    .option('--allow-gateway <host>', "accept this gateway even if it is outside the platform's domain")
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
-    .option('--replace', 'write a new file although there is one; the old one is kept beside it')
+    .option('--replace', 'replace an existing configuration, keeping a backup')
     .addOption(new Option('--service', 'keep it running as a service').conflicts('start'))
     .option('--no-start', 'only pair and configure')
     .option('--json', 'one JSON document')
@@ -39,8 +39,8 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     });
 
   maker
-    .command('leave', 'Unpair this host from its platform or gateway. Local work goes on.')
-    .option('--force', 'also if the platform cannot be told')
+    .command('leave', 'Unpair this host from its platform or gateway. Local jobs are not affected.')
+    .option('--force', 'unpair even if the platform is unreachable')
     .option('--ca-file <file>', 'root certificate (PEM) for the platform, instead of the configured one')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'one JSON document')
@@ -55,12 +55,12 @@ export function declareGatewayCommands(maker: CommandMaker): void {
       .description(summary)
       .option('--state-dir <dir>', "the gateway's state directory")
       .option('--json', 'one JSON document');
-  own('invite', 'Let one more host join: prints what to type there.')
-    .option('--org <id>', 'whose jobs the host will do (default: "default")')
+  own('invite', 'Invite a host: print the command to run on it.')
+    .option('--org <id>', 'the organisation that the host will work for (default: "default")')
     .action(async (options: Flags & { org?: string }) => {
       maker.end(await (await import('../gateway/invite.js')).invite(options));
     });
-  own('devices', 'The hosts that joined: connected, or last seen when?').action(async (options: Flags) => {
+  own('devices', 'List the hosts that joined, and their state.').action(async (options: Flags) => {
     maker.end(await (await import('../gateway/devices.js')).devices({ ...options, color: maker.color }));
   });
   own('jobs', 'List, show or cancel its jobs, newest first.')
@@ -72,7 +72,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--execution <id>', 'jobs of this execution')
     .option('--org <id>', 'jobs of this organisation')
     .option('--type <type>', 'jobs of this type')
-    .option('--limit <number>', 'at most so many (default: 50; with --cancel all)', parseInteger)
+    .option('--limit <number>', 'how many to list (default: 50; all with --cancel)', parseInteger)
     .option('--cursor <cursor>', 'continue an earlier list')
     .option('--cancel', 'cancel the job, or the unfinished jobs that match')
     .action(async (id: string | undefined, options: Omit<GatewayJobsOptions, 'color'>) => {
@@ -83,7 +83,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .action(async (runner: string, options: Flags) => {
       maker.end(await (await import('../gateway/runners.js')).release(runner, options));
     });
-  own('backup', 'Copy its SQLite database to a file, also while it runs.')
+  own('backup', 'Back up the SQLite database; the gateway may be running.')
     .argument('<file>', 'the backup; it holds the secrets of the gateway')
     .action(async (file: string, options: Flags) => {
       maker.end(await (await import('../gateway/backup.js')).backup(file, options));
@@ -93,8 +93,8 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .action(async (file: string, options: Flags) => {
       maker.end(await (await import('../gateway/backup.js')).restore(file, options));
     });
-  own('revoke', 'Shut a host out.')
-    .argument('<device>', 'its name, or the beginning of its id')
+  own('revoke', 'Revoke access for a host.')
+    .argument('<device>', 'its name, or a prefix of its id')
     .action(async (device: string, options: Flags) => {
       maker.end(await (await import('../gateway/devices.js')).revoke(device, options));
     });

@@ -6,16 +6,16 @@ import { parseChunkSec, parseTimeout } from '../terminal/flag-values.js';
 /** Adds priority, resources and timeout. */
 export function withJobFlags(command: Command): Command {
   return command
-    .option('--priority <number>', 'higher starts first; may be negative (0)', parseInteger)
-    .option('--uses <resource>', 'hold one of [resources] while it runs: gpu, or cpu=4; may be repeated', addResources)
-    .option('--exclusive', 'take the whole host: no other job runs meanwhile')
-    .option('--timeout <duration>', 'how long one attempt may run, such as 48h (none)', parseTimeout);
+    .option('--priority <number>', 'higher starts first; may be negative (default: 0)', parseInteger)
+    .option('--uses <resource>', 'hold a resource while it runs, such as gpu or cpu=4; may be repeated', addResources)
+    .option('--exclusive', 'run alone on this host')
+    .option('--timeout <duration>', 'how long one attempt may run, such as 48h (default: no limit)', parseTimeout);
 }
 
 /** Adds `--after`, which collects its values, and `--run-if`. */
 export function withDependencyFlags(command: Command): Command {
   const collect = (id: string, before: string[] = []): string[] => [...before, id];
-  const runIf = new Option('--run-if <outcome>', 'with --after: run only after a failure, or always (success)');
+  const runIf = new Option('--run-if <outcome>', 'with --after: the outcome that starts it; success by default');
   return command
     .option('--after <id>', 'start once this job has succeeded; may be repeated', collect)
     .addOption(runIf.choices(['success', 'failure', 'always']))

@@ -15,18 +15,18 @@ export function declareSetupCommands(maker: CommandMaker): void {
       '  $ reelhost setup                # for this host only\n  $ reelhost setup wss://runner.example.com/v1/connect',
     )
     .argument('[gateway]', 'its wss:// address')
-    .option('--device-id <id>', 'the id that the gateway gave this device; asked for on a terminal')
-    .option('--device-key <file>', 'an existing key, or the place of a new one')
-    .option('--ca-file <file>', 'further root certificates (PEM)')
+    .option('--device-id <id>', 'the id that the gateway gave this device (default: prompt for it)')
+    .option('--device-key <file>', 'an existing key, or the path for a new one')
+    .option('--ca-file <file>', 'additional CA certificates (PEM)')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
-    .option('--replace', 'write a new file although there is one; the old one is kept beside it')
+    .option('--replace', 'replace an existing configuration, keeping a backup')
     .option('--json', 'one JSON document')
     .action(async (gateway: string | undefined, options: Omit<SetupOptions, 'color'>) => {
       maker.end(await (await import('../setup/setup.js')).setup(gateway, { ...options, color: maker.color }));
     });
 
   maker
-    .hostCommand('doctor', 'Check whether this host is ready, and how to repair what is not.')
+    .hostCommand('doctor', 'Check that this host is ready, and suggest fixes.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'one JSON document')
     .option('--strict', 'warnings count as failures')
@@ -34,18 +34,18 @@ export function declareSetupCommands(maker: CommandMaker): void {
       maker.end(await (await import('../doctor/doctor.js')).doctor({ ...options, color: maker.color }));
     });
 
-  const device = maker.command('device', 'The identity of this host.');
+  const device = maker.command('device', 'Create or show the device key of this host.');
   device
     .command('init')
-    .description('Make a device key (Ed25519, PKCS#8 PEM, 0600) and print its public half. Never overwrites.')
-    .option('--out <file>', 'where the private key goes (device.pem beside the configuration)')
+    .description('Create a device key (Ed25519, PKCS#8 PEM, 0600) and print the public key. Never overwrites.')
+    .option('--out <file>', 'the private key file (default: device.pem beside the configuration)')
     .option('--json', 'one JSON document')
     .action(async (options: { out?: string; json?: boolean }) => {
       maker.end(await (await import('../host/device-command.js')).deviceInit(options));
     });
   device
     .command('show')
-    .description('Show the device id and the public key, as the gateway must know them.')
+    .description('Print the device id and public key to register at the gateway.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'one JSON document')
     .action(async (options: { config?: string; json?: boolean }) => {
@@ -55,7 +55,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
   const service = maker.command('service', 'Keep reelhost running as a service of systemd or launchd.');
   service
     .command('install')
-    .description('Write the service, start it, and wait until it works.')
+    .description('Install and start the service, and wait until it is ready.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--print', 'only print the file')
     .option('--json', 'one JSON document')
@@ -72,21 +72,21 @@ export function declareSetupCommands(maker: CommandMaker): void {
     });
 
   maker
-    .hostCommand('paths', 'Where configuration, state and socket lie.')
+    .hostCommand('paths', 'Print the configuration, state and socket paths.')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { json?: boolean }) => {
       maker.end(await (await import('../host/paths-command.js')).paths(options));
     });
 
   maker
-    .command('version', 'Versions of all components.')
+    .command('version', 'Print the version of each component.')
     .option('--json', 'one JSON document')
     .action(async (options: { json?: boolean }) => {
       maker.end(await printVersions(options));
     });
 
   maker
-    .command('metrics', 'The state of the host for Prometheus.')
+    .command('metrics', 'Export metrics for Prometheus.')
     .command('write')
     .description('Write a file for the textfile collector of node_exporter.')
     .argument('<file>', 'for example /var/lib/node_exporter/reelhost.prom, or - to print')

@@ -15,17 +15,17 @@ export function declareWorkCommands(maker: CommandMaker): void {
   const run = maker
     .hostCommand(
       'run',
-      'Run ffmpeg as a job that goes on when the terminal is closed.',
+      'Run ffmpeg as a job that continues after the terminal closes.',
       '  $ reelhost run -- ffmpeg -i ~/in.mov -c:v libx265 out.mp4\n  $ reelhost run --detach -- -i in.mov out.mp4',
     )
-    .argument('[args...]', 'after "--": the command; the word ffmpeg may be left out')
-    .option('--preset <name>', 'a command by its name (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
+    .argument('[args...]', 'after "--": the command; the word ffmpeg is optional')
+    .option('--preset <name>', 'use a preset (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
     .addOption(new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts('detach'))
-    .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
-    .option('-y, --replace', 'replace an older output')
+    .option('--allow-damaged', 'with a preset: encode the readable part of a damaged input')
+    .option('-y, --replace', 'overwrite an existing output')
     .option('--detach', 'print the id of the job and do not wait')
-    .option('--unchecked', 'run your own command although a rule refuses it: no sandbox, this job only')
-    .option('--json', 'one JSON document at the end')
+    .option('--unchecked', 'skip validation and the sandbox for this job')
+    .option('--json', 'print the result as JSON')
     .action(async (words: string[], options: RunOptions) => {
       maker.end(await (await import('../run/run.js')).run(words, options));
     });
@@ -36,7 +36,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
   const watch = maker
     .hostCommand(
       'watch',
-      'Encode every video that comes into a folder, or feed its files to a task.',
+      'Encode each video that arrives in a folder, or run a task for each file.',
       '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv\n  $ reelhost watch ~/inbox --task transcribe --ext wav,mp3',
     )
     .argument('<folder>', 'the folder to watch')
@@ -49,14 +49,14 @@ export function declareWorkCommands(maker: CommandMaker): void {
       'only these extensions, such as pdf,txt (default: video and audio; with --task all)',
       addExtensions,
     )
-    .option('--preset <name>', 'a command by its name (see: reelhost presets)')
-    .option('--allow-damaged', 'with a preset: encode what is readable of a damaged input')
-    .option('--subfolders', 'videos in subfolders too; the results get the same subfolders')
-    .option('--once', 'end when all videos that are there now are done')
+    .option('--preset <name>', 'use a preset (see: reelhost presets)')
+    .option('--allow-damaged', 'with a preset: encode the readable part of a damaged input')
+    .option('--subfolders', 'include subfolders, and mirror them in the output')
+    .option('--once', 'process the files that are there now, then exit')
     .option('--retry', 'try failed videos again')
-    .option('--at-once <number>', 'videos that are encoded side by side', parseCount, 1)
+    .option('--at-once <number>', 'how many videos to encode at once', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
-    .option('--json', 'one JSON document per line; the default when the output is no terminal')
+    .option('--json', 'print JSON lines; the default when the output is not a terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
     .action(async (folder: string, words: string[], options: WatchOptions) => {
       maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
@@ -64,7 +64,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
   withJobFlags(withDistributionFlags(watch));
 
   maker
-    .command('presets', 'What the presets of "run" and "watch" are for.')
+    .command('presets', 'List the presets of "run" and "watch".')
     .option('--json', 'one JSON document')
     .action(async (options: { json?: boolean }) => {
       maker.end((await import('../config/presets.js')).listPresets(options));
@@ -75,21 +75,21 @@ export function declareWorkCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'report',
-      'Summarise a day here and in one HTML file.',
+      'Summarise a day in the terminal and in an HTML file.',
       '  $ reelhost report --day yesterday\n  $ reelhost report --day 2026-12-16 --out ~/wednesday.html',
     )
-    .option('--day <day>', 'today, yesterday or 2026-12-16 (today)', parsePast)
-    .option('--out <file>', 'where it goes (reelhost-DAY.html in this folder)')
-    .option('--json', 'also one JSON document')
+    .option('--day <day>', 'today (default), yesterday or 2026-12-16', parsePast)
+    .option('--out <file>', 'the HTML file (default: reelhost-DAY.html)')
+    .option('--json', 'also print JSON')
     .action(async (options: Places & { day?: Date; out?: string; json?: boolean }) => {
       maker.end(await (await import('../report/report.js')).report(options));
     });
 
   const cancel = maker
-    .hostCommand('cancel', 'End jobs that run or wait.', '  $ reelhost cancel c4915e20 7feeec21')
+    .hostCommand('cancel', 'Cancel running or waiting jobs.', '  $ reelhost cancel c4915e20 7feeec21')
     .argument('[id...]', 'the jobs; the first characters suffice');
   withFilterFlags(cancel, 'every unfinished local job', ['waiting', 'running'])
-    .option('--json', 'one JSON document per job')
+    .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: CancelOptions) => {
       maker.end(await (await import('../jobs/cancel.js')).cancel(ids, options));
     });

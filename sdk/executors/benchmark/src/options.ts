@@ -24,7 +24,7 @@ export const OPTIONS = {
   socket: SESSION_OPTIONS.socket,
   engine: {
     value: 'SOCKET',
-    help: 'the socket of Docker or Podman (default: DOCKER_HOST, then the usual places)',
+    help: 'the socket of Docker or Podman (default: DOCKER_HOST, else auto-detected)',
     variable: 'DOCKER_HOST',
     read: anyText,
   },

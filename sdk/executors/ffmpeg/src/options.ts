@@ -21,7 +21,7 @@ export const OPTIONS = {
   sandbox: {
     value: 'MODE',
     help: `required: serve nothing without a sandbox that passes its self-test;
-auto: go on without one; off (default: REELHOST_SANDBOX, then auto)`,
+auto: run without one if none works; off (default: REELHOST_SANDBOX, then auto)`,
     initial: 'auto',
     variable: 'REELHOST_SANDBOX',
     read: oneOf('auto', 'required', 'off'),

@@ -66,7 +66,7 @@ const CLOSE_MS = 8_000;
 export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<WorkspaceOwnServices, typeof OPTIONS> {
   return {
     name: 'remotion',
-    about: 'Serves remotion.workspace-session: projects of others run in containers without a network.',
+    about: 'Serves remotion.workspace-session: untrusted projects run in containers without a network.',
     tasks: [TASK],
     ops: OPS,
     idempotentOps: ['readFile', 'writeFile', 'listFiles', 'status', 'hydrate'],

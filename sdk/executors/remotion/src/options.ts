@@ -7,7 +7,7 @@ export const IMAGE = 'reelhost-remotion';
 export const OPTIONS = {
   engine: {
     value: 'SOCKET',
-    help: 'the socket of Docker or Podman (default: DOCKER_HOST, then the usual places)',
+    help: 'the socket of Docker or Podman (default: DOCKER_HOST, else auto-detected)',
     variable: 'DOCKER_HOST',
     read: anyText,
   },
@@ -53,7 +53,7 @@ export const OPTIONS = {
   },
   'stall-sec': {
     value: 'N',
-    help: 'how long a render may go on without a new frame',
+    help: 'how long a render may run without a new frame',
     initial: '180',
     read: wholeNumber(1, 86_400),
   },

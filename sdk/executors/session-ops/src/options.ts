@@ -63,7 +63,7 @@ export function wholeNumber(low: number, high: number = Number.MAX_SAFE_INTEGER)
 export const SESSION_OPTIONS = {
   socket: {
     value: 'PATH',
-    help: "the broker's Unix socket (default: TAY_SOCKET_PATH, then the usual places)",
+    help: "the broker's Unix socket (default: TAY_SOCKET_PATH, else auto-detected)",
     read: anyText,
   },
   concurrency: { value: 'N', help: 'ops at a time, one per session', initial: '4', read: wholeNumber(1, 64) },
@@ -75,13 +75,13 @@ export const SESSION_OPTIONS = {
   },
   'session-quota-bytes': {
     value: 'N',
-    help: 'largest sum of all files of a session',
+    help: 'maximum total size of the files of a session',
     initial: String(32 * 1024 ** 3),
     read: wholeNumber(1),
   },
   'session-max-files': {
     value: 'N',
-    help: 'most files and folders of a session',
+    help: 'maximum number of files and folders of a session',
     initial: '100000',
     read: wholeNumber(1),
   },
@@ -92,29 +92,29 @@ export const SESSION_OPTIONS = {
   },
   'op-memory-bytes': {
     value: 'N',
-    help: 'most memory of the programs of one op (default: half of the memory)',
+    help: 'memory limit of one op (default: half of the memory)',
     read: wholeNumber(1),
   },
   'op-processes': {
     value: 'N',
-    help: 'most processes and threads of one op',
+    help: 'maximum number of processes and threads of one op',
     initial: '2048',
     read: wholeNumber(1),
   },
   'state-dir': {
     value: 'DIR',
-    help: 'the state directory of the host: its pauses count here too',
+    help: 'the state directory of the host, whose pauses apply',
     read: anyText,
   },
   priority: {
     value: 'P',
-    help: 'how much programs give way to others: low, lowest',
+    help: 'CPU priority of its programs: low, lowest',
     initial: 'low',
     read: oneOf('low', 'lowest'),
   },
   'allow-store': {
     value: 'ENTRY',
-    help: `an object store without a public address, or with plain http; as often as needed:
+    help: `an object store without a public address, or with plain http; repeatable:
 a name, an address or a range, with :PORT unless it is 443 (:* for any port), and
 http:// before it for plain http, e.g. 'http://127.0.0.1:*'`,
     repeatable: true,
@@ -122,7 +122,7 @@ http:// before it for plain http, e.g. 'http://127.0.0.1:*'`,
   },
   'ca-file': {
     value: 'FILE',
-    help: 'PEM file with one more certificate authority for object stores',
+    help: 'PEM file with an additional CA for object stores',
     read: readCaFile,
   },
   'runtime-id': { value: 'ID', help: 'the name of this executor at the broker', read: anyText },

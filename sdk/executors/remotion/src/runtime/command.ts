@@ -14,9 +14,9 @@ import { OPTIONS } from '../options.js';
 import { buildRuntime, readImageName } from './build.js';
 
 const ACTIONS = `
-  reelhost runtime build     make the image for Remotion sessions
+  reelhost runtime build     build the image for Remotion sessions
   reelhost runtime show      print the image's digest, size and date
-  reelhost runtime remove    remove the image, and what ended sessions left`;
+  reelhost runtime remove    remove the image and the leftovers of sessions`;
 
 /** https://www.remotion.dev/license */
 const LICENSE = `The image will hold Remotion, which is not part of reelhost and has a license of its own:
