@@ -27,6 +27,7 @@ import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
 import { holdForClient, releaseForClient } from './sharing/client-holds.js';
 import { reloadPolicy } from './sharing/policy.js';
+import { startForSubscriber } from './sharing/standby.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
 
 /** A whole frame whose request breaks a rule of its type. */
@@ -101,7 +102,10 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   open_session: openSession,
   close_session: closeSession,
   watch,
-  watch_registry: watchRegistry,
+  watch_registry: (core, peer, request) => {
+    startForSubscriber(core, peer);
+    watchRegistry(core, peer, request);
+  },
   inspect,
   retry: retryJob,
   set_priority: setPriority,

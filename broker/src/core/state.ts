@@ -10,7 +10,7 @@ import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
 import { Outages } from './model/outages.js';
-import type { ConnectionId, Peer, Servers } from './model/peer.js';
+import type { ConnectionId, Peer, Servers, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
 import type { Schedule } from './model/schedule.js';
@@ -57,6 +57,8 @@ export class Core {
   readonly outages = new Outages();
   /** By task. */
   readonly servers = new Map<string, Servers>();
+  /** By the executor's name. */
+  readonly standby = new Map<string, Standby>();
   /** Until this monotonic ms an executor that lists its ops may come back. */
   ownersAwayUntil: number;
   /** Executing jobs per queue, sessions' jobs apart. */

@@ -23,6 +23,7 @@ import { requestReceived, requestUnusable, type UnusableRequest } from './reques
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
 import { clientLeft } from './sharing/client-holds.js';
 import { readGate, renewTerms } from './sharing/policy.js';
+import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, hangUp } from './state.js';
 
 /** What the shell reports to the core. Inputs of a connection that has ended are ignored. */
@@ -84,6 +85,7 @@ export class Engine {
 
   /** Takes over what a journal holds. Called once, before the first input. */
   restore(stored: StoredState): void {
+    registerUnstarted(this.#core);
     restore(this.#core, stored);
   }
 

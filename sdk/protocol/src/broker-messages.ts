@@ -117,6 +117,8 @@ export interface RuntimeView {
   readonly extension: boolean;
   /** How long it has not answered the broker, or null when it answers. */
   readonly silent_ms: number | null;
+  /** Set while it is stopped for lack of work. It still serves its tasks: a job starts it. */
+  readonly standby?: 'stopping' | 'stopped' | 'starting';
   readonly tasks: Readonly<Record<string, RuntimeTaskView>>;
 }
 

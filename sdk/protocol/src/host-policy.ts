@@ -1,6 +1,7 @@
 /** The owner's rules for sharing a host: the file behind the broker's `--policy`, and the `uses` of a job. */
 import { isBoundedText } from './envelope.js';
 import {
+  MAX_KEY_BYTES,
   MAX_NAMED_UNITS,
   MAX_RESOURCE_COUNT,
   MAX_RETRIES,
@@ -41,7 +42,14 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly max_concurrency?: number | undefined;
   /** It is being stopped: it gets no job outside sessions, and interruptions do not count. */
   readonly draining?: boolean | undefined;
+  /** After this long without work it goes on standby: the supervisor stops it, and starts it for the next job. */
+  readonly idle_stop_ms?: number | undefined;
+  /** It is on standby from the broker's start, with these tasks. */
+  readonly standby_tasks?: readonly string[] | undefined;
 }
+
+/** The runtime id with which the supervisor watches the registry. Any other subscriber keeps executors running. */
+export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
 
 /** The content of a policy file. */
 export interface HostPolicy {
@@ -127,7 +135,7 @@ function readCapacity(counted: unknown, units: unknown): ResourceCounts | string
 const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
 const KEYS = {
   tasks: [...TASK_KEYS, 'retries'],
-  executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'max_concurrency', 'draining'],
+  executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'max_concurrency', 'draining', 'idle_stop_ms', 'standby_tasks'],
 };
 
 /** Checks a parsed policy file. Returns a sentence if it is wrong. */
@@ -156,7 +164,11 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (!isTable(rules)) return 'it must be an object';
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
-  const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...flags } = rules;
+  const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
+  const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], ...flags } = rest;
+  if (!isCount(idleMs, Number.MAX_SAFE_INTEGER)) return 'idle_stop_ms must be a whole number above 0';
+  if (!Array.isArray(tasks) || !tasks.every((task) => isBoundedText(task, MAX_KEY_BYTES)))
+    return 'standby_tasks must be a list of task keys';
   const wrong = Object.keys(flags).find((key) => typeof (flags[key] ?? false) !== 'boolean');
   if (wrong !== undefined) return `${wrong} must be true or false`;
   if (socket !== undefined && !(isBoundedText(socket, MAX_SOCKET_PATH_BYTES) && socket.startsWith('/'))) {

@@ -102,6 +102,7 @@ const runtime = object(
     name: text,
     silent_ms: maybeNumber,
     tasks_omitted: number,
+    standby: text,
     foreign: flag,
     jobs: list(object({ job_id: text, task: text, repeatable: flag })),
   },

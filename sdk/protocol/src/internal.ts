@@ -1,6 +1,6 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 export type { DependencyView } from './broker-messages.js';
-export { capacityOf, type ResourceUnits, unitsFault } from './host-policy.js';
+export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export { OWNER_SOCKET_SUFFIX } from './limits.js';
 export {

@@ -51,6 +51,8 @@ export interface RuntimeInfo {
   readonly maxConcurrency: number;
   readonly inFlight: number;
   readonly extension: boolean;
+  /** Set while it is stopped for lack of work. It still serves its tasks: a job starts it. */
+  readonly standby?: 'stopping' | 'stopped' | 'starting';
   readonly tasks: Readonly<Record<string, RegisteredTask>>;
 }
 
@@ -191,6 +193,7 @@ export function readRuntimes(envelope: Envelope): RuntimeInfo[] {
     maxConcurrency: runtime.max_concurrency,
     inFlight: runtime.in_flight,
     extension: runtime.extension,
+    ...(runtime.standby !== undefined && { standby: runtime.standby }),
     tasks: runtime.tasks as unknown as RuntimeInfo['tasks'],
   }));
 }

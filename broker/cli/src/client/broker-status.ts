@@ -15,7 +15,7 @@ export interface HeldJob {
   readonly repeatable: boolean;
 }
 
-/** A connected executor. */
+/** An executor that is connected, or on standby. */
 export interface ExecutorStatus {
   /** Its name in the configuration. */
   readonly name: string | null;
@@ -27,6 +27,8 @@ export interface ExecutorStatus {
   readonly maxConcurrency: number;
   /** Time since its last message, in milliseconds; null when the broker does not measure it. */
   readonly silentMs: number | null;
+  /** Set while it is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it. */
+  readonly standby?: string;
   /** Task key to the attributes it declared (versions, digests). */
   readonly tasks: RuntimeView['tasks'];
 }
@@ -154,6 +156,7 @@ function readExecutor(runtime: RuntimeView): ExecutorStatus {
     inFlight: runtime.in_flight,
     maxConcurrency: runtime.max_concurrency,
     silentMs: runtime.silent_ms ?? null,
+    ...(runtime.standby !== undefined && { standby: runtime.standby }),
     tasks: runtime.tasks,
   };
 }

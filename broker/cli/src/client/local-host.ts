@@ -23,7 +23,7 @@ import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
 import { outsideJob } from './outside-job.js';
-import { reloadIfChanged } from './requests.js';
+import { askUp, reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
 import { isUpAlive, isUpStopping, readUpStatus } from './status-file.js';
 import { describeGate } from './work-gate.js';
@@ -85,7 +85,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       // Here the user sees the whole error.
       if (existsSync(host.config)) await (await import('../config/local-config.js')).readLocalConfig(host);
       note('no host runs yet: starting one, it ends by itself when it is idle');
-      starting = startHost(host);
+      starting = startHost(host, options.needsFfmpeg === false);
     }
     if (starting?.end === 'killed') return undefined;
     if (starting?.end === 'not needed') {
@@ -108,7 +108,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     }
     if (options.needsFfmpeg === false) return client;
     const state = await Promise.race([canRun(client), lost]);
-    if (state === 'ready') return client;
+    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(host.stateDir)))) return client;
     if (state === 'lost') {
       await client.close();
       return undefined;
@@ -199,19 +199,38 @@ async function tryConnect(socketPath: string): Promise<Connection | undefined> {
   }
 }
 
+const FFMPEG_PART = /^executor ffmpeg\b/;
+
+/**
+ * A job would start the executor too, but would only wait if it cannot start. False: `up` cannot be asked, or has no
+ * such part.
+ */
+async function wakeFfmpeg(stateDir: string): Promise<boolean> {
+  const up = readUpStatus(stateDir);
+  const part = up?.parts.find(({ name }) => FFMPEG_PART.test(name));
+  if (up === null || part === undefined) return false;
+  if (part.phase !== 'standby') return true;
+  return askUp(stateDir, up, { type: 'wake', name: part.name }).then(
+    () => true,
+    () => false,
+  );
+}
+
 /** The ffmpeg executor that `up` keeps running. It is unusable when this computer lacks something, such as ffmpeg. */
 function executorOf(stateDir: string): { isUnusable: boolean; lastError: string | null } | undefined {
-  const part = readUpStatus(stateDir)?.parts.find(({ name }) => /^executor ffmpeg\b/.test(name));
+  const part = readUpStatus(stateDir)?.parts.find(({ name }) => FFMPEG_PART.test(name));
   if (part === undefined) return undefined;
   const isUnusable =
     part.phase === 'failed' || (part.phase === 'waiting' && part.lastExit?.code === ExitCode.badConfig);
   return { isUnusable, lastError: part.lastError };
 }
 
-async function canRun(client: BrokerClient): Promise<'ready' | 'not yet' | 'lost'> {
+async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not yet' | 'lost'> {
   const answer = await inspect(client, 'runtimes').catch(() => undefined);
   if (answer === undefined) return 'lost';
-  return answer.data.some(({ tasks }) => LOCAL_RUN_TASK in tasks) ? 'ready' : 'not yet';
+  const servers = answer.data.filter(({ tasks }) => LOCAL_RUN_TASK in tasks);
+  if (servers.length === 0) return 'not yet';
+  return servers.some(({ standby }) => standby === undefined) ? 'ready' : 'standby';
 }
 
 /** How a host that was started has ended; undefined while it runs. */
@@ -219,7 +238,7 @@ interface StartedHost {
   end: 'killed' | 'failed' | 'not needed' | undefined;
 }
 
-function startHost({ stateDir, socket, config }: HostPaths): StartedHost {
+function startHost({ stateDir, socket, config }: HostPaths, isLazy: boolean): StartedHost {
   takeStateFolder(stateDir);
   const log = new HostLog(stateDir);
   // `up` writes the log itself. This is for what it says when it cannot start.
@@ -227,7 +246,7 @@ function startHost({ stateDir, socket, config }: HostPaths): StartedHost {
   // A host that npm seems to have started would end with npm.
   const { npm_command: _, ...env } = outsideJob(process.env);
   const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: socket, REELHOST_CONFIG: config };
-  const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local'], {
+  const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', ...(isLazy ? ['--lazy'] : [])], {
     cwd: '/',
     detached: true,
     stdio: ['ignore', output, output],

@@ -58,12 +58,17 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
 /** The executors that run, but that the broker does not know yet. */
 export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
   if (!broker.answers) return [];
-  return parts.filter((part) => part.executor !== undefined && part.phase === 'running' && !isConnected(part, broker));
+  const isWaking = (name: string): boolean => broker.connected.some((each) => each.name === name && each.standby);
+  return parts.filter(
+    (part) =>
+      part.executor !== undefined && part.phase === 'running' && !isConnected(part, broker) && !isWaking(part.executor),
+  );
 }
 
 /** Whether the broker has a connection of this executor. */
 export function isConnected({ executor, pid }: UpPartStatus, { connected }: BrokerStatus): boolean {
   return connected.some((each) => {
+    if (each.standby !== undefined) return false;
     const name = each.name ?? each.runtimeId;
     // All tasks have one pid.
     return name === executor || (pid !== null && each.pid === pid && !name.startsWith('task:'));

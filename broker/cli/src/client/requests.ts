@@ -31,6 +31,8 @@ export type UpRequest =
   /** Plans again with the configuration in force: the first queued command needs parts. */
   | { readonly type: 'replan' }
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
+  /** Starts a part that is on standby. */
+  | { readonly type: 'wake'; readonly name: string }
   | { readonly type: 'drain' };
 
 /** What a request has set in motion: names of parts, and in `applied` the settings that needed no restart. */

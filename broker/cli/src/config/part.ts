@@ -21,6 +21,8 @@ export interface PartPlan {
   readonly isOurs: boolean;
   /** A task. One process serves all such parts, each with its own arguments and environment. */
   readonly isShared?: boolean;
+  /** The tasks of a built-in executor, if they are known before it has run. */
+  readonly knownTasks?: readonly string[] | undefined;
   /** Missing: that of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */

@@ -16,6 +16,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.awaits_predecessor': ({ jobs }) =>
     `the host that was started on demand finishes ${list(jobs)} first. "reelhost stop --now" does not wait.`,
   'up.part_drains': ({ part, jobs }) => `${part} takes no new job, and finishes ${list(jobs)} first`,
+  'up.part_idle': ({ part }) => `${part} is idle and goes on standby; its next job starts it again`,
   'up.restart_requested': ({ parts }) => `restarting ${list(parts)} on request`,
   'up.reloaded': (event) => {
     const kinds = ['applied', 'stopped', 'restarted', 'started'].filter((kind) => hasAny(event[kind]));
@@ -69,6 +70,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
 const DETAILS: Readonly<Record<string, string>> = {
   'up.part_started': 'started as process {pid}',
   'up.part_stopped': 'has ended',
+  'executor.idle': '{name} is idle',
   'broker.stopping': 'stopping',
   'broker.stopped': 'stopped',
   'broker.recovered': 'takes new work again',

@@ -3,6 +3,7 @@
  * up/supervisor.ts carries out the effects. It never starts a part twice, and never after a stop was requested.
  *
  * Order of events: begin → spawn → started → exited → (pause) → timeElapsed → spawn …
+ * Without work: idle → stopping → exited → standby → needed → spawn …
  * At the end: stopRequested → stopping → exited → stopped.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
@@ -63,7 +64,8 @@ export type PartState = History & { readonly since: number } & (
     | { readonly phase: 'running'; readonly pid: number }
     | { readonly phase: 'waiting'; readonly until: number }
     | { readonly phase: 'failed'; readonly reason: string }
-    | { readonly phase: 'stopping'; readonly pid: number | null }
+    | { readonly phase: 'stopping'; readonly pid: number | null; readonly isIdle?: boolean }
+    | { readonly phase: 'standby' }
     | { readonly phase: 'stopped' }
   );
 
@@ -75,6 +77,9 @@ export type PartInput =
   | { readonly type: 'timeElapsed' }
   /** It runs, but does not answer any more. */
   | { readonly type: 'fellSilent' }
+  /** Stop it until it is needed. */
+  | { readonly type: 'idle' }
+  | { readonly type: 'needed' }
   | { readonly type: 'stopRequested' };
 
 /** What the driver has to do. */
@@ -95,9 +100,10 @@ export interface PartStep {
   readonly effects: readonly PartEffect[];
 }
 
-/** A part that is about to be started for the first time. */
-export function beginPart(now: number, policy: RestartPolicy): PartStep {
+/** A part that has never run. `onStandby`: it starts when it is needed, instead of now. */
+export function beginPart(now: number, policy: RestartPolicy, onStandby = false): PartStep {
   const history = { deaths: [], pauseMs: policy.firstPauseMs, restarts: 0, lastExit: null };
+  if (onStandby) return unchanged({ ...history, phase: 'standby', since: now });
   return { state: { ...history, phase: 'starting', since: now }, effects: [{ type: 'spawn' }] };
 }
 
@@ -125,6 +131,15 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
       };
     case 'fellSilent':
       return { state, effects: state.phase === 'running' ? [{ type: 'kill', pid: state.pid }] : [] };
+    case 'idle':
+      if (state.phase !== 'running') return unchanged(state);
+      return {
+        state: { ...state, phase: 'stopping', isIdle: true, since: now },
+        effects: [{ type: 'terminate', pid: state.pid }],
+      };
+    case 'needed':
+      if (state.phase !== 'standby') return unchanged(state);
+      return { state: { ...state, phase: 'starting', since: now }, effects: [{ type: 'spawn' }] };
     case 'stopRequested':
       return stopRequested(state, now);
   }
@@ -134,6 +149,7 @@ function exited(state: PartState, exit: PartExit, inJob: boolean, policy: Restar
   const now = exit.at;
   if (state.phase === 'stopping') {
     const reap: PartEffect[] = state.pid === null ? [] : [{ type: 'reapGroup', pid: state.pid }];
+    if (state.isIdle === true) return { state: { ...historyOf(state), phase: 'standby', since: now }, effects: reap };
     const next = stopped({ ...state, lastExit: exit }, now);
     return { state: next.state, effects: [...reap, ...next.effects] };
   }
@@ -174,8 +190,10 @@ function stopRequested(state: PartState, now: number): PartStep {
       };
     case 'waiting':
     case 'failed':
+    case 'standby':
       return stopped(state, now);
     case 'stopping':
+      return unchanged(state.isIdle === true ? { ...state, isIdle: false } : state);
     case 'stopped':
       return unchanged(state);
   }

@@ -84,7 +84,7 @@ function stateOf(part: UpPartStatus, isReady: boolean): Unsettled | null {
   const { name, phase, leavesAfter = null, lastExit, lastError, reason } = part;
   if (leavesAfter?.length === 0) return { name, state: 'stopping', message: 'is stopping' };
   if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
-  if (isReady && phase === 'running') return null;
+  if ((isReady && phase === 'running') || phase === 'standby') return null;
   if (phase !== 'failed' && lastExit === null) return { name, state: 'loading', message: 'started, not connected yet' };
   const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;
   return { name, state: 'failed', message: `does not run: ${why}; see: reelhost logs` };

@@ -31,11 +31,12 @@ function fixedSettings({ config }: HostPlan): Settings {
   return { state_dir: config.stateDir, socket: config.socket, 'broker.enabled': config.broker.enabled };
 }
 
-function liveSettings({ config: { resources, guest, restart, task }, parts }: HostPlan): Settings {
+function liveSettings({ config: { resources, guest, restart, task, idle_stop_sec }, parts }: HostPlan): Settings {
   return {
     resources,
     guest,
     restart,
+    idle_stop_sec,
     ...Object.fromEntries(parts.map(({ name, rules }) => [name, rules])),
     ...Object.fromEntries(
       task.map(({ name, uses, exclusive, retries }) => [`task ${name}`, { uses, exclusive, retries }]),

@@ -5,6 +5,7 @@
  */
 import { dirname, join } from 'node:path';
 import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { COMMAND_FILE } from '../command-file.js';
 import { bencherExecutor } from '../config/bencher-table.js';
@@ -18,6 +19,7 @@ import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfi
 const KILL_MARGIN_MS = 5_000;
 /** The most that a task can run at once. */
 const MAX_CONCURRENCY = 64;
+const FFMPEG_TASKS = ['reelbolt.video.compile.v1', 'reelbolt.video.analyze.extract.v1', LOCAL_RUN_TASK];
 
 /** The variables that every executor gets. */
 const EXECUTOR_ENVIRONMENT = [
@@ -118,7 +120,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     ...base.env,
     [PARENT_PIPE_VARIABLE]: '1',
   };
-  return { ...part, file: process.execPath, args, env, isOurs: true };
+  const knownTasks = block.name === 'ffmpeg' ? FFMPEG_TASKS : undefined;
+  return { ...part, file: process.execPath, args, env, isOurs: true, knownTasks };
 }
 
 /** The arguments of a built-in executor that `doctor` needs too. */

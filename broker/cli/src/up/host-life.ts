@@ -25,18 +25,25 @@ import { HostParts, type HostPlan } from './host-parts.js';
 import type { UpOutput } from './log.js';
 import { watchNpm } from './npm-watch.js';
 import { watchSilence } from './silence-watch.js';
+import { StandbyWatch } from './standby-watch.js';
 import { Supervisor } from './supervisor.js';
 
 /** Interval between two lines about the remote jobs that a stop waits for. */
 const TELL_EVERY_MS = 15_000;
 const ANSWER_WITHIN_MS = 200;
 
-/** Runs until stopped. @param reread reads the configuration again @returns the exit code */
+/**
+ * Runs until stopped.
+ * @param reread reads the configuration again
+ * @param isLazy the ffmpeg executor starts with its first job
+ * @returns the exit code
+ */
 export async function runHost(
   first: HostPlan,
   output: UpOutput,
   planOf: (config: UpConfig) => HostPlan,
   reread?: () => Promise<UpConfig>,
+  isLazy = false,
 ): Promise<number> {
   const { log } = output;
   const { file, stateDir, socket } = first.config;
@@ -58,12 +65,19 @@ export async function runHost(
     plans: () => host.plan.parts,
     onChange: publish,
     onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
+    onStandby: followBroker,
     onVitalFailure: ({ name, state }) => {
       code = state.lastExit?.code ?? ExitCode.unexpected;
       stop(`${name} was given up`, 'none');
     },
   });
   const host = new HostParts(first, { supervisor, broker, log, onChange: publish });
+
+  const standby = first.config.broker.enabled ? new StandbyWatch(socket, followBroker) : undefined;
+
+  function followBroker(): void {
+    if (standby !== undefined) host.follow(standby);
+  }
 
   function publish(): void {
     if (hasEnded) return;
@@ -113,6 +127,9 @@ export async function runHost(
         }
         return { ...NO_CHANGES, restarted };
       }
+      case 'wake':
+        host.wake(request.name);
+        return NO_CHANGES;
       case 'replan':
         await host.change(planOf(host.plan.config));
         publish();
@@ -150,11 +167,12 @@ export async function runHost(
   try {
     serveRequests(stateDir, log, handle);
     log('info', 'up.starts', { version, config: file, stateDir, socket });
-    host.start();
+    host.start(isLazy);
     await finished;
   } finally {
     hasEnded = true;
     for (const end of [endSignals, endSilenceWatch, guest.end, ...stopWatches]) end();
+    standby?.end();
     removeUpStatus(stateDir);
   }
   log(code === ExitCode.done ? 'info' : 'error', 'up.stopped', { exitCode: code });

@@ -14,6 +14,7 @@ import type { UpConfig } from '../config/config.js';
 import type { PartKind, PartPlan } from '../config/part.js';
 import { resourcePolicy } from '../config/resource-table.js';
 import type { BrokerLink } from './broker-link.js';
+import type { StandbyWatch } from './standby-watch.js';
 import type { Supervisor } from './supervisor.js';
 
 const LOOK_EVERY_MS = 250;
@@ -58,10 +59,18 @@ export function changesBetween(before: HostPlan, after: HostPlan): PartChanges {
   };
 }
 
+/** After how long an idle executor of ours stops. A host that takes remote work has to be ready for it at once. */
+function idleStopMs({ idle_stop_sec, broker, bridge, bencher }: UpConfig): number | undefined {
+  const isRemote = bridge?.enabled === true || bencher?.enabled === true;
+  return idle_stop_sec > 0 && broker.enabled && !isRemote ? idle_stop_sec * 1_000 : undefined;
+}
+
 /** The parts of one host. */
 export class HostParts {
   readonly #around: HostSurroundings;
   readonly #leaving = new Map<string, Departure>();
+  /** The parts that have been on standby since the host started. */
+  readonly #unstarted = new Set<string>();
   #plan: HostPlan;
   /** Set once the host stops. */
   #stopPatience: Patience | undefined;
@@ -85,10 +94,32 @@ export class HostParts {
     return this.#leaving.get(name)?.waitsFor ?? null;
   }
 
-  /** Starts every part. */
-  start(): void {
+  /** Starts every part. `isLazy`: except the executors that can wait for their first job. */
+  start(isLazy: boolean): void {
+    const { config, parts } = this.#plan;
+    if (isLazy && idleStopMs(config) !== undefined)
+      for (const { name, knownTasks } of parts) if (knownTasks !== undefined) this.#unstarted.add(name);
     this.#around.broker.write(this.#policy());
-    for (const part of this.#plan.parts) this.#around.supervisor.start(part);
+    for (const part of parts) this.#around.supervisor.start(part, this.#unstarted.has(part.name));
+  }
+
+  /** Stops idle executors, and starts those on standby that are needed. */
+  follow(standby: StandbyWatch): void {
+    for (const { name, executor, isOurs } of this.#around.supervisor.parts) {
+      if (executor === undefined || !isOurs || this.#leaving.has(name)) continue;
+      const wish = standby.wishFor(executor);
+      if (wish === 'run') this.wake(name);
+      if (wish !== 'stop') continue;
+      // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
+      this.#around.supervisor.standBy(name, standby.hasSandbox(executor) ? { REELHOST_SANDBOX: 'required' } : {});
+    }
+  }
+
+  /** Starts a part if it is on standby. */
+  wake(name: string): void {
+    if (this.isStopping || this.#leaving.has(name)) return;
+    this.#around.supervisor.wake(name);
+    if (this.#unstarted.delete(name)) void this.#applyPolicy();
   }
 
   /** Changes to another plan without interrupting a job. @throws if its policy is refused; the old plan stays then */
@@ -147,6 +178,10 @@ export class HostParts {
     const { supervisor, onChange } = this.#around;
     while (this.#isServing(name)) await wait(LOOK_EVERY_MS);
     await this.#untilDrained(name, departure);
+    this.#unstarted.delete(name);
+    // The broker must forget the old tasks before the successor starts.
+    if (supervisor.parts.some((part) => part.name === name && part.state.phase === 'standby'))
+      await this.#applyPolicy();
     departure.waitsFor = [];
     await supervisor.stop(name);
     if (this.isStopping) return;
@@ -203,16 +238,15 @@ export class HostParts {
           draining: !this.#isServing(part.name),
         },
       }));
-    const executors = [...parts, ...removed].flatMap(({ name, executor, rules }) =>
-      executor === undefined
-        ? []
-        : [
-            [
-              executor,
-              { draining: this.isStopping || (this.#leaving.has(name) && !this.#isServing(name)), ...rules },
-            ] as const,
-          ],
-    );
+    const executors = [...parts, ...removed].flatMap(({ name, executor, rules, isOurs, knownTasks }) => {
+      if (executor === undefined) return [];
+      const draining = this.isStopping || (this.#leaving.has(name) && !this.#isServing(name));
+      const standby = {
+        idle_stop_ms: isOurs ? idleStopMs(config) : undefined,
+        standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
+      };
+      return [[executor, { draining, ...standby, ...rules }] as const];
+    });
     return {
       ...resourcePolicy(config.resources),
       tasks: Object.fromEntries(

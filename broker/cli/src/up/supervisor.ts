@@ -25,8 +25,10 @@ export interface SupervisorSurroundings extends UpOutput {
   readonly policy: () => RestartPolicy;
   /** The parts of the configuration in force. */
   readonly plans: () => readonly PartPlan[];
-  /** Called when an executor has exited, before it starts again. Resolves with whether it had a job; never rejects. */
+  /** Called when an executor has exited, unless it was idle. Resolves with whether it had a job; never rejects. */
   readonly onExecutorExit: (executor: string, exit: Exit) => Promise<boolean>;
+  /** Called when an idle part has exited. It may be needed again already. */
+  readonly onStandby: () => void;
   /** Called after every change. */
   readonly onChange: () => void;
   /** Called when a part without which nothing works is given up. */
@@ -36,7 +38,7 @@ export interface SupervisorSurroundings extends UpOutput {
 type Exit = Omit<PartExit, 'at'>;
 
 interface Part {
-  readonly plan: PartPlan;
+  plan: PartPlan;
   state: PartState;
   timer: NodeJS.Timeout | undefined;
   isHurried?: boolean;
@@ -66,8 +68,8 @@ export class Supervisor {
   }
 
   /** Starts a part, with no history. An earlier one of that name must have stopped. */
-  start(plan: PartPlan): void {
-    const first = beginPart(this.#around.clock(), this.#policyFor(plan));
+  start(plan: PartPlan, onStandby = false): void {
+    const first = beginPart(this.#around.clock(), this.#policyFor(plan), onStandby);
     let resolveStopped = (): void => {};
     const stopped = new Promise<void>((resolve) => {
       resolveStopped = resolve;
@@ -89,6 +91,23 @@ export class Supervisor {
     if (part === undefined) return;
     this.#input(part, { type: 'stopRequested' });
     await part.stopped;
+  }
+
+  /** Stops a running part until {@link wake} is called. `env`: further variables for its later processes. */
+  standBy(name: string, env: PartPlan['env']): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase !== 'running') return;
+    this.#around.log('info', 'up.part_idle', { part: name });
+    part.plan = { ...part.plan, env: { ...part.plan.env, ...env } };
+    this.#input(part, { type: 'idle' });
+  }
+
+  /** Starts a part that is on standby. */
+  wake(name: string): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase !== 'standby') return;
+    part.isOverdue = false;
+    this.#input(part, { type: 'needed' });
   }
 
   /** Drops a part that has stopped. */
@@ -218,8 +237,10 @@ export class Supervisor {
 
   /** Parts that end together share the excuse of a job: one task's jobs must not get the idle tasks given up. */
   #ended(parts: readonly Part[], pid: number | undefined, exit: Exit): void {
+    const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
     const reports = parts.map(
-      ({ plan }) => plan.executor !== undefined && this.#around.onExecutorExit(plan.executor, exit),
+      ({ plan, state }) =>
+        plan.executor !== undefined && !isIdle(state) && this.#around.onExecutorExit(plan.executor, exit),
     );
     const inJob = Promise.all(reports).then((hadJobs) => hadJobs.includes(true));
     for (const part of parts) void this.#exited(part, pid, exit, inJob);
@@ -236,6 +257,7 @@ export class Supervisor {
     this.#input(part, { type: 'exited', ...exit, inJob });
     // By then its last words have been read.
     setImmediate(() => this.#changed());
+    if (part.state.phase === 'standby') this.#around.onStandby();
     if (part.state.phase === 'waiting') {
       const pauseMs = part.state.until - clock();
       log('info', 'up.part_restarts', { part: name, pauseMs, restarts: part.state.restarts + 1 });

@@ -24,6 +24,8 @@ import { takeOver } from './predecessor.js';
 export interface UpOptions {
   readonly check?: boolean | undefined;
   readonly logLevel?: string | undefined;
+  /** The ffmpeg executor starts with its first job. */
+  readonly lazy?: boolean | undefined;
 }
 
 /** Runs until stopped. @returns the exit code */
@@ -61,7 +63,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     // The broker makes only the folder of its default socket.
     makeFolder('socket', dirname(config.socket), makePrivateFolder);
     watchParentPipe();
-    return await runHost(plan, output, planOf, reread);
+    return await runHost(plan, output, planOf, reread, options.lazy);
   } finally {
     lock.release();
   }

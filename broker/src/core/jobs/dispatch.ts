@@ -16,6 +16,7 @@ import type { Lane } from '../model/ready-lanes.js';
 import { Budget } from '../sharing/budget.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
+import { requestStart } from '../sharing/standby.js';
 import { pickUnits } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
@@ -68,6 +69,12 @@ function runRound(core: Core): void {
       continue;
     }
     const { peer, needs } = placement;
+    if (peer.isPlaceholder) {
+      requestStart(core, peer);
+      budget.reserve(job.definition.queue, needs);
+      if (needs !== null) core.claims.push({ job, needs });
+      continue;
+    }
     const { secrets } = job;
     core.lanes.drop(lane);
     if (secrets === 'missing') awaitSecrets(core, job);

@@ -42,7 +42,10 @@ export function hasEnded(core: Core, execution: Execution): boolean {
 /** Frees slot and session, and answers the requests that waited for the end. `stopped`: it runs no more. */
 export function freeExecution(core: Core, execution: Execution, stopped: boolean): void {
   const { connection, job, session } = execution;
-  if (connection !== null) connection.inFlight--;
+  if (connection !== null) {
+    connection.inFlight--;
+    connection.workedAt = core.now.mono;
+  }
   execution.connection = null;
   core.executions.delete(execution.executionId);
   core.coordinators.delete(execution);

@@ -25,6 +25,16 @@ export interface Servers {
   readonly others: Set<Peer>;
 }
 
+/** An executor that is stopped for lack of work. See sharing/standby.ts. */
+export interface Standby {
+  /** Has its tasks and rules, but no connection. */
+  readonly placeholder: Peer;
+  /** The connection of the process that was found idle. Null if none has run yet. */
+  readonly process: Peer | null;
+  /** Set once its start has been requested. */
+  startTimer: Timer | null;
+}
+
 export class Peer {
   mode: 'new' | 'client' | 'embedded' | 'worker' = 'new';
   runtimeId = '';
@@ -70,6 +80,13 @@ export class Peer {
   closed = false;
   /** Its supervisor has reported its exit before the connection ended. */
   hasExited = false;
+  /** Monotonic ms from which an executor counts as idle. */
+  workedAt: number;
+  idleTimer: Timer | null = null;
+  /** It was found idle and is about to be stopped. It gets no more jobs. */
+  isRetired = false;
+  /** It stands in for an executor on standby. */
+  isPlaceholder = false;
 
   /**
    * - `connectedAt`: monotonic ms
@@ -81,7 +98,9 @@ export class Peer {
     readonly connectedAt: number,
     readonly socket: string | null,
     readonly isForeign: boolean,
-  ) {}
+  ) {
+    this.workedAt = connectedAt;
+  }
 }
 
 /** Whether a peer is the executor of this run, or has replaced it in its process. Either way it knows what still runs. */

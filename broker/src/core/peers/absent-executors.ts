@@ -17,8 +17,9 @@ import { isExecutorOf, loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
 import { awaitEnd, releaseHold } from '../sharing/holds.js';
 import { renewTerms } from '../sharing/policy.js';
+import { reviewStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
-import { registryChanged, withdraw } from './registry.js';
+import { endStandby, registryChanged, withdraw } from './registry.js';
 
 /** How often to check an absent executor's process while its window is open. */
 const AWAY_CHECK_MS = 200;
@@ -35,6 +36,8 @@ export function peerClosed(core: Core, peer: Peer): void {
   forgetWatches(core, peer);
   core.registrySubscribers.delete(peer);
   for (const task of [...peer.tasks.keys()]) withdraw(core, peer, task);
+  peer.idleTimer?.cancel();
+  if (peer.isRetired) reviewStandby(core);
   excusePrefetched(core, peer);
   if (peer.name !== null && peer.inFlight > 0 && !peer.hasExited) core.jobsAtExit.set(peer.name, peer.inFlight);
   for (const hold of core.holds.values()) if (hold.connection === peer) awaitEnd(core, hold);
@@ -81,6 +84,8 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   const { name, reason } = request;
   let jobs = core.jobsAtExit.get(name) ?? 0;
   core.jobsAtExit.delete(name);
+  // A stop for standby is not reported, so this executor has failed or is being replaced.
+  endStandby(core, name);
   for (const execution of [...core.executions.values()]) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
     execution.cause = reason;

@@ -63,15 +63,13 @@ function registryFields(core: Core, prefix: string): string {
 export function runtimesText(core: Core, prefix = '', withJobs = false): string {
   const units = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT);
   let room = units - Math.min(ENVELOPE_UNITS, Math.floor(units / 2));
-  const shown = [...core.peers.values()]
-    .filter((peer) => peer.mode === 'worker' || peer.mode === 'embedded')
-    .map((peer) => {
-      const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
-      let text = runtimeText(core, peer, tasks);
-      if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;
-      room -= text.length;
-      return { peer, tasks, text };
-    });
+  const shown = listedExecutors(core).map((peer) => {
+    const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
+    let text = runtimeText(core, peer, tasks);
+    if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;
+    room -= text.length;
+    return { peer, tasks, text };
+  });
   for (const each of [...shown].sort((a, b) => b.text.length - a.text.length)) {
     if (room >= 0) break;
     room += each.text.length;
@@ -79,6 +77,32 @@ export function runtimesText(core: Core, prefix = '', withJobs = false): string 
     room -= each.text.length;
   }
   return `[${shown.map(({ text }) => text).join(',')}]`;
+}
+
+/** An executor on standby is listed once: by its placeholder, until its next process has registered. */
+export function listedExecutors(core: Core): Peer[] {
+  const connected = [...core.peers.values()].filter(
+    ({ mode, name, isRetired }) =>
+      (mode === 'worker' || mode === 'embedded') && !isRetired && !core.standby.has(name ?? ''),
+  );
+  return [...connected, ...[...core.standby.values()].map(({ placeholder }) => placeholder)];
+}
+
+function standbyPhase(core: Core, { name }: Peer): string | undefined {
+  const standby = core.standby.get(name ?? '');
+  if (standby === undefined) return undefined;
+  if (standby.process?.closed === false) return 'stopping';
+  return standby.startTimer === null ? 'stopped' : 'starting';
+}
+
+/** Removes the placeholder of an executor, if it has one. The supervisor then keeps that executor running. */
+export function endStandby(core: Core, name: string | null): void {
+  const standby = core.standby.get(name ?? '');
+  if (name === null || standby === undefined) return;
+  core.standby.delete(name);
+  standby.startTimer?.cancel();
+  for (const task of [...standby.placeholder.tasks.keys()]) withdraw(core, standby.placeholder, task);
+  registryChanged(core);
 }
 
 function jobsText(core: Core, peer: Peer): string {
@@ -99,6 +123,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     ([task, declared]) =>
       `${JSON.stringify(task)}:{"attributes":${declared.attributes.text},"sessions":"${declared.sessions}"${declared.ops === null ? '' : `,"ops":${JSON.stringify(declared.ops)}`}}`,
   );
+  const standby = standbyPhase(core, peer);
   const head = JSON.stringify({
     runtime_id: peer.runtimeId,
     name: peer.name ?? undefined,
@@ -109,6 +134,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     in_flight: takenSlots(core, peer),
     extension: peer.extension,
     ...(peer.isForeign && { foreign: true }),
+    ...(standby !== undefined && { standby }),
     silent_ms: peer.silentSince === null ? null : Math.round(core.now.mono - peer.silentSince),
   } satisfies Omit<RuntimeView, 'tasks'>);
   return `${head.slice(0, -1)},"tasks":{${tasks.join(',')}}}`;
@@ -122,6 +148,8 @@ export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): v
     const text = `a connection may serve ${core.settings.maxTasksPerPeer} tasks`;
     return refuse(core, peer, request, 'invalid_tasks', text);
   }
+  if (!peer.isRetired) endStandby(core, peer.name);
+  peer.workedAt = core.now.mono;
   for (const task of request.tasks) serve(core, peer, task, request.declarations?.[task] ?? PLAIN_DECLARATION);
   core.dispatchWanted = true;
   registryChanged(core);
@@ -132,7 +160,7 @@ function refuseClient(core: Core, peer: Peer, request: Asking): void {
   refuse(core, peer, request, 'client_cannot_execute', 'a client has no tasks; say hello as worker or embedded');
 }
 
-function serve(core: Core, peer: Peer, task: string, declaration: TaskDeclaration): void {
+export function serve(core: Core, peer: Peer, task: string, declaration: TaskDeclaration): void {
   let servers = core.servers.get(task);
   if (servers === undefined) {
     servers = { owners: new Set(), others: new Set() };

@@ -20,6 +20,8 @@ export class Budget {
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
   readonly #passed = new Set<HoldWaiter>();
+  /** By queue: the jobs that wait only for the start of their executor. */
+  readonly #reserved = new Map<string, number>();
   #isHostTaken = false;
 
   constructor(private readonly core: Core) {
@@ -30,6 +32,16 @@ export class Budget {
     if (needs === null) return;
     this.#isHostTaken ||= needs.exclusive;
     for (const [name, count] of Object.entries(needs.uses)) this.#taken.set(name, (this.#taken.get(name) ?? 0) + count);
+  }
+
+  /** Counts a job as running while its executor starts, so that no later job overtakes it. */
+  reserve(queue: string, needs: Needs | null): void {
+    this.#reserved.set(queue, this.reservedIn(queue) + 1);
+    this.take(needs);
+  }
+
+  reservedIn(queue: string): number {
+    return this.#reserved.get(queue) ?? 0;
   }
 
   /** Takes what the clients need that wait for a hold ahead of this job. */
@@ -44,7 +56,7 @@ export class Budget {
   lack(needs: Needs | null): 'host' | 'resource' | null {
     if (this.#isHostTaken) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && (this.#passed.size > 0 || hasRunningWork(this.core))) return 'host';
+    if (needs.exclusive && (this.#passed.size + this.#reserved.size > 0 || hasRunningWork(this.core))) return 'host';
     return this.scarce(needs).length > 0 ? 'resource' : null;
   }
 

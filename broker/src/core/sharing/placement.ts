@@ -31,12 +31,12 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
   let best = UNSERVED;
   budget.advanceTo(job);
   for (const peer of candidates(core, job, route)) {
-    if (!mayServe(core, peer, job)) continue;
+    if (peer.isRetired || !mayServe(core, peer, job)) continue;
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
     const needs = needsOn(core, job, peer);
     const mayPrefetch = needs === null && job.interruptions === 0 && !route.large && !budget.awaited.has(peer);
-    let obstacle = ruleAgainst(core, job, peer, needs);
+    let obstacle = ruleAgainst(core, job, peer, needs, budget);
     obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
     obstacle ??= endsSession(job) ? null : budget.lack(needs);
     if (obstacle === 'slot') budget.awaited.add(peer);
@@ -66,13 +66,13 @@ function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
-function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null): Obstacle | null {
+function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null, budget: Budget): Obstacle | null {
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
   if (sessionId !== null) return null;
   if (isDraining(core, peer)) return 'stopping';
   if (isPausedFor(core, job, peer)) return 'paused';
-  return takenPlaces(core, queue) >= queueLimit(core, queue) ? 'queue' : null;
+  return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
 }
 
 export function isPausedFor(core: Core, { definition }: Job, peer: Peer | null): boolean {
@@ -101,6 +101,7 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
 function comesBefore(core: Core, a: Peer, b: Peer): boolean {
   const isFree = freeSlots(core, a) > 0;
   if (isFree !== freeSlots(core, b) > 0) return isFree;
+  if (a.isPlaceholder !== b.isPlaceholder) return b.isPlaceholder;
   if (a.inFlight !== b.inFlight) return a.inFlight < b.inFlight;
   return a.runtimeId < b.runtimeId;
 }

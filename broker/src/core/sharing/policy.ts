@@ -6,6 +6,7 @@ import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { registryChanged } from '../peers/registry.js';
 import { type Asking, type Core, refuse, reply } from '../state.js';
 import { keepLeftover, takeHold } from './holds.js';
+import { reviewStandby, timeIdleness } from './standby.js';
 
 /** Handles `reload_policy`. Nothing that runs is stopped, even if a resource has shrunk. */
 export function reloadPolicy(core: Core, peer: Peer, request: Asking): void {
@@ -14,6 +15,8 @@ export function reloadPolicy(core: Core, peer: Peer, request: Asking): void {
   if (typeof policy === 'string') return refuse(core, peer, request, 'invalid_policy', policy);
   core.policy = new Policy(policy);
   for (const each of core.peers.values()) identify(core, each);
+  reviewStandby(core);
+  for (const { placeholder } of core.standby.values()) identify(core, placeholder);
   for (const execution of core.executions.values()) renewTerms(core, execution);
   registryChanged(core);
   reply(core, peer, 'accepted', request.request_id, '');
@@ -27,13 +30,15 @@ export function readGate(core: Core): void {
 /** Finds the rules of a connection. One that the policy no longer names keeps its last rules until it ends. */
 export function identify(core: Core, peer: Peer): void {
   for (const [name, rules] of core.policy.executors) {
-    if (peer.socket === null ? name !== peer.runtimeId : rules.socket !== peer.socket) continue;
+    const key = peer.isPlaceholder ? peer.name : peer.runtimeId;
+    if (peer.socket === null ? name !== key : rules.socket !== peer.socket) continue;
     peer.name = name;
     peer.rules = rules;
   }
   peer.maxConcurrency = Math.min(peer.offeredSlots, peer.rules.max_concurrency ?? peer.offeredSlots);
   // It would start a prefetched job at once.
   if (peer.maxConcurrency < peer.offeredSlots) peer.prefetch = 0;
+  timeIdleness(core, peer);
 }
 
 export function isDraining(core: Core, peer: Peer): boolean {

@@ -82,6 +82,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
     }
     case 'slot':
     case null:
+      if (peer?.isPlaceholder === true) return { reason: 'slot', message: `executor ${executor} to start` };
       return { reason: 'slot', message: `a free slot of executor ${executor}` };
   }
 }

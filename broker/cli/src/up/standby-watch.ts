@@ -1,0 +1,65 @@
+/**
+ * Stops the executors that the broker finds idle, and starts those that it asks for. The broker pushes its registry.
+ * Each update has the whole state, so a lost one, or a restart of the broker, leaves no executor stopped for good.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
+import { connect } from '../client/connection.js';
+
+/** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
+const FIRST_RETRY_MS = 50;
+const MAX_RETRY_MS = 1_000;
+
+/** What an executor should do, by the broker's last update. */
+type Wish = 'stop' | 'stay' | 'run';
+
+export class StandbyWatch {
+  #client: BrokerClient | undefined;
+  #runtimes: readonly RuntimeInfo[] | undefined;
+  #hasEnded = false;
+
+  constructor(socket: string, onUpdate: () => void) {
+    void this.#follow(socket, onUpdate);
+  }
+
+  wishFor(executor: string): Wish {
+    if (this.#runtimes === undefined) return 'stay';
+    const standby = this.#runtimes.find(({ name, standby }) => name === executor && standby !== undefined)?.standby;
+    return standby === 'stopping' ? 'stop' : standby === 'stopped' ? 'stay' : 'run';
+  }
+
+  /** Whether the executor has declared that it confines its programs. */
+  hasSandbox(executor: string): boolean {
+    const tasks = Object.values(this.#runtimes?.find(({ name }) => name === executor)?.tasks ?? {});
+    return tasks.some(({ attributes: { sandbox = 'none' } }) => sandbox !== 'none');
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    void this.#client?.close();
+  }
+
+  async #follow(socket: string, onUpdate: () => void): Promise<void> {
+    for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
+      let client: BrokerClient | undefined;
+      try {
+        client = await connect(socket, 'up', { runtimeId: SUPERVISOR_RUNTIME_ID, reconnect: false });
+        if (this.#hasEnded) return;
+        this.#client = client;
+        for await (const runtimes of client.watchRegistry()) {
+          retryMs = FIRST_RETRY_MS;
+          this.#runtimes = runtimes;
+          onUpdate();
+        }
+      } catch {
+        // The supervisor restarts the broker, and reports it if that fails.
+      } finally {
+        this.#client = undefined;
+        this.#runtimes = undefined;
+        void client?.close();
+      }
+      await wait(retryMs, undefined, { ref: false });
+    }
+  }
+}

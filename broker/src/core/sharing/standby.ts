@@ -1,0 +1,104 @@
+/**
+ * Lets a supervisor stop idle executors and start them again for a job. docs/reference/local-protocol.md, Standby.
+ *
+ * The broker decides that an executor is idle in the same step in which it stops giving it jobs, so a stop cannot race
+ * with a dispatch. A placeholder keeps the executor's registration. A job that would start on it asks for the executor.
+ */
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
+import { endStandby, registryChanged, serve } from '../peers/registry.js';
+import { after, type Core, log } from '../state.js';
+
+/** An executor that takes longer to start no longer holds back later jobs, and its tasks count as unserved. */
+const START_TIMEOUT_MS = 30_000;
+/** No connection has this number. */
+const NO_CONNECTION = 0;
+
+/** At the broker's start: the executors that the supervisor starts with their first job. */
+export function registerUnstarted(core: Core): void {
+  for (const [name, rules] of core.policy.executors) {
+    if (rules.standby_tasks === undefined) continue;
+    const placeholder = placeholderFor(core, name, { runtimeId: name, software: null, rules, offeredSlots: 1 });
+    for (const task of rules.standby_tasks) serve(core, placeholder, task, PLAIN_DECLARATION);
+    core.standby.set(name, { placeholder, process: null, startTimer: null });
+  }
+}
+
+/** Starts the idle timer of an executor, or restarts it for new rules. */
+export function timeIdleness(core: Core, peer: Peer): void {
+  peer.idleTimer?.cancel();
+  const { name, rules } = peer;
+  const idleMs = rules.idle_stop_ms;
+  if (name === null || idleMs === undefined || peer.mode === 'client' || peer.isRetired || peer.isPlaceholder) return;
+  peer.idleTimer = core.timers.at(peer.workedAt + idleMs, () => {
+    if (peer.closed) return;
+    if (!mayStop(core, peer)) peer.workedAt = core.now.mono;
+    if (core.now.mono < peer.workedAt + idleMs) timeIdleness(core, peer);
+    else retire(core, peer, name);
+  });
+}
+
+function mayStop(core: Core, peer: Peer): boolean {
+  const { tasks, inFlight, isForeign, rules, silentSince } = peer;
+  if (inFlight > 0 || isForeign || rules.draining === true || silentSince !== null) return false;
+  // One that cannot work has to notice when it can again.
+  if (tasks.size === 0 || tasks.has(EXECUTOR_FAULT_TASK)) return false;
+  // The supervisor stops it by its name.
+  if ([...core.peers.values()].some((other) => other !== peer && other.name === peer.name)) return false;
+  if ([...core.sessions.values()].some(({ state, task }) => state === 'open' && tasks.has(task))) return false;
+  return ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
+}
+
+/** A subscriber such as a bridge passes on what executors can do, so they must run to notice a fault. */
+function needsLiveRegistry({ runtimeId }: Peer): boolean {
+  return runtimeId !== SUPERVISOR_RUNTIME_ID;
+}
+
+function retire(core: Core, peer: Peer, name: string): void {
+  peer.isRetired = true;
+  const placeholder = placeholderFor(core, name, peer);
+  for (const [task, declaration] of peer.tasks) serve(core, placeholder, task, declaration);
+  core.standby.set(name, { placeholder, process: peer, startTimer: null });
+  core.dispatchWanted = true;
+  log(core, 'debug', 'executor.idle', { name });
+  registryChanged(core);
+}
+
+function placeholderFor(
+  core: Core,
+  name: string,
+  { runtimeId, software, rules, offeredSlots }: Pick<Peer, 'runtimeId' | 'software' | 'rules' | 'offeredSlots'>,
+): Peer {
+  const peer = new Peer(NO_CONNECTION, core.now.mono, null, false);
+  Object.assign(peer, { name, runtimeId, software, rules, offeredSlots, extension: true, isPlaceholder: true });
+  peer.mode = 'worker';
+  peer.maxConcurrency = Math.min(offeredSlots, rules.max_concurrency ?? offeredSlots);
+  return peer;
+}
+
+/** Asks the supervisor to start the executor of this placeholder. */
+export function requestStart(core: Core, { name }: Peer): void {
+  const standby = core.standby.get(name ?? '');
+  if (standby === undefined || standby.startTimer !== null) return;
+  standby.startTimer = after(core, START_TIMEOUT_MS, () => endStandby(core, name));
+  registryChanged(core);
+}
+
+/** Call it for each new subscriber of the registry. */
+export function startForSubscriber(core: Core, subscriber: Peer): void {
+  if (!needsLiveRegistry(subscriber)) return;
+  for (const { placeholder } of core.standby.values()) requestStart(core, placeholder);
+}
+
+/** Call it when the policy has changed, and when a retired executor has disconnected. */
+export function reviewStandby(core: Core): void {
+  for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
+}
+
+function isStillValid(core: Core, name: string, { process }: Standby): boolean {
+  // It gets no more jobs, so the supervisor must still learn to stop it.
+  if (process?.closed === false) return true;
+  const rules = core.policy.executors.get(name);
+  return rules?.idle_stop_ms !== undefined && rules.draining !== true;
+}

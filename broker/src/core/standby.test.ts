@@ -1,0 +1,150 @@
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import { readPolicy } from '@reelhost/protocol';
+import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import { describe, expect, it } from 'vitest';
+import { SharedHost } from '../../tests/shared-host.js';
+
+const IDLE_MS = 60_000;
+const IDLE = { idle_stop_ms: IDLE_MS };
+const LONG = { timeout_ms: 600_000 };
+
+class Host extends SharedHost {
+  constructor(settings = {}) {
+    super(settings, { resources: { gpu: 1 }, executors: { t: IDLE } });
+  }
+
+  /** The entries of `t` in the registry. */
+  get listed() {
+    return this.ask('inspect', { what: 'runtimes' }).data.filter(({ name }) => name === 't');
+  }
+
+  get phases() {
+    return this.listed.map(({ standby }) => standby ?? 'running').join();
+  }
+
+  stopped() {
+    const executor = this.executor('t', {}, { attributes: { version: 7 } });
+    this.pass(IDLE_MS);
+    this.disconnect(executor);
+    return this;
+  }
+}
+
+describe('an idle executor', () => {
+  it('stays listed with its tasks, and a job that arrives during its stop runs once on its successor', () => {
+    const h = new Host();
+    const supervisor = h.client({ runtime_id: SUPERVISOR_RUNTIME_ID });
+    h.request(supervisor, 'watch_registry');
+    const first = h.executor('t', {}, { attributes: { version: 7 } });
+    h.pass(IDLE_MS - 1);
+    expect(h.phases).toBe('running');
+    h.pass(1);
+    expect(h.listed).toMatchObject([{ standby: 'stopping', pid: null, tasks: { t: { attributes: { version: 7 } } } }]);
+    const job = h.submit('t');
+    h.request(first, 'register_tasks', { tasks: ['t'] });
+    expect([h.started(), h.phases]).toEqual([[], 'stopping']);
+    h.disconnect(first);
+    h.pass(250);
+    expect(h.sent.get(supervisor).at(-1).runtimes).toMatchObject([{ standby: 'starting' }]);
+    expect(h.job(job).waiting).toEqual({ reason: 'slot', message: 'executor t to start' });
+    h.executor('t');
+    expect([h.started(), h.phases, h.job(job).attempt]).toEqual([[job], 'running', 1]);
+  });
+
+  it('counts from the end of its last job', () => {
+    const h = new Host();
+    h.executor('t');
+    const job = h.submit('t', LONG);
+    h.started();
+    h.pass(2.5 * IDLE_MS);
+    h.finish(job);
+    h.pass(IDLE_MS - 1);
+    expect(h.phases).toBe('running');
+    h.pass(1);
+    expect(h.phases).toBe('stopping');
+  });
+
+  it.each([
+    ['an open session', (h) => h.ask('open_session', { session_id: 's', task: 't' })],
+    ['a subscriber of the registry', (h) => h.ask('watch_registry')],
+    ['a fault', (h, executor) => h.request(executor, 'register_tasks', { tasks: [EXECUTOR_FAULT_TASK] })],
+    ['a policy without the limit', (h) => h.reload({ executors: { t: {} } })],
+  ])('keeps running for %s', (_, arrange) => {
+    const h = new Host();
+    arrange(h, h.executor('t'));
+    h.pass(3 * IDLE_MS);
+    expect(h.phases).toBe('running');
+  });
+
+  it('is still stopped if the policy changes at that moment, and is then no longer on standby', () => {
+    const h = new Host();
+    const executor = h.executor('t');
+    h.pass(IDLE_MS);
+    h.reload({ executors: { t: {} } });
+    expect(h.phases).toBe('stopping');
+    h.disconnect(executor);
+    expect(h.phases).toBe('');
+  });
+});
+
+describe('an executor on standby', () => {
+  it('is started only when a job could run', () => {
+    const h = new Host().stopped();
+    h.executor('other');
+    const holder = h.submit('other', { uses: ['gpu'], ...LONG });
+    const waiter = h.submit('t', { uses: ['gpu'] });
+    h.submit('t', { delay_ms: 10 * IDLE_MS });
+    expect([h.started(), h.phases, h.job(waiter).waiting.reason]).toEqual([[holder], 'stopped', 'resource']);
+    h.finish(holder);
+    expect(h.phases).toBe('starting');
+  });
+
+  it.each([
+    ['a resource', { uses: ['gpu'] }, { uses: ['gpu'] }],
+    ['a place in a queue', { queue: 'one' }, { queue: 'one' }],
+    ['the host', {}, { exclusive: true }],
+  ])('does not let a later job take %s first', (_, early, late) => {
+    const h = new Host({ queues: { one: 1 } }).stopped();
+    h.executor('other');
+    const [first, second] = [h.submit('t', early), h.submit('other', late)];
+    expect(h.started()).toEqual([]);
+    h.executor('t');
+    expect([h.started(), h.finish(first)]).toEqual([[first], [second]]);
+  });
+
+  it.each([
+    ['fails', (h) => h.ask('executor_exited', { name: 't', reason: 'exited with code 78' })],
+    ['hangs', (h) => h.pass(30_000)],
+  ])('releases later jobs when its start %s, and charges no attempt', (_, fail) => {
+    const h = new Host().stopped();
+    h.executor('other');
+    const [first, second] = [h.submit('t', { uses: ['gpu'] }), h.submit('other', { uses: ['gpu'] })];
+    fail(h);
+    expect([h.started(), h.phases]).toEqual([[second], '']);
+    expect(h.job(first)).toMatchObject({ attempt: 0, waiting: { reason: 'executor' } });
+  });
+
+  it('can be declared in the policy, and is started for a job in the journal', () => {
+    const h = new Host();
+    h.policy = { executors: { t: { ...IDLE, standby_tasks: ['t'] } } };
+    h.crash();
+    expect(h.phases).toBe('stopped');
+    h.submit('t');
+    h.crash();
+    expect(h.phases).toBe('starting');
+  });
+
+  it('is started for a new subscriber of the registry', () => {
+    expect(new Host().stopped().ask('watch_registry').runtimes).toMatchObject([{ standby: 'starting' }]);
+  });
+
+  it.each([{}, { t: {} }, { t: { ...IDLE, draining: true } }])('is forgotten under the policy %j', (executors) => {
+    const h = new Host().stopped();
+    h.reload({ executors });
+    expect(h.phases).toBe('');
+  });
+
+  it.each([{ idle_stop_ms: 0 }, { standby_tasks: 't' }, { standby_tasks: [''] }])('refuses the rule %j', (rule) => {
+    expect(readPolicy({ executors: { t: rule } })).toContain(`executors.t: ${Object.keys(rule)[0]} must be`);
+  });
+});
