@@ -14,7 +14,7 @@ import { outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Refusal } from '@reelhost/daemon/refusal';
-import { readGate } from '@reelhost/daemon/work-gate';
+import { readGate, watchGateFiles } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
 import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
@@ -36,7 +36,6 @@ import { SpaceReserve } from './state/space-reserve.js';
 
 /** What must be free beside the reserve before new work is taken again. */
 const RESERVE_MARGIN_BYTES = 1_048_576;
-const GATE_POLL_MS = 500;
 const REPORTS_POLL_MS = 50;
 const SPACE_RETRY_MS = 3000;
 /** Connections beyond the limit that may be open while the broker ends others. The system refuses more than that. */
@@ -134,12 +133,6 @@ export async function serveLocked(
   const server = serverAt();
   const isLocked = (): boolean => locks[0]?.inPlace === true;
   const executorSockets = new ExecutorSockets(serverAt, isLocked, log);
-  const gateWatch = {
-    everyMs: GATE_POLL_MS,
-    run: (): void => {
-      if (readGate(stateDirectory).isOpen === engine.view.isPaused) take({ kind: 'gateChanged' });
-    },
-  };
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
@@ -166,12 +159,12 @@ export async function serveLocked(
     lockGuard(locks, log),
     socketGuard(server, isLocked, log),
     executorSockets,
-    gateWatch,
     orders,
     // A borrowed journal comes without the host's limits.
     ...(options.borrow ? [] : [output]),
   ];
   let endChores = (): void => undefined;
+  let endGateWatch = (): void => undefined;
   try {
     if (reserve.missingBytes() > 0) degradation.report('disk', lackOfSpace(reserve));
     spaceWatch.run();
@@ -195,6 +188,14 @@ export async function serveLocked(
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     endChores = keepHouse(chores);
+    endGateWatch = watchGateFiles(
+      () => stateDirectory,
+      () => {
+        const gate = readGate(stateDirectory);
+        if (gate.isOpen === engine.view.isPaused) take({ kind: 'gateChanged' });
+        return gate;
+      },
+    );
     log.info({
       event: 'broker.ready',
       socket: place.path,
@@ -218,6 +219,7 @@ export async function serveLocked(
     return 0;
   } finally {
     endChores();
+    endGateWatch();
     output.close();
     server.close();
     executorSockets.close();

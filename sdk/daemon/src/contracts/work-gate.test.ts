@@ -1,9 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { GuestStatusFile } from './host-files.js';
-import { isPausedNow, OPEN_GATE, readGate, readPause, watchGate } from './work-gate.js';
+import { isPausedNow, OPEN_GATE, readGate, readPause, watchGate, watchGateFiles } from './work-gate.js';
 
 let dir: string;
 beforeEach(() => {
@@ -72,4 +74,31 @@ it('a watch follows each change, and an unreadable version changes nothing', asy
   write('bridge.control.json', pause({ paused: false }));
   await vi.waitFor(() => expect(changes).toEqual([false, true]), 30_000);
   watch.close();
+});
+
+it('a watch notices a folder that appears or is replaced, a write among others, and the end of a pause', async () => {
+  rmSync(dir, { recursive: true });
+  const watch = watchGate(
+    () => dir,
+    () => undefined,
+  );
+  const shows = (note: string | null) => vi.waitFor(() => expect(watch.current().note).toBe(note), 30_000);
+  for (const note of ['new folder', 'replaced folder']) {
+    rmSync(dir, { recursive: true, force: true });
+    mkdirSync(dir);
+    write('broker.sqlite-wal', note);
+    write('bridge.control.json', pause({ paused: true, note }));
+    await shows(note);
+  }
+  write('bridge.control.json', pause({ paused: true, until: new Date(Date.now() + 600).toISOString() }));
+  await vi.waitFor(() => expect(watch.current().isOpen).toBe(true), 30_000);
+  watch.close();
+});
+
+it.runIf(requires('linux'))('a watch reads nothing while no file changes', async () => {
+  const read = vi.fn(() => OPEN_GATE);
+  const close = watchGateFiles(() => dir, read);
+  await wait(700);
+  close();
+  expect(read).toHaveBeenCalledTimes(1);
 });

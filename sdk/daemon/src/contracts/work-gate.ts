@@ -7,11 +7,16 @@
  * An unreadable file changes nothing.
  */
 
+import { type FSWatcher, watch } from 'node:fs';
 import { isEarlierBoot } from '../platform/boot.js';
 import { isProcessAlive } from '../platform/processes.js';
-import { type GuestCode, type GuestStatusFile, type HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
+import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 
+const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus];
 const POLL_MS = 500;
+const BUSY_MS = 250;
+/** Timers stand still while the computer sleeps, so one long timer would end a pause too late. */
+const RECHECK_MS = 10_000;
 
 /** The answer. All but `isOpen` means something only while the gate is closed. */
 export interface WorkGate {
@@ -64,10 +69,7 @@ function guestGate(stateDir: string): WorkGate {
   return { isOpen: false, code, note, until, holdsRunning: guest.rules.running_work === 'pause' };
 }
 
-/**
- * Looks twice a second. Watching the folder would wake the process with every write of the journal. `onBad` is called
- * once for each unreadable version of the owner's file.
- */
+/** Calls `onChange` when the gate changes, and `onBad` once for each unreadable version of the owner's file. */
 export function watchGate(
   stateDir: () => string | undefined,
   onChange: (gate: WorkGate) => void,
@@ -76,9 +78,7 @@ export function watchGate(
   let gate = OPEN_GATE;
   let pause = OPEN_GATE;
   let badText: string | null = null;
-  const look = (): void => {
-    const folder = stateDir();
-    if (folder === undefined) return;
+  const close = watchGateFiles(stateDir, (folder) => {
     const text = textOf(folder, 'bridgeControl');
     const read = text === null ? OPEN_GATE : readPause(text, Date.now());
     if (read === null && text !== badText) onBad();
@@ -88,11 +88,65 @@ export function watchGate(
     const isSame = JSON.stringify(next) === JSON.stringify(gate);
     gate = next;
     if (!isSame) onChange(gate);
+    return gate;
+  });
+  return { current: () => gate, close };
+}
+
+/**
+ * Calls `read` now and whenever the gate may have changed. Returns a function that ends this.
+ *
+ * The files are replaced or absent, so inotify has to watch their folder. That also reports each write of the journal,
+ * so an event of another file turns the watch off for {@link BUSY_MS}. Without inotify, this polls.
+ */
+export function watchGateFiles(stateDir: () => string | undefined, read: (folder: string) => WorkGate): () => void {
+  let watcher: FSWatcher | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  let isClosed = false;
+  const checkIn = (ms: number | null): void => {
+    clearTimeout(timer);
+    if (ms !== null && !isClosed) timer = setTimeout(check, ms).unref();
   };
-  look();
-  const timer = setInterval(look, POLL_MS);
-  timer.unref();
-  return { current: () => gate, close: () => clearInterval(timer) };
+  const unwatch = (): void => {
+    watcher?.close();
+    watcher = undefined;
+  };
+  const onEvent = (name: string | null): void => {
+    if (GATE_FILES.some((file) => name?.startsWith(file))) return check();
+    unwatch();
+    checkIn(BUSY_MS);
+  };
+  function check(): void {
+    const folder = stateDir();
+    if (folder === undefined) return checkIn(POLL_MS);
+    // Before the read, so that no write is missed.
+    watcher ??= watchFolder(folder, onEvent);
+    const gate = read(folder);
+    checkIn(watcher === undefined ? POLL_MS : recheckMs(gate));
+  }
+  check();
+  return () => {
+    isClosed = true;
+    unwatch();
+    checkIn(null);
+  };
+}
+
+/** Undefined if the folder or inotify is missing. The events of other systems can be late or lost. */
+function watchFolder(folder: string, onEvent: (name: string | null) => void): FSWatcher | undefined {
+  if (process.platform !== 'linux') return undefined;
+  try {
+    return watch(folder, { persistent: false }, (_, name) => onEvent(name)).on('error', () => onEvent(null));
+  } catch {
+    return undefined;
+  }
+}
+
+/** A gate opens without a write when a pause expires, or when the process of the `[guest]` rules dies. */
+function recheckMs({ isOpen, code, until }: WorkGate): number | null {
+  if (isOpen || (code === 'owner' && until === null)) return null;
+  const leftMs = Date.parse(until ?? '') - Date.now();
+  return leftMs > -RECHECK_MS ? Math.min(Math.max(leftMs, BUSY_MS), RECHECK_MS) : RECHECK_MS;
 }
 
 function textOf(stateDir: string, name: keyof typeof HOST_FILES): string | null {
