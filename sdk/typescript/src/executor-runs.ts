@@ -161,6 +161,7 @@ export class ExecutorRuns {
           if (!this.#runs.has(effect.execution.executionId) && !this.tasks.has(effect.execution.task)) break;
           this.#outlet.send(encode('started', this.#outlet.requestId(), ids(effect.execution)));
           this.#output.flush(effect.execution.executionId);
+          this.#runs.get(effect.execution.executionId)?.repeatHold();
           break;
         case 'sendReport':
           this.#sendReport(effect.execution, effect.report);

@@ -75,6 +75,8 @@ export class Run {
   #heldLeftMs: number | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
   #progress: ProgressReport | undefined;
+  /** The latest report, once the work has been held. */
+  #sinceHeld: ProgressReport | undefined;
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
 
@@ -198,7 +200,13 @@ export class Run {
       ...(Number.isSafeInteger(busy) && { busy: Number(busy) }),
       ...(Number.isSafeInteger(frame) && { frame: Number(frame) }),
     };
+    if (held === true || this.#sinceHeld !== undefined) this.#sinceHeld = this.#progress;
     if (this.#progressTimer === undefined) this.#flushProgress();
+  }
+
+  /** After a reconnect, the broker must learn whether the work is still held, or the job could time out meanwhile. */
+  repeatHold(): void {
+    if (this.#sinceHeld !== undefined && !this.#ended) this.#hooks.progress(this.#sinceHeld);
   }
 
   #flushProgress(): void {

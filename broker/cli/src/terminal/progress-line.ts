@@ -15,6 +15,7 @@ export class ProgressLine {
   #drawn = '';
   #noted = '';
   #isHidden = false;
+  #toldPaused = false;
 
   /** @param hint what the person can do, at the end of the line */
   constructor(
@@ -26,11 +27,13 @@ export class ProgressLine {
   show(percent: number | undefined, detail: string | undefined, reported?: string): void {
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
     const isPaused = reported === 'paused';
-    const stage = isPaused ? 'paused' : null;
+    const stage = isPaused || reported === 'resumed' ? reported : null;
     const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null });
     if (!this.#redraws) {
-      if (this.#isHidden || Date.now() - this.#toldAt < TELL_EVERY_MS) return;
+      const isDue = isPaused !== this.#toldPaused || (!isPaused && Date.now() - this.#toldAt >= TELL_EVERY_MS);
+      if (this.#isHidden || !isDue) return;
       this.#toldAt = Date.now();
+      this.#toldPaused = isPaused;
       return remark(`${this.name}  ${facts}`);
     }
     const text = `${this.name}  ${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);

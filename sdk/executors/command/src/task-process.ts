@@ -2,7 +2,6 @@
 import type { Logger } from '@reelhost/daemon';
 import { programProblem, runScript } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
@@ -92,11 +91,7 @@ export class TaskProcess {
     const known = this.#holds.get(stateDir);
     if (known !== undefined) return known.hold;
     const hold = new WorkHold();
-    const { close } = watchGate(
-      () => stateDir,
-      (gate) => hold.apply(gate),
-    );
-    this.#holds.set(stateDir, { hold, close });
+    this.#holds.set(stateDir, { hold, close: hold.follow(stateDir) });
     return hold;
   }
 }

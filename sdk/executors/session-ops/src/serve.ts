@@ -14,7 +14,6 @@ import { removeTree } from '@reelhost/daemon/folder-tree';
 import { SourceCacheFolder, stateDirOf } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { watchGate } from '@reelhost/daemon/work-gate';
 import { createExecutor, type Executor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
 import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';
@@ -25,7 +24,7 @@ import { createGuardian } from './process/guardian.js';
 import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
 import { openScratch } from './process/scratch.js';
-import { WorkHold } from './process/work-hold.js';
+import { holdAware, WorkHold } from './process/work-hold.js';
 import { IDEMPOTENT_SESSION_OPS, runSessionOp, SESSION_OPS } from './session-task.js';
 import { createTransport } from './transfer/transport.js';
 
@@ -119,10 +118,7 @@ async function serve<Own extends object, Table extends OptionTable>(
   let opened: Opened<Own> | undefined;
   const taskKeys = [...definition.tasks, ...(definition.local ? [definition.local.task] : [])];
   const hold = new WorkHold();
-  const gate = watchGate(
-    () => options['state-dir'],
-    (now) => hold.apply(now),
-  );
+  const unfollow = hold.follow(options['state-dir']);
   let hasFault = false;
   const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
     if (hasFault) executor?.removeTask(EXECUTOR_FAULT_TASK);
@@ -181,7 +177,7 @@ async function serve<Own extends object, Table extends OptionTable>(
     const facts = Object.entries(attributes).filter(([, value]) => typeof value !== 'object');
     await untilStopped(executor, log, { concurrency: options.concurrency, ...Object.fromEntries(facts) });
   } finally {
-    gate.close();
+    unfollow();
     await opened?.close?.();
     transport.close();
     await guardian.stop();
@@ -234,7 +230,7 @@ function localDefinition<Own extends object>(
     idempotent: true,
     handler: (_args, context) => {
       const { jobId, terms, signal } = context;
-      const progress = context.progress.bind(context);
+      const progress = holdAware(context.progress.bind(context));
       return logged({}, context, services, log, () => local.run({ jobId, terms, signal, progress }, services));
     },
   };

@@ -1,4 +1,5 @@
 /** Sends a command or a preset to a gateway's runners, and leaves the outputs in the job's work folder. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,6 +26,7 @@ import {
 import { discardEncode } from '@reelhost/engine/internal';
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
@@ -186,7 +188,8 @@ async function runAtOnce(
   order: LocalRunOrder,
   signal: AbortSignal,
 ): Promise<StepEnd> {
-  const context = { ...job.context, jobId: randomBytes(16).toString('hex'), signal, progress: () => undefined };
+  const progress = onlyHolds(job.context.progress);
+  const context = { ...job.context, jobId: randomBytes(16).toString('hex'), signal, progress };
   try {
     return { exitCode: 0, stderrTail: String((await runHere({ ...job, order, context }))['stderrTail']) };
   } catch (error) {

@@ -2,6 +2,7 @@
  * Runs a preset in the work folder of a local job: probe, plan, encode, verify. Every program passes the validator and
  * runs in the sandbox. The caller gives the output its final name only after this has returned.
  */
+
 import { rename, rm } from 'node:fs/promises';
 import { basename, extname, join } from 'node:path';
 import type { PresetOrder } from '@reelhost/daemon/local-run';
@@ -22,6 +23,7 @@ import {
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { HeadBuffer } from '@reelhost/session-ops/core/output-tail';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
+import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { judgeArgv } from '../argv-judge.js';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { isDiskFull } from '../core/disk-full.js';
@@ -160,7 +162,7 @@ async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Prom
 
 /** Runs a command that does not count as progress. */
 function prepare(argv: readonly string[], job: PresetJob): Promise<Encoded> {
-  return encode(argv, 0, { ...job, run: { ...job.run, progress: () => undefined } });
+  return encode(argv, 0, { ...job, run: { ...job.run, progress: onlyHolds(job.run.progress) } });
 }
 
 async function encode(argv: readonly string[], durationSec: number, job: PresetJob): Promise<Encoded> {

@@ -19,6 +19,8 @@ import { MARKER_VARIABLE } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
 const DRAIN_MS = 1_500;
+/** A program that is suspended just before its timeout must not keep this process busy. */
+const MIN_RECHECK_MS = 100;
 /** The descriptor of `onProgress`. 3 and 4 are for `inputs`. */
 export const PROGRESS_FD = 5;
 
@@ -124,7 +126,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   };
   const onAbort = (): void => stop('aborted');
   request.signal?.addEventListener('abort', onAbort, { once: true });
-  const limit = request.timeoutMs ? setTimeout(() => stop('timeout'), request.timeoutMs) : undefined;
+  const endLimit = request.timeoutMs ? limitTime(tree, request.timeoutMs, () => stop('timeout')) : undefined;
   const exit = new Promise<{ code: number | null; signal: NodeJS.Signals | null }>((resolve) => {
     child.once('exit', (code, signal) => resolve({ code, signal }));
   });
@@ -142,7 +144,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   }
   const durationMs = Math.round(performance.now() - startedAt);
   clearTimeout(killTimer);
-  clearTimeout(limit);
+  endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
   const treeGone = isClear || (await sweepTree(tree));
   guardian?.release(pid);
@@ -153,7 +155,20 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone, ...losses };
 }
 
+/** Calls `onTimeout` when the tree has run for `ms`. Returns a function that cancels this. */
+function limitTime(tree: ProcessTree, ms: number, onTimeout: () => void): () => void {
+  const startedAt = performance.now();
+  const check = (): void => {
+    const leftMs = ms - (performance.now() - startedAt) + (tree.excusedMs?.() ?? 0);
+    if (leftMs <= 0) onTimeout();
+    else timer = setTimeout(check, Math.max(leftMs, MIN_RECHECK_MS));
+  };
+  let timer = setTimeout(check, ms);
+  return () => clearTimeout(timer);
+}
+
 function terminate(tree: ProcessTree): void {
+  tree.isTerminating = true;
   signalTree(tree, 'SIGTERM');
   // A program that is held must go on to end in order.
   signalTree(tree, 'SIGCONT');

@@ -7,7 +7,7 @@
  * would lose its parent and get away. This is repeated until two looks in a row find nothing, or GIVE_UP_MS have
  * passed. A process in an uninterruptible wait cannot be helped.
  */
-import { type ProcessFacts, processTable } from '@reelhost/daemon/platform';
+import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
 import { isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
 
@@ -29,6 +29,10 @@ export interface ProcessTree {
   seen?: Map<number, string>;
   /** A trusted program may start a host on demand, which is its child but serves others too. */
   isTrusted?: boolean;
+  /** It has got SIGTERM. Its handler must run, so it is not suspended again. */
+  isTerminating?: boolean;
+  /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
+  excusedMs?: () => number;
 }
 
 export { type ProcessFacts, processTable };
@@ -88,10 +92,27 @@ function outsideGroup(tree: ProcessTree): number[] {
   return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive && table.get(pid)?.group !== tree.leader);
 }
 
-/** Stops all processes of the tree until SIGCONT. The leader's group is not enough: a sandbox has a group of its own. */
-export function holdTree(tree: ProcessTree): void {
+/**
+ * Stops all processes of the tree until SIGCONT. The leader's group is not enough: a sandbox has a group of its own.
+ * @returns the names of the processes that run on because they belong to another user, as after `sudo`
+ */
+export function holdTree(tree: ProcessTree): string[] {
   if (tree.leader !== undefined) kill(-tree.leader, 'SIGSTOP');
-  freeze(tree);
+  return [...freeze(tree)].flatMap((pid) => (kill(pid, 0) ? [] : (readProcess(pid)?.name ?? [])));
+}
+
+/** Children go first: a shell with job control that finds its child stopped goes on to its next command. */
+export function continueTree(tree: ProcessTree): void {
+  const table = processTable();
+  const members = new Set(treeMembers(tree, table));
+  const depthOf = (pid: number): number => {
+    let depth = 0;
+    for (let at = pid; members.has(at) && depth < members.size; at = table.get(at)?.parent ?? 0) depth += 1;
+    return depth;
+  };
+  const depths = [...members].map((pid) => ({ pid, depth: depthOf(pid) }));
+  for (const { pid } of depths.sort((a, b) => b.depth - a.depth)) kill(pid, 'SIGCONT');
+  if (tree.leader !== undefined) kill(-tree.leader, 'SIGCONT');
 }
 
 /** Stops all processes of the tree, so that none can start another. */

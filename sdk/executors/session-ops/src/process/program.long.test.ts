@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { OPEN_GATE } from '@reelhost/daemon/work-gate';
 import { requires, SharedBuild } from '@reelhost/fixtures/harness';
 import type { TaskError } from '@reelhost/sdk';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -38,13 +39,18 @@ function services(more: Partial<Services> = {}): Services {
 }
 
 /** Runs a script of node in the session. @returns the code of the error, or the exit code */
-async function outcomeOf(script: string, more: Partial<Services> = {}, run: Partial<OpRun> = {}): Promise<unknown> {
+async function outcomeOf(
+  script: string,
+  more: Partial<Services> = {},
+  run: Partial<OpRun> = {},
+  timeoutSec = 25,
+): Promise<unknown> {
   const request: ProgramRequest = {
     name: 'node',
     program: process.execPath,
     argv: ['-e', script],
     environment: { PATH: process.env['PATH'] ?? '' },
-    timeoutSec: 25,
+    timeoutSec,
   };
   const signal = new AbortController().signal;
   const files = {} as SessionFiles;
@@ -124,6 +130,37 @@ describe('a program of an op', () => {
     expect(before.every((count) => Number(count) < 40)).toBe(true);
     expect(await ended).toBe(0);
     expect(written()).toEqual(['40', '40']);
+  });
+
+  describe('after pause --now', () => {
+    const NOW = { isOpen: false, code: 'owner', note: null, until: null, holdsRunning: true } as const;
+
+    it('loses none of its timeouts, and still meets its own afterwards', async () => {
+      const hold = new WorkHold();
+      hold.apply(NOW);
+      const reports = [];
+      const progress = (report) => {
+        reports.push(report);
+        if (reports.length === 1) setTimeout(() => hold.apply(OPEN_GATE), 900);
+      };
+      const ended = await outcomeOf('setInterval(() => {}, 1000)', { hold }, { progress, timeLimitMs: 200 }, 0.3);
+      expect(ended).toMatchObject({ code: 'timeout' });
+      expect(reports).toEqual([{ stage: 'paused', detail: 'the host is paused', held: true }, { stage: 'resumed' }]);
+      // It did not end while it was suspended.
+      expect(hold.isPausedNow).toBe(false);
+    });
+
+    it('is killed soon if its session closes, also when it ignores SIGTERM', async () => {
+      const hold = new WorkHold();
+      const session = new AbortController();
+      const script = `process.on('SIGTERM', () => setTimeout(() => fs.writeFileSync('late', ''), 4000)); fs.writeFileSync('ready', ''); setInterval(() => {}, 1000)`;
+      const ended = outcomeOf(script, { hold }, { signal: session.signal });
+      await expect.poll(() => readdirSync(sessionDir), { timeout: 10_000 }).toEqual(['ready']);
+      hold.apply(NOW);
+      session.abort();
+      expect(await ended).toMatchObject({ code: 'cancelled' });
+      expect(readdirSync(sessionDir)).toEqual(['ready']);
+    });
   });
 
   it('pays for the blocks of tiny files, for folders, and for their number', async () => {

@@ -21,12 +21,14 @@ import {
 } from '../session/disk-usage.js';
 import { type ChildOutcome, type ChildStdio, runChild } from './child.js';
 import { type Command, limited, yieldToOthers } from './kernel-limits.js';
+import { type ProcessTree, signalTree } from './process-tree.js';
 import type { ResourceBreach } from './resource-watch.js';
 
 /** A time limit for programs whose op names none, in seconds. */
 export const MAX_TIMEOUT_SEC = 86_400;
 /** What a shell calls the end by SIGKILL. */
 const KILLED = 137;
+const KILL_WHEN_PAUSED_MS = 500;
 
 /** What to run. */
 export interface ProgramRequest extends Command {
@@ -97,6 +99,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       onStarted(pid, stop, tree) {
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
+        if (Number.isFinite(run.timeLimitMs)) ends.push(killIfHandedBack(run, tree));
         const end = (error: TaskError): void => {
           breach ??= error;
           stop('bound');
@@ -135,6 +138,19 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     );
   if (outcome.stopped !== null) throw abortReason(run.signal);
   return outcome;
+}
+
+/** After SIGTERM an encoder first finishes its buffered frames, which can take longer than `pause --now` may. */
+function killIfHandedBack({ signal, services }: OpRun, tree: ProcessTree): () => void {
+  let timer: NodeJS.Timeout | undefined;
+  const onAbort = (): void => {
+    timer = setTimeout(() => services.hold.isPausedNow && signalTree(tree, 'SIGKILL'), KILL_WHEN_PAUSED_MS);
+  };
+  signal.addEventListener('abort', onAbort, { once: true });
+  return () => {
+    signal.removeEventListener('abort', onAbort);
+    clearTimeout(timer);
+  };
 }
 
 const LESS = 'use fewer or smaller inputs at a time';

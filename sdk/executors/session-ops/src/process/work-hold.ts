@@ -1,25 +1,31 @@
 /**
- * Programs stand still while this host may not work, and go on afterwards. They keep their memory and their open files.
+ * Suspends programs while this host may not work, and continues them afterwards. They keep their memory and open files.
  *
- * A local job loses no time: its limit waits too. A gateway cannot know of the pause, and its clock runs on. So the ops of
- * a session are held for half of a time limit at most, all together, and can still end in time.
+ * A local job loses no time: its timeouts stop too. A gateway cannot know of the `[guest]` rules, and its clock runs on.
+ * So those suspend the ops of a session for half of a time limit at most, all together, and the ops can still end in
+ * time. `pause --now` has no such limit, because the bridge hands the gateway's jobs back.
  */
-import type { WorkGate } from '@reelhost/daemon/work-gate';
-import { holdTree, type ProcessTree, signalTree } from './process-tree.js';
+import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
+import type { ProgressReport } from '@reelhost/sdk';
+import { continueTree, holdTree, type ProcessTree } from './process-tree.js';
 
-/** The broker must hear of a hold again after it was away. */
+/** Corrects a report that another program of the same job has replaced. */
 const TELL_EVERY_MS = 10_000;
 /** Held sessions that are remembered. */
 const MAX_SESSIONS = 4_096;
+/** A timer may fire a little early. */
+const MIN_HOLD_MS = 10;
+const PARTLY_PAUSED = 'partly paused';
+
+type Progress = (report: ProgressReport) => void;
 
 interface HeldProgram {
   readonly tree: ProcessTree;
-  readonly run: {
-    readonly timeLimitMs: number;
-    readonly sessionDir: string;
-    progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
-  };
-  heldAt: number | null;
+  readonly run: { readonly timeLimitMs: number; readonly sessionDir: string; readonly progress: Progress };
+  /** Null while it runs. `stopsClock`: this time does not count against its timeouts. */
+  hold: { readonly since: number; readonly stopsClock: boolean } | null;
+  /** The earlier holds that stopped the clock. */
+  excusedMs: number;
   /** It was held as long as it may be. */
   release?: NodeJS.Timeout;
   tell?: NodeJS.Timeout;
@@ -30,7 +36,20 @@ export class WorkHold {
   readonly #programs = new Set<HeldProgram>();
   /** How long the ops of a session have been held, by its folder. */
   readonly #heldMs = new Map<string, number>();
-  #gate: WorkGate | undefined;
+  #gate = OPEN_GATE;
+
+  /** Follows the gate of a host, if there is one. Returns a function that ends this. */
+  follow(stateDir: string | undefined): () => void {
+    if (stateDir === undefined) return () => undefined;
+    return watchGate(
+      () => stateDir,
+      (gate) => this.apply(gate),
+    ).close;
+  }
+
+  get isPausedNow(): boolean {
+    return isPausedNow(this.#gate);
+  }
 
   /** The gate has changed. */
   apply(gate: WorkGate): void {
@@ -40,48 +59,82 @@ export class WorkHold {
 
   /** Holds a program whenever the gate says so. Returns a function that ends this. */
   attend(tree: ProcessTree, run: HeldProgram['run']): () => void {
-    const program: HeldProgram = { tree, run, heldAt: null };
+    const program: HeldProgram = { tree, run, hold: null, excusedMs: 0 };
+    tree.excusedMs = () => excusedMs(program);
     this.#programs.add(program);
     this.#apply(program);
     return () => {
       this.#programs.delete(program);
-      this.#endHold(program);
+      if (this.#endHold(program)) run.progress({ stage: 'resumed' });
     };
   }
 
   #apply(program: HeldProgram): void {
-    const { note = null, holdsRunning = false } = this.#gate ?? {};
-    const isHeld = program.heldAt !== null;
-    if (holdsRunning && !isHeld) this.#hold(program, note ?? 'this host may not work now');
-    else if (!holdsRunning && isHeld) this.#goOn(program);
-  }
-
-  #hold(program: HeldProgram, detail: string): void {
     const { tree, run } = program;
-    const isOwn = run.timeLimitMs === Number.POSITIVE_INFINITY;
+    // The reason may have changed, and with it the limit.
+    const wasHeld = this.#endHold(program);
+    const stopsClock = run.timeLimitMs === Number.POSITIVE_INFINITY || isPausedNow(this.#gate);
     const leftMs = run.timeLimitMs / 2 - (this.#heldMs.get(run.sessionDir) ?? 0);
-    if (leftMs <= 0) return;
-    program.heldAt = performance.now();
-    holdTree(tree);
-    const tell = (): void => run.progress({ stage: 'paused', detail, ...(isOwn && { held: true }) });
-    tell();
-    program.tell = setInterval(tell, TELL_EVERY_MS);
-    if (!isOwn) program.release = setTimeout(() => this.#goOn(program), leftMs);
+    if (this.#gate.holdsRunning && tree.isTerminating !== true && (stopsClock || leftMs > MIN_HOLD_MS)) {
+      program.hold = { since: performance.now(), stopsClock };
+      const report = { ...reportOf(this.#gate, holdTree(tree)), ...(stopsClock && { held: true }) };
+      run.progress(report);
+      program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
+      if (!stopsClock) program.release = setTimeout(() => this.#apply(program), leftMs);
+    } else if (wasHeld) {
+      run.progress({ stage: 'resumed' });
+      continueTree(tree);
+    }
   }
 
-  #goOn(program: HeldProgram): void {
-    this.#endHold(program);
-    program.run.progress({ stage: 'resumed' });
-    signalTree(program.tree, 'SIGCONT');
-  }
-
-  #endHold(program: HeldProgram): void {
-    const { heldAt, run } = program;
+  /** @returns whether it was held */
+  #endHold(program: HeldProgram): boolean {
+    const { hold, run } = program;
+    if (hold === null) return false;
     clearTimeout(program.release);
     clearInterval(program.tell);
-    program.heldAt = null;
-    if (heldAt === null) return;
+    program.excusedMs = excusedMs(program);
+    program.hold = null;
+    if (hold.stopsClock) return true;
     if (this.#heldMs.size >= MAX_SESSIONS) this.#heldMs.clear();
-    this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + performance.now() - heldAt);
+    this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + performance.now() - hold.since);
+    return true;
   }
+}
+
+function excusedMs({ hold, excusedMs: earlier }: HeldProgram): number {
+  return earlier + (hold?.stopsClock === true ? performance.now() - hold.since : 0);
+}
+
+/** Only the stage `paused` marks a job as suspended. `running`: the names of the processes that refused the signal. */
+function reportOf(gate: WorkGate, running: readonly string[]): ProgressReport {
+  if (running.length > 0)
+    return { stage: PARTLY_PAUSED, detail: `no permission to suspend ${[...new Set(running)].join(', ')}` };
+  const reason = isPausedNow(gate) ? 'the host is paused' : 'this host may not work now';
+  return { stage: 'paused', detail: gate.note ?? reason };
+}
+
+function isHoldReport({ stage, coordinating }: ProgressReport): boolean {
+  return coordinating !== true && (stage === 'paused' || stage === PARTLY_PAUSED || stage === 'resumed');
+}
+
+/**
+ * The progress of one job. While it is suspended, every report says so and keeps the last percentage. Otherwise output
+ * that was still in a pipe would restart the job's timeout.
+ */
+export function holdAware(progress: Progress): Progress {
+  let hold: ProgressReport | undefined;
+  let percent: number | undefined;
+  return (report) => {
+    if (isHoldReport(report)) hold = report.stage === 'resumed' ? undefined : report;
+    else percent = report.percent;
+    progress({ ...report, ...hold, ...(percent !== undefined && { percent }) });
+  };
+}
+
+/** For a program whose own progress is not that of the job. */
+export function onlyHolds(progress: Progress): Progress {
+  return (report) => {
+    if (isHoldReport(report)) progress(report);
+  };
 }
