@@ -8,11 +8,13 @@ import { afterAll, expect, it } from 'vitest';
 import { judgeArgv } from '../argv-judge.js';
 import { renameInGraph } from './graph-names.js';
 import { NewNames, realPath } from './local-names.js';
+import { drawsText } from './user-environment.js';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'rh-local-mode-')));
 mkdirSync(join(cwd, 'hls'));
-for (const name of ['a.ts', 'hls/b.ts', 'data']) writeFileSync(join(cwd, name), '');
+for (const name of ['a.ts', 'hls/b.ts', 'data', 's.ass']) writeFileSync(join(cwd, name), '');
 for (const name of ['hls/list.m3u8', 'hls/fake.mp4']) writeFileSync(join(cwd, name), '#EXTM3U\n#EXTINF:1,\nb.ts\n');
+writeFileSync(join(cwd, 'graph'), 'drawtext=text=a');
 afterAll(() => rmSync(cwd, { recursive: true }));
 
 const judge = (line, more = {}) =>
@@ -24,6 +26,19 @@ const judge = (line, more = {}) =>
     local: 'typed',
     ...more,
   });
+
+it.each([
+  ['-i a.ts o.mp4', false],
+  ['-i a.ts -i s.ass -c:s ass -metadata title=drawtext subtitles.mkv', false],
+  ['-i a.ts -vf scale=2:2,drawtext=text=a o.mp4', true],
+  ['-i a.ts -vf ass@mine=s.ass o.mp4', true],
+  ['-i a.ts -filter_complex [0:v]subtitles=s.ass o.mp4', true],
+  ['-i a.ts -filter_script:v graph o.mp4', true],
+  ['-f lavfi -i sine,showcqt o.mp4', true],
+  ['-sub_type:s bitmap -i a.ts -filter_complex [0:v][0:s]overlay o.mp4', true],
+])('%s needs fonts: %s', async (line, expected) => {
+  expect(drawsText(await judge(line))).toBe(expected);
+});
 
 it.each([
   '-i pipe:0 o.mp4',

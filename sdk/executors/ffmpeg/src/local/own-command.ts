@@ -81,7 +81,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     notices.push({ code: 'no_gpu', message: '-hwaccel gets the GPU only beside a GPU encoder, or with --unchecked' });
   const { ffmpeg } = services.programs;
   const variables = userVariables(order.variables, ffmpeg);
-  const reads = await userReads(order.variables ?? {}, ffmpeg, verdict.rebuild());
+  const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
   return attend(job, {
     meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
     typed: renamed.typed,

@@ -2,10 +2,14 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
+import type { ArgvAllowance } from '../core/argv/check.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-const DRAWS_TEXT = /\b(?:drawtext|subtitles|ass|showcqt)\b/;
+const TEXT_FILTERS: ReadonlySet<string> = new Set(['drawtext', 'subtitles', 'ass', 'showcqt']);
+/** Two decoders draw text as well: librsvg, and libaribcaption with this option. */
+const SVG = /\.svgz?$/i;
+const CAPTION_OPTION = 'sub_type';
 const FONTCONFIG_TIMEOUT_MS = 30_000;
 const MAX_FONT_LIST_BYTES = 16 * 1024 * 1024;
 
@@ -17,10 +21,19 @@ export function userVariables(own: Variables | undefined, ffmpeg: string): Varia
   return { LANG: undefined, LC_ALL: undefined, ...(usesOwnFonts && { FONTCONFIG_FILE: undefined }), ...own };
 }
 
+/** Goes by the parsed command: a word such as `ass` is also the name of a format, a codec or a file. */
+export function drawsText({ filters, inputs, model }: ArgvAllowance): boolean {
+  return (
+    filters.some((name) => TEXT_FILTERS.has(name)) ||
+    inputs.some((path) => SVG.test(path)) ||
+    model.files.some(({ options }) => options.some(({ name }) => name === CAPTION_OPTION))
+  );
+}
+
 /** The paths that the sandbox must expose read-only for those variables. Fonts only if the command draws text. */
-export async function userReads(own: Variables, ffmpeg: string, argv: readonly string[]): Promise<string[]> {
+export async function userReads(own: Variables, ffmpeg: string, verdict: ArgvAllowance): Promise<string[]> {
   const zones = ['/etc/localtime', '/usr/share/zoneinfo', own['TZDIR'], own['TZ']?.replace(/^:/, '')];
-  const fonts = argv.some((word) => DRAWS_TEXT.test(word)) ? await fontPaths(own, ffmpeg) : [];
+  const fonts = drawsText(verdict) ? await fontPaths(own, ffmpeg) : [];
   const found = [...zones, ...fonts].filter((path): path is string => isAbsolute(path ?? '') && existsSync(path ?? ''));
   // Fonts and configuration are often links into a package store or a dotfiles repository.
   const paths = new Set(found.flatMap((path) => [path, realpathSync(path)]));
