@@ -5,18 +5,24 @@ import { findEntries } from './history.js';
 import { waitText } from './waiting.js';
 
 const LOOK_EVERY_MS = 1_000;
+/** A running job seldom waits again, and each query costs the broker CPU time beside an encode. */
+const WHILE_RUNNING_EVERY_MS = 5_000;
 
 /** `awaited` returns the id of the job. @returns a function that ends the notes */
 export function showWaits(client: BrokerClient, awaited: () => string, line: Pick<ProgressLine, 'note'>): () => void {
   let isOver = false;
   let hasWaited = false;
+  let running = { id: '', seenAt: 0 };
   const look = async (): Promise<void> => {
     if (!client.isConnected) {
       hasWaited = true;
       return line.note('waiting for the host to come back', 'no_host');
     }
-    const op = (await findEntries(client, awaited()))[0]?.ops[0];
+    const id = awaited();
+    if (!hasWaited && id === running.id && performance.now() - running.seenAt < WHILE_RUNNING_EVERY_MS) return;
+    const op = (await findEntries(client, id))[0]?.ops[0];
     if (isOver || op === undefined) return;
+    if (op.state === 'running') running = { id, seenAt: performance.now() };
     if (op.waiting !== undefined) line.note(waitText(op.waiting), op.waiting.reason);
     else if (hasWaited && op.state === 'running') line.note('running', 'running');
     hasWaited = op.waiting !== undefined;

@@ -22,6 +22,11 @@ export function countForks(): number {
   return Number(/^processes (\d+)$/m.exec(read('/proc/stat') ?? '')?.[1]);
 }
 
+/** The pid of the newest process or thread; NaN where that is unknown. */
+export function lastPid(): number {
+  return Number.parseInt(read('/proc/sys/kernel/ns_last_pid') ?? '', 10);
+}
+
 /**
  * Whether a program that has exited has certainly left nothing. Linux gives out pids in order, so after a short run only
  * the few since the leader's need a look, and not every process of the host. False in any doubt.
@@ -31,7 +36,7 @@ export function hasLeftNothing({ leader, marker, seen }: ProcessTree, forksBefor
   if (leader === undefined || seen !== undefined || kill(-leader, 0) || !isProcOurs()) return false;
   // A process may fork and exit during a look, so this goes on until no pid is new.
   for (let round = 0, checked = leader; round < MAX_ROUNDS; round += 1) {
-    const last = Number.parseInt(read('/proc/sys/kernel/ns_last_pid') ?? '', 10);
+    const last = lastPid();
     if (last === checked) {
       const forks = countForks() - forksBefore;
       return forks > 0 && forks <= MAX_FORKS;

@@ -5,6 +5,7 @@
  */
 import { hostMemoryBytes, processMark, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
+import { lastPid } from './leftovers.js';
 import { markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
@@ -31,11 +32,16 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 
 /** Without /proc each look starts ps(1). */
 const LOOK_MS = process.platform === 'linux' ? 250 : 1_000;
-/** Reading every process of the host takes CPU from the encoder. The looks in between read only ours and new ones. */
-const FULL_LOOK_EVERY = 8;
+/** In polls. A process can open a session without a new pid, and that session needs its priority. */
+const SCAN_EVERY = 8;
+/** In polls. Reading every process of the host takes CPU from the encoder, so other scans read only ours and new ones. */
+const FULL_SCAN_EVERY = 240;
 
 interface Watched {
   readonly tree: ProcessTree;
+  /** As of the last scan. */
+  members: readonly number[];
+  threads: number;
   onBreach(breach: ResourceBreach): void;
 }
 
@@ -43,7 +49,9 @@ interface Watched {
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
   readonly #ownStart = processMark(process.pid);
-  #looks = 0;
+  #polls = 0;
+  /** {@link lastPid} at the poll before last, and at the last one. */
+  #lastPids: readonly [number, number] = [0, 0];
   readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -54,10 +62,11 @@ export class ResourceWatch {
 
   /** Watches a program and all that it starts. Returns a function that ends this; `onBreach` is called at most once. */
   watch(tree: ProcessTree, onBreach: (breach: ResourceBreach) => void): () => void {
-    const watched = { tree, onBreach };
+    const watched = { tree, onBreach, members: [], threads: 0 };
     this.#watched.add(watched);
     this.#unrelated.clear();
-    this.#timer ??= setInterval(() => this.#look(), LOOK_MS);
+    this.#lastPids = [0, 0];
+    this.#timer ??= setInterval(() => this.#poll(), LOOK_MS);
     return () => this.#end(watched);
   }
 
@@ -68,21 +77,51 @@ export class ResourceWatch {
     this.#timer = undefined;
   }
 
-  #look(): void {
-    this.#looks += 1;
-    if (this.#looks % FULL_LOOK_EVERY === 0) this.#unrelated.clear();
+  /**
+   * A tree gains a process or thread only with a new pid. Each new pid is read at two polls, because a process shows no
+   * marker while it starts a program.
+   */
+  #poll(): void {
+    this.#polls += 1;
+    const [earlier, previous] = this.#lastPids;
+    const newest = lastPid();
+    this.#lastPids = [previous, newest];
+    const hasWrapped = newest < previous || previous < earlier;
+    const fullScanEvery = Number.isNaN(newest) ? SCAN_EVERY : FULL_SCAN_EVERY;
+    if (hasWrapped || this.#polls % fullScanEvery === 0) this.#unrelated.clear();
+    if (hasWrapped || newest !== earlier || this.#polls % SCAN_EVERY === 0) {
+      for (const pid of this.#unrelated) if (pid > earlier && pid <= newest) this.#unrelated.delete(pid);
+      this.#scan();
+    }
+    this.#enforce();
+  }
+
+  #scan(): void {
     const table = processTable(this.#unrelated);
-    const marked = markedProcesses('', [...table.keys()], startedBefore(this.#ownStart, table));
+    const trees = [...this.#watched].map(({ tree }) => tree);
+    const unknown = [...table].filter(([pid, { start }]) => !trees.some(({ seen }) => seen?.get(pid) === start));
+    const marked = markedProcesses(
+      '',
+      unknown.map(([pid]) => pid),
+      startedBefore(this.#ownStart, table),
+    );
     for (const pid of table.keys()) this.#unrelated.add(pid);
+    for (const watched of this.#watched) {
+      const members = treeMembers(watched.tree, table, marked);
+      for (const pid of members) this.#unrelated.delete(pid);
+      yieldSessions(members, this.priority);
+      watched.members = members;
+      watched.threads = members.reduce((sum, pid) => sum + (table.get(pid)?.threads ?? 0), 0);
+    }
+  }
+
+  #enforce(): void {
     const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
     let all = 0;
     let largest: { watched: Watched; memory: number } | undefined;
     for (const watched of [...this.#watched]) {
-      const members = treeMembers(watched.tree, table, marked);
-      for (const pid of members) this.#unrelated.delete(pid);
-      yieldSessions(members, this.priority);
+      const { members, threads } = watched;
       const memory = processMemoryBytes(members);
-      const threads = members.reduce((sum, pid) => sum + (table.get(pid)?.threads ?? 0), 0);
       all += memory;
       if (memory > (largest?.memory ?? 0)) largest = { watched, memory };
       if (threads > tasks) this.#report(watched, { bound: 'tasks', used: threads, allowed: tasks });
