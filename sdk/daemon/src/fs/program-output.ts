@@ -71,6 +71,7 @@ export async function flushFileSystems(
   folder: string,
   words: readonly string[] = [],
   signal?: AbortSignal,
+  run: typeof runScript = runScript,
 ): Promise<void> {
   const root = isAbsolute(folder) ? folder : resolve(folder);
   const names = words.flatMap((word) => [word, word.replace(/^(?:[^/=]*=|file:|-\w(?=\/))/, '')]);
@@ -79,7 +80,7 @@ export async function flushFileSystems(
   const isLinux = process.platform === 'linux';
   const batches = isLinux ? inBatches(new Set([root, ...paths.filter((path) => path.length < MAX_PATH_BYTES)])) : [[]];
   for (const batch of batches) {
-    const { exitCode, stderr } = await runScript(isLinux ? FLUSH_FILE_SYSTEMS : 'exec sync', batch, signal);
+    const { exitCode, stderr } = await run(isLinux ? FLUSH_FILE_SYSTEMS : 'exec sync', batch, signal);
     if (exitCode !== 0) throw new Error(stderr || 'sync was killed');
   }
 }

@@ -15,6 +15,7 @@ import { Capture } from './capture.js';
 import { type CommandTemplate, launchOf } from './launch.js';
 import { flushRun } from './output-flush.js';
 import { type CommandHost, runProgram } from './program-run.js';
+import { ScriptPool } from './script-pool.js';
 import { NO_DIRECTORY } from './start-command.js';
 
 export interface CommandTask extends CommandTemplate {
@@ -33,6 +34,7 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
   const placeholders = placeholdersOf(task.templates);
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
+  const scripts = new ScriptPool();
   return {
     idempotent: task.idempotent,
     maxTimeoutMs: task.maxTimeoutMs,
@@ -49,12 +51,17 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
       }
       const unused = Object.keys(args).filter((name) => !placeholders.includes(name));
       if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
-      return runJob(task, host, job);
+      return runJob(task, host, scripts, job);
     },
   };
 }
 
-async function runJob(task: CommandTask, host: CommandHost, given: TaskContext): Promise<JsonObject> {
+async function runJob(
+  task: CommandTask,
+  host: CommandHost,
+  scripts: ScriptPool,
+  given: TaskContext,
+): Promise<JsonObject> {
   const capture = new Capture(task.maxStdoutBytes, given);
   const { job } = capture;
   const launch = await launchOf(task, host.env, job);
@@ -86,7 +93,7 @@ async function runJob(task: CommandTask, host: CommandHost, given: TaskContext):
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
-    await flushRun(launch, job);
+    await flushRun(launch, job, scripts);
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;

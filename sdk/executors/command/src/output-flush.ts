@@ -1,7 +1,8 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { flushFileSystems, runScript } from '@reelhost/daemon/internal';
+import { flushFileSystems } from '@reelhost/daemon/internal';
 import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import type { ScriptPool } from './script-pool.js';
 
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {
@@ -40,14 +41,15 @@ const NEEDS_FILE_SYSTEM = 12;
 const NOT_FLUSHABLE = /(?:Invalid argument|not supported|not implemented|not permitted|Bad file descriptor)$/;
 
 /** @throws TaskError `flush_failed`, or the reason of the job's signal */
-export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void> {
+export async function flushRun(run: FinishedRun, job: TaskContext, scripts: ScriptPool): Promise<void> {
+  if (run.outputs?.length === 0) return;
   const shown = setTimeout(() => job.progress({ stage: 'flushing to disk' }), SHOWN_AFTER_MS);
   const late = new AbortController();
   const onAbort = (): unknown => setTimeout(() => late.abort(job.signal.reason), ABORT_GRACE_MS).unref();
   job.signal.addEventListener('abort', onAbort, { once: true });
   if (job.signal.aborted) onAbort();
   try {
-    await flush(run, job.log.warn, late.signal);
+    await flush(run, job.log.warn, late.signal, scripts);
   } catch (cause) {
     late.signal.throwIfAborted();
     const why = (cause as Error).message;
@@ -58,12 +60,17 @@ export async function flushRun(run: FinishedRun, job: TaskContext): Promise<void
   }
 }
 
-async function flush(run: FinishedRun, warn: (text: string) => void, signal: AbortSignal): Promise<void> {
+async function flush(
+  run: FinishedRun,
+  warn: (text: string) => void,
+  signal: AbortSignal,
+  scripts: ScriptPool,
+): Promise<void> {
   const { cwd, words, outputs } = run;
-  if (outputs === undefined) return await flushFileSystems(cwd, words, signal);
+  if (outputs === undefined) return await flushFileSystems(cwd, words, signal, scripts.run);
   const others: string[] = [];
   for (const path of outputs) {
-    const { exitCode, stderr } = await runScript(FLUSH_FILE, [path], signal);
+    const { exitCode, stderr } = await scripts.run(FLUSH_FILE, [path], signal);
     const problem = OUTPUT_PROBLEMS[exitCode ?? 0];
     if (exitCode === 0) {
       // There `sync` leaves the data in the drive's cache.
@@ -76,5 +83,5 @@ async function flush(run: FinishedRun, warn: (text: string) => void, signal: Abo
       others.push(path);
     else throw new Error(stderr || 'sync was killed');
   }
-  if (others.length > 0) await flushFileSystems(cwd, others, signal);
+  if (others.length > 0) await flushFileSystems(cwd, others, signal, scripts.run);
 }

@@ -1,0 +1,113 @@
+/**
+ * Runs our shell scripts as `runScript` does, but keeps each shell for a moment. A fork of Node costs more than the
+ * flush of a quick job; a fork of the shell costs almost nothing. A shell serves one call at a time, so a hung mount
+ * still blocks only its caller.
+ */
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import type { Readable, Writable } from 'node:stream';
+import { runScript } from '@reelhost/daemon/internal';
+import { kill } from '@reelhost/session-ops/process/marker';
+
+type ScriptEnd = Awaited<ReturnType<typeof runScript>>;
+
+const IDLE_MS = 1_000;
+/** The shell reads byte by byte, so a new one is faster for more. */
+const MAX_REQUEST_CHARACTERS = 4_096;
+
+/** A request is the number of arguments and then each on a line. The reply is the script's errors, NUL and its exit code. */
+function serving(script: string): string {
+  return `while IFS= read -r count; do
+  set --
+  while [ "$#" -lt "$count" ]; do IFS= read -r argument || exit; set -- "$@" "$argument"; done
+  (${script}
+  ) </dev/null
+  printf '\\000%s\\n' "$?" >&2
+done`;
+}
+
+export class ScriptPool {
+  readonly #idle = new Set<Shell>();
+
+  readonly run: typeof runScript = async (script, args, signal) => {
+    const request = `${[args.length, ...args].join('\n')}\n`;
+    if (request.length > MAX_REQUEST_CHARACTERS || args.some((argument) => /[\n\0]/.test(argument)))
+      return runScript(script, args, signal);
+    signal?.throwIfAborted();
+    const shell = [...this.#idle].find((each) => each.script === script && each.isAlive) ?? new Shell(script);
+    this.#idle.delete(shell);
+    clearTimeout(shell.idleTimer);
+    const end = await shell.ask(request, signal);
+    this.#idle.add(shell);
+    shell.idleTimer = setTimeout(() => {
+      this.#idle.delete(shell);
+      shell.close();
+    }, IDLE_MS).unref();
+    return end;
+  };
+}
+
+class Shell {
+  isAlive = true;
+  idleTimer: NodeJS.Timeout | undefined;
+  readonly #child: ChildProcessByStdio<Writable, null, Readable>;
+  #reply = '';
+  #caller: { resolve(end: ScriptEnd): void; reject(error: unknown): void } | undefined;
+
+  constructor(readonly script: string) {
+    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}`, LC_ALL: 'C' };
+    // In a group of its own, so that an abort reaches the script's processes too.
+    this.#child = spawn('/bin/sh', ['-c', serving(script), 'sh'], {
+      cwd: '/',
+      env,
+      stdio: ['pipe', 'ignore', 'pipe'],
+      detached: true,
+    });
+    this.#child.on('error', (error) => this.#caller?.reject(error));
+    this.#child.on('exit', () => {
+      this.isAlive = false;
+    });
+    // Even with exit code 0, a shell that has not replied has not run the script.
+    this.#child.on('close', () => this.#caller?.resolve({ exitCode: null, stderr: this.#reply.trim() }));
+    // Without free descriptors there are no streams, and `error` follows.
+    this.#child.stdin?.on('error', () => undefined);
+    this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#received(text));
+  }
+
+  /** @throws the reason of `signal`, or the error of the start */
+  async ask(request: string, signal: AbortSignal | undefined): Promise<ScriptEnd> {
+    const abort = (): void => {
+      if (this.#child.pid !== undefined) kill(-this.#child.pid, 'SIGKILL');
+      this.close();
+      this.#caller?.reject(signal?.reason);
+    };
+    signal?.addEventListener('abort', abort, { once: true });
+    this.#holdProcess('ref');
+    try {
+      return await new Promise<ScriptEnd>((resolve, reject) => {
+        this.#caller = { resolve, reject };
+        this.#reply = '';
+        this.#child.stdin?.write(request);
+      });
+    } finally {
+      signal?.removeEventListener('abort', abort);
+      this.#holdProcess('unref');
+    }
+  }
+
+  /** The shell exits at the end of its input, so also when this process dies. */
+  close(): void {
+    this.#child.stdin?.destroy();
+    this.#child.stderr?.destroy();
+  }
+
+  #received(text: string): void {
+    this.#reply += text;
+    const [stderr = '', exitCode] = this.#reply.split('\0');
+    if (exitCode?.endsWith('\n')) this.#caller?.resolve({ exitCode: Number(exitCode), stderr: stderr.trim() });
+  }
+
+  #holdProcess(how: 'ref' | 'unref'): void {
+    for (const handle of [this.#child, this.#child.stdin as Socket, this.#child.stderr as Socket]) handle?.[how]();
+  }
+}
