@@ -32,29 +32,33 @@ export function writeWorkerConfig(url: string, stateDir: string, caFile: string 
 
 /** The next steps, in sentences. */
 export function guidance(url: string, pageLink: string, stateDir: string, caFile: string | undefined): string {
-  const folder = relative(process.cwd(), stateDir) || '.';
+  const folder = shellWord(relative(process.cwd(), stateDir) || '.');
   const trust = caFile === undefined ? '' : ` --cacert ${folder}/${caFile}`;
-  const call = `curl -s${trust} -H "authorization: Bearer $(cat ${folder}/internal-token)"`;
-  const job = '{"executionId":"e1","purpose":"try","jobType":"video.compile","target":"CloudPool","orgId":"me"}';
   return `
-The gateway runs at ${url}. Its queue, its files and its secrets are in ${stateDir}.
+The gateway is running at ${url}. Its queue, files and secrets are in ${stateDir}.
 
-Look at it in a browser. This link logs you in once, within ten minutes; later use the text of ${folder}/page-token:
+Open the dashboard. This link logs you in once, within ten minutes; later use the token in ${folder}/page-token:
   ${pageLink}
 
-Make this computer its first worker, in another terminal:
-  reelhost up --config ${folder}/worker.toml
-
-Let another computer join; this prints what to type there:
+Invite another host; this prints the command to run there:
   reelhost gateway invite --state-dir ${folder}
 
-Give it a job, then look at it:
-  ${call} ${url}/internal/v1/jobs -d '${job}'
-  ${call} ${url}/internal/v1/jobs/<id>
+Or make this host a pool worker, in another terminal:
+  reelhost up --config ${folder}/worker.toml
 
-The API is described at ${url}/openapi.json. Ctrl-C stops the gateway; running work goes on when it is back.
+Then run a sample encode on a runner:
+  reelhost gateway test --state-dir ${folder}
+
+List the jobs through the API, which ${url}/openapi.json describes:
+  curl -s${trust} -H @<(echo "authorization: Bearer $(cat ${folder}/internal-token)") ${url}/internal/v1/jobs
+
+Ctrl-C stops the gateway. Running jobs continue when it is back.
 
 `;
+}
+
+function shellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** @deprecated Use `writeWhole` of `@reelhost/daemon/whole-file`. */

@@ -75,13 +75,14 @@ export async function run(argv: string[]): Promise<number> {
 
 async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; stop: () => void }> {
   const { stateDir, host, port, tlsCert, tlsKey, instance, address, minAgentVersion, keepDays } = flags;
-  if ((tlsCert === undefined) !== (tlsKey === undefined)) throw new Error('--tls-cert and --tls-key belong together');
+  if ((tlsCert === undefined) !== (tlsKey === undefined))
+    throw new Error('--tls-cert and --tls-key must be given together');
   if (tlsCert !== undefined && flags.tlsOwn === true) throw new Error('give either --tls-own or --tls-cert');
   if (flags.publicUrl !== undefined) checkPublicUrl(flags.publicUrl);
   const isPlain = tlsCert === undefined && flags.tlsOwn !== true && flags.publicUrl?.startsWith('https:') !== true;
   if (isPlain && !isLoopback(host) && flags.insecureDev !== true) {
     const ways = '--tls-own, --tls-cert with --tls-key, or the https address of a proxy as --public-url';
-    throw new Error(`other computers reach ${host}, so the gateway needs TLS: add ${ways}`);
+    throw new Error(`other hosts can reach ${host}, so the gateway needs TLS: add ${ways}`);
   }
   const publicHost =
     flags.publicHost ?? (flags.tlsOwn === true && flags.publicUrl === undefined ? ownAddresses(host) : []);
@@ -230,6 +231,6 @@ async function stopped(gateway: Gateway, log: EventLog): Promise<void> {
 function reasonOf(error: unknown): string {
   if (error instanceof NativeModuleError) return error.message;
   const { message, code } = error as NodeJS.ErrnoException;
-  if (code === 'EADDRINUSE') return `${message}; another program listens there, so name another --port`;
+  if (code === 'EADDRINUSE') return `${message}; another program listens there, so choose another --port`;
   return `the gateway cannot start: ${message}${fixFor(error)}`;
 }

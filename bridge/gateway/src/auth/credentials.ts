@@ -57,7 +57,7 @@ async function checkDevice(auth: Auth & { kind: 'device' }, links: Devices, dial
   const skewMs = Math.abs(now - Date.parse(ts));
   if (!(skewMs <= HELLO_SKEW_SEC * 1000)) return refused('the clock of the device is off by more than 120 s');
   if (!publicHosts.has(host)) {
-    return refused(`dialled as ${host}, which is no name of this gateway; add it with --public-host`);
+    return refused(`dialled as ${host}, which is not a hostname of this gateway; add it with --public-host`);
   }
   if (!isSigned(helloSignatureText(deviceId, ts, nonce, host), sig, device.publicKey)) {
     return refused('wrong signature');

@@ -97,7 +97,7 @@ const STATUS = {
  */
 export function checkKey(key: unknown): string {
   if (typeof key !== 'string' || !isKey(key)) {
-    throw new FileError('bad_request', 'a key has 1 to 1,024 bytes and segments such as videos/holiday.mp4');
+    throw new FileError('bad_request', 'a key must be a relative path of 1 to 1,024 bytes, such as videos/holiday.mp4');
   }
   return key;
 }

@@ -34,10 +34,10 @@ async function route(store: FileStore, { method, path, query, body = {} }: Files
       const { method: wanted, maxBytes, orgId, evictable } = body;
       if (wanted !== 'GET' && wanted !== 'PUT') throw new FileError('bad_request', 'method must be GET or PUT');
       if (maxBytes !== undefined && !(Number.isSafeInteger(maxBytes) && Number(maxBytes) >= 0)) {
-        throw new FileError('bad_request', 'maxBytes must be a whole number');
+        throw new FileError('bad_request', 'maxBytes must be a non-negative integer');
       }
       if (orgId !== undefined && !(typeof orgId === 'string' && /^[^\p{Cc}\p{Cs}]{1,256}$/u.test(orgId))) {
-        throw new FileError('bad_request', 'orgId must be a text of 1 to 256 characters');
+        throw new FileError('bad_request', 'orgId must be a string of 1 to 256 characters');
       }
       if (evictable !== undefined && evictable !== 'cache' && evictable !== 'transit') {
         throw new FileError('bad_request', 'evictable must be cache or transit');

@@ -84,8 +84,8 @@ export class Room {
     const own = organisations.find(({ orgId }) => orgId === upload.org);
     const [code, limit] =
       bytes > maxBytes
-        ? (['store_full', `the files of this gateway may have ${maxBytes} bytes together`] as const)
-        : (['org_store_full', `the files of this organisation may have ${own?.maxBytes} bytes now`] as const);
+        ? (['store_full', `the gateway's file quota is ${maxBytes} bytes`] as const)
+        : (['org_store_full', `this organisation's file quota is now ${own?.maxBytes} bytes`] as const);
     const fix =
       maxBytes < this.options.maxTotalBytes
         ? "the gateway's disk has less free space than --files-gib allows"

@@ -151,7 +151,8 @@ export class Transfers {
     }
     const url = request.url ?? '';
     const readers = this.#readers.get(url) ?? 0;
-    if (readers >= MAX_READERS) throw new FileError('too_many_readers', `${readers} others read from this URL`);
+    if (readers >= MAX_READERS)
+      throw new FileError('too_many_readers', `too many concurrent downloads of this URL (${readers})`);
     const isSameFile = (request.headers['if-range'] ?? validity.etag) === validity.etag;
     const range = isSameFile ? rangeOf(request.headers.range, row.bytes) : undefined;
     this.#readers.set(url, readers + 1);

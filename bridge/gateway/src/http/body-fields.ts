@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { UNSTORABLE } from '../store/database.js';
 import { HttpError } from './http-answer.js';
 
-export const NO_TEXT = 'must be a text of 1 to 256 characters';
+export const NO_TEXT = 'must be a string of 1 to 256 characters';
 export const text = z.custom<string>(
   (value) => typeof value === 'string' && value !== '' && value.length <= 256 && !UNSTORABLE.test(value),
   NO_TEXT,
@@ -11,12 +11,12 @@ export const text = z.custom<string>(
 
 export function texts(most: number): z.ZodType<string[]> {
   const isList = (value: unknown): boolean => Array.isArray(value) && value.length <= most;
-  return z.custom<string[]>(isList, `must be a list of at most ${most} texts`).pipe(z.array(text));
+  return z.custom<string[]>(isList, `must be an array of at most ${most} strings`).pipe(z.array(text));
 }
 
 /** May be absent or null. */
 export function whole(most: number = Number.MAX_SAFE_INTEGER): z.ZodType<number | null | undefined> {
-  const message = `must be a whole number from 0 to ${most}`;
+  const message = `must be an integer from 0 to ${most}`;
   return z.int(message).min(0, message).max(most, message).nullish();
 }
 

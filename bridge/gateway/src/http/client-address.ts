@@ -19,7 +19,7 @@ const plain = (address: string): string => address.replace(/^::ffff:(?=[\d.]+$)/
 export function addressReader(proxies: readonly string[]): AddressOf {
   const trusted = proxies.map((text): AddressRange => {
     const range = parseRange(text);
-    if (range === undefined) throw new Error(`${text} is no address of a proxy, such as 10.0.0.5 or 10.0.0.0/8`);
+    if (range === undefined) throw new Error(`${text} is not an IP address or range, such as 10.0.0.5 or 10.0.0.0/8`);
     return range;
   });
   const isTrusted = (address: string): boolean => {

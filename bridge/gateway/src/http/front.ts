@@ -77,7 +77,7 @@ export class Front {
     };
     this.#server = parts.tls === undefined ? createHttpServer(limits) : createHttpsServer({ ...limits, ...parts.tls });
     this.#newcomers = new Newcomers(this.#server, parts.maxNewcomersPerAddress, (address) =>
-      parts.log('warn', 'connection.refused', { why: 'too many connections that never proved who they are', address }),
+      parts.log('warn', 'connection.refused', { why: 'too many unauthenticated connections', address }),
     );
     this.#sockets = new WebSocketServer({
       noServer: true,
@@ -190,7 +190,7 @@ export class Front {
   #failure(cause: unknown): HttpError {
     if (cause instanceof HttpError) return cause;
     if (cause instanceof DatabaseAway) {
-      return new HttpError(503, 'database_unavailable', 'the database does not answer; try again in a moment');
+      return new HttpError(503, 'database_unavailable', 'the database is unavailable; try again in a moment');
     }
     // A caller that leaves in the middle of its request is no fault of ours.
     const isGone = cause instanceof Error && 'code' in cause && cause.code === 'ECONNRESET';

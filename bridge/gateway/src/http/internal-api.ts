@@ -74,7 +74,7 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
 }
 
 function notAllowed(allowed: string): never {
-  throw new HttpError(405, 'method_not_allowed', `this route takes ${allowed}`);
+  throw new HttpError(405, 'method_not_allowed', `this route allows only ${allowed}`);
 }
 
 async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer> {
@@ -122,7 +122,7 @@ async function read(parts: ApiParts, jobId: string, { query, signal }: HttpReque
     const isReached = isTerminal(job.state) || (goal === 'started' && job.state === 'Running');
     if (change === undefined || isReached) return await jobDetail(parts, job, waitMs > 0 && !isReached);
     await change;
-    if (clock.isStopped) throw new HttpError(503, 'gateway_stopping', 'the gateway is going away');
+    if (clock.isStopped) throw new HttpError(503, 'gateway_stopping', 'the gateway is shutting down');
     if (signal.aborted) return json(200, {});
   }
 }
@@ -164,7 +164,7 @@ async function release({ health, assigner, fleet: watch }: ApiParts, name: strin
 }
 
 function noSuchRunner(): HttpError {
-  return new HttpError(404, 'runner_not_found', 'no runner of this name; it begins with device: or pool:');
+  return new HttpError(404, 'runner_not_found', 'there is no such runner; a key is device:ID or pool:NAME');
 }
 
 async function fleet(parts: ApiParts, query: URLSearchParams): Promise<HttpAnswer> {
@@ -176,7 +176,7 @@ async function fleet(parts: ApiParts, query: URLSearchParams): Promise<HttpAnswe
 export function questionOf(query: URLSearchParams): Question {
   const most = Number(query.get('most') ?? USUAL_ROWS);
   if (!Number.isInteger(most) || most < 0 || most > MOST_ROWS) {
-    throw new HttpError(400, 'bad_request', `most must be a whole number from 0 to ${MOST_ROWS}`);
+    throw new HttpError(400, 'bad_request', `most must be an integer from 0 to ${MOST_ROWS}`);
   }
   return { find: (query.get('find') ?? '').slice(0, 200), most };
 }
@@ -200,9 +200,9 @@ async function scaling({ store, runners, limits }: ApiParts): Promise<HttpAnswer
 async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): Promise<HttpAnswer> {
   const { opId = randomUUID(), op, args = {}, timeoutSec = 0 } = request.body ?? {};
   const isDuration = Number.isSafeInteger(timeoutSec) && Number(timeoutSec) >= 0;
-  if (!isDuration) throw new HttpError(400, 'bad_request', "timeoutSec must be a whole number; 0 means the job's own");
+  if (!isDuration) throw new HttpError(400, 'bad_request', "timeoutSec must be an integer; 0 uses the job's timeout");
   if (typeof opId !== 'string' || UNSTORABLE.test(opId) || typeof op !== 'string' || !isJsonObject(args)) {
-    throw new HttpError(400, 'bad_request', 'op and opId must be texts, and args an object');
+    throw new HttpError(400, 'bad_request', 'op and opId must be strings, and args an object');
   }
   const raw = new RawJson(request.memberText('args') ?? '{}');
   // The ids are checked here only for their place in the message.
@@ -225,11 +225,11 @@ function opAnswer(outcome: Exclude<OpOutcome, { kind: 'moved' }>): HttpAnswer {
     case 'answered':
       return { status: 200, text: `${outcome.answerText.slice(0, -1)},"opId":${JSON.stringify(outcome.opId)}}` };
     case 'lost':
-      throw new HttpError(410, 'session_lost', 'the session cannot serve an op; open a new one', {
+      throw new HttpError(410, 'session_lost', 'the session has ended; open a new one', {
         reason: outcome.reason,
       });
     case 'inFlight':
-      throw new HttpError(409, 'op_in_flight', 'the session runs an op already', { opId: outcome.opId });
+      throw new HttpError(409, 'op_in_flight', 'the session is already running an op', { opId: outcome.opId });
     case 'cancelled':
       throw new HttpError(409, 'op_cancelled', 'the job was cancelled while the op ran');
     case 'timeout':

@@ -30,7 +30,7 @@ const LIST_PARAMETERS = ['state', 'name', 'executionId', 'runner', 'orgId', 'job
 export async function listJobs(parts: JobsParts, query: URLSearchParams): Promise<HttpAnswer> {
   const limit = Number(query.get('limit') ?? DEFAULT_PAGE_SIZE);
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE_SIZE) {
-    throw bad(`limit must be a whole number from 1 to ${MAX_PAGE_SIZE}`);
+    throw bad(`limit must be an integer from 1 to ${MAX_PAGE_SIZE}`);
   }
   const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
@@ -143,7 +143,7 @@ export async function previewRouting({ fleet }: JobsParts, { body = {} }: HttpRe
 export function reportOf({ body = {} }: HttpRequest): NewFailure {
   const { message, log = null, class: whose = 'input' } = body;
   if (typeof message !== 'string' || (log !== null && typeof log !== 'string'))
-    throw bad('message and log must be texts');
+    throw bad('message and log must be strings');
   if (whose !== 'input' && whose !== 'runner') throw bad('class must be input or runner');
   const op = body['op'] == null ? '' : textOf(body, 'op');
   return storable({ op, code: textOf(body, 'code'), fault: whose === 'input' ? 'input' : 'unsuited', message, log });

@@ -56,7 +56,7 @@ const JOB = z.object({
   spec: object,
   target: z.enum(['CloudPool', 'OrgRunner'], 'must be CloudPool or OrgRunner'),
   abandonAfterSec: seconds(MAX_ABANDON_SEC),
-  priority: z.int('must be a whole number; higher goes first').nullish(),
+  priority: z.int('must be an integer; higher runs first').nullish(),
   name: text.nullish(),
 });
 

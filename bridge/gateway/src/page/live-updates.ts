@@ -55,7 +55,7 @@ export function sendUpdates(
     round()
       .catch((cause: unknown) => {
         if (!(cause instanceof DatabaseAway)) log('error', 'page.failed', { error: String(cause) });
-        const changed = changes({ trouble: 'The database does not answer. What you see is from before.' });
+        const changed = changes({ trouble: 'The database is unavailable. This data may be out of date.' });
         if (changed.length > 0) write(changed);
       })
       .finally(() => {

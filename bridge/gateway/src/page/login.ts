@@ -37,7 +37,7 @@ export class Login {
     const now = clock.now();
     if (typeof given !== 'string' || !(await this.#opens(given.trim(), now))) {
       log('warn', 'page.login_refused', { address: addressOf(request) });
-      throw new HttpError(401, 'wrong_token', 'this is not the token of the page');
+      throw new HttpError(401, 'wrong_token', 'wrong dashboard token');
     }
     const key = randomBytes(32).toString('base64url');
     await store.pageSessions.begin(key, now + SESSION_SEC * 1_000, now);

@@ -44,7 +44,7 @@ interface PageParts extends ApiParts {
 /** Answers `/` and everything below `/page/`. @throws {Error} if the token is too short */
 export function pageOf(parts: PageParts, token: string): Mount {
   if (token.length < SHORTEST_TOKEN) {
-    throw new Error(`the token of the page needs at least ${SHORTEST_TOKEN} characters: openssl rand -hex 32`);
+    throw new Error(`the dashboard token needs at least ${SHORTEST_TOKEN} characters: openssl rand -hex 32`);
   }
   const login = new Login(parts, token);
   const files = new Map<string, Buffer>();
@@ -64,7 +64,8 @@ export function pageOf(parts: PageParts, token: string): Mount {
   };
 
   const watch = (request: IncomingMessage, response: ServerResponse, query: URLSearchParams): void => {
-    if (viewers >= MOST_VIEWERS) throw new HttpError(503, 'too_many_viewers', `${MOST_VIEWERS} pages are open`);
+    if (viewers >= MOST_VIEWERS)
+      throw new HttpError(503, 'too_many_viewers', `too many open dashboards; the limit is ${MOST_VIEWERS}`);
     const question = questionOf(query);
     viewers += 1;
     response.once('close', () => {

@@ -85,14 +85,10 @@ export class Pairing {
     const host = this.#ownName(dialled);
     const skewSec = Math.round((Date.parse(ts) - clock.now()) / 1_000);
     if (!(Math.abs(skewSec) <= HELLO_SKEW_SEC)) {
-      throw new HttpError(
-        400,
-        'clock_skew',
-        `the clock of the computer is off by ${Math.abs(skewSec)} s; set it right`,
-      );
+      throw new HttpError(400, 'clock_skew', `the host's clock is off by ${Math.abs(skewSec)} s; correct it`);
     }
     if (!isSigned(pairingText(typed, ts, host), textOf(body, 'sig'), publicKey)) {
-      throw new HttpError(400, 'wrong_signature', 'the signature is not that of the key');
+      throw new HttpError(400, 'wrong_signature', 'the signature does not match the public key');
     }
     const hash = hashOfCode(typed);
     const orgId = hash === undefined ? undefined : await store.devices.invitedTo(hash);
@@ -100,7 +96,7 @@ export class Pairing {
       throw new HttpError(
         404,
         'unknown_code',
-        'there is no invitation with this code; compare it, or ask for a new one',
+        'there is no invitation with this code; check it for typos, or ask for a new one',
       );
     }
     const device = { deviceId: deviceIdOf(publicKey, orgId), publicKey, name };
@@ -113,8 +109,8 @@ export class Pairing {
   #ownName(dialled: string): string {
     const host = URL.canParse(`ws://${dialled}`) ? gatewayHostOf(dialled) : '';
     if (this.self.publicHosts.has(host)) return host;
-    const advice = 'start it with --public-host, or let the proxy before it pass the Host header on';
-    throw new HttpError(421, 'unknown_host', `this gateway does not know that it is called "${host}"; ${advice}`);
+    const advice = 'start it with --public-host, or make its proxy forward the Host header';
+    throw new HttpError(421, 'unknown_host', `"${host}" is not a configured hostname of this gateway; ${advice}`);
   }
 
   async #filesAt(): Promise<string | null> {
@@ -125,9 +121,8 @@ export class Pairing {
 
 const REFUSALS = {
   code_expired: 'the invitation has expired; ask for a new one',
-  code_used:
-    'another computer has used this invitation; ask for a new one, and look who it was: reelhost gateway devices',
-  device_revoked: 'this computer was revoked; ask for a new invitation',
+  code_used: 'another host has used this invitation; ask for a new one. To see which host: reelhost gateway devices',
+  device_revoked: 'this host was revoked; ask for a new invitation',
 } as const;
 
 function keyOf(text: string): string {

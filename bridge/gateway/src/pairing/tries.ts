@@ -21,7 +21,7 @@ export class Tries {
     this.#recent = this.#recent.filter(({ at }) => at > now - MINUTE_MS);
     const own = this.#recent.filter((one) => one.from === from).length;
     if (own >= this.mostPerAddress || this.#recent.length >= this.mostInAll) {
-      throw new HttpError(429, 'too_many_tries', 'too many wrong tries; wait a minute, then try again');
+      throw new HttpError(429, 'too_many_tries', 'too many failed attempts; wait a minute, then try again');
     }
     const taken = { from, at: now };
     this.#recent.push(taken);

@@ -32,7 +32,7 @@ export function boundMemory(
       const { id, backlogBytes } = connection;
       total -= backlogBytes;
       log('warn', 'backlog.too_large', { connection: id, backlogBytes });
-      connection.close(TRY_LATER, 'the gateway has too much to do');
+      connection.close(TRY_LATER, 'the gateway is overloaded');
       connection.cut();
     }
   }

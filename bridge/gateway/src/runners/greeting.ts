@@ -265,5 +265,7 @@ function flawOf({ auth, capabilities, running = [] }: Hello): string | undefined
   if (!canContain) return 'the capabilities contradict each other';
   if (JSON.stringify(capabilities).length > LONGEST_CAPABILITIES) return 'the capabilities are too long';
   if (running.length > Math.min(slots, MOST_SLOTS) + SPARE_JOBS) return 'more jobs than slots';
-  return auth.kind === 'pool' && UNSTORABLE.test(auth.workerName) ? 'the name of the worker is no text' : undefined;
+  return auth.kind === 'pool' && UNSTORABLE.test(auth.workerName)
+    ? 'the worker name contains invalid characters'
+    : undefined;
 }

@@ -61,7 +61,7 @@ export function malformedRequirement(requires: Fields): string | undefined {
       if (Array.isArray(value) && value.length <= MAX_ENTRIES && value.every(isName)) continue;
       return `requires.${name} must be a list of at most ${MAX_ENTRIES} names`;
     }
-    if (!isName(value)) return `requires.${name} must be a text of 1 to ${MAX_LENGTH} characters`;
+    if (!isName(value)) return `requires.${name} must be a string of 1 to ${MAX_LENGTH} characters`;
     const looksLikeRange = KINDS[name] === 'range' && /^[~^]|[<>=*|\s]|\.x$/.test(value);
     if (looksLikeRange && !termsOf(value).every((term) => COMPARISON.test(term))) {
       return `requires.${name} must be a version such as "5.1" or a range such as ">=5.1 <7"`;

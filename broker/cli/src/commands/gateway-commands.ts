@@ -78,6 +78,11 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .action(async (id: string | undefined, options: Omit<GatewayJobsOptions, 'color'>) => {
       maker.end(await (await import('../gateway/jobs.js')).gatewayJobs(id, { ...options, color: maker.color }));
     });
+  own('test', 'Run a sample encode on a runner.')
+    .option('--org <id>', "use this organisation's hosts (default: any online runner)")
+    .action(async (options: Flags & { org?: string }) => {
+      maker.end(await (await import('../gateway/test-job.js')).testJob(options));
+    });
   own('release', 'End the quarantine of a runner.')
     .argument('<runner>', 'its name')
     .action(async (runner: string, options: Flags) => {

@@ -19,8 +19,10 @@ export async function invite(options: GatewayPlace & { org?: string; json?: bool
   const { orgId, expiresAt, gateway, command } = invitation;
   if (options.json === true) printJson({ schema: 'reelhost.invitation/1', ...invitation });
   else {
-    print('Type this on the other computer:', '', `  ${command}`, '');
-    print(`It works once, until ${formatMoment(new Date(expiresAt))}. The computer will do the jobs of "${orgId}".`);
+    print('Run this on the other host:', '', `  ${command}`, '');
+    print(
+      `It works once, until ${formatMoment(new Date(expiresAt))}. The host will run jobs of organisation "${orgId}".`,
+    );
   }
   const fault = reachFault(gateway);
   if (fault !== undefined) remark(`! ${fault}`);
@@ -31,6 +33,7 @@ export async function invite(options: GatewayPlace & { org?: string; json?: bool
 function reachFault(gateway: string): string | undefined {
   const { hostname, protocol } = new URL(gateway);
   const start = 'reelhost gateway --host 0.0.0.0 --tls-own';
-  if (isLoopback(hostname)) return `Only this computer reaches ${gateway}. For others start the gateway with: ${start}`;
-  return protocol === 'http:' ? `Other computers join by https only. Start the gateway with: ${start}` : undefined;
+  if (isLoopback(hostname))
+    return `Only this host can reach ${gateway}. For other hosts, start the gateway with: ${start}`;
+  return protocol === 'http:' ? `Other hosts can join only over https. Start the gateway with: ${start}` : undefined;
 }

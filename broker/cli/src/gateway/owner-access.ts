@@ -36,10 +36,10 @@ export async function askGateway<T extends Fields>(
     if (answer === undefined) continue;
     const fields = JSON.parse(answer.text) as T;
     if (answer.status < 400) return fields;
-    throw new CommandError(ExitCode.unexpected, `the gateway refuses: ${String(fields['message'])}`);
+    throw new CommandError(ExitCode.unexpected, `the gateway rejected the request: ${String(fields['message'])}`);
   }
-  const advice = 'start it with "reelhost gateway", or name its folder with --state-dir';
-  throw new CommandError(ExitCode.notRunning, `no gateway of this user runs with the state in ${folder}: ${advice}`);
+  const advice = 'start it with "reelhost gateway", or pass its --state-dir';
+  throw new CommandError(ExitCode.notRunning, `no gateway is running with the state directory ${folder}: ${advice}`);
 }
 
 /** The gateway's state directory, from `--state-dir`. */

@@ -20,6 +20,6 @@ export async function release(wanted: string, options: GatewayPlace & { json?: b
   const key = await runnerKeyOf(wanted, options);
   const released = await askGateway(options, 'DELETE', `/runners/${encodeURIComponent(key)}/quarantine`);
   if (options.json === true) printJson({ schema: 'reelhost.runner-released/1', ...released });
-  else print(`${wanted} is not in quarantine now.`);
+  else print(`${wanted} is no longer quarantined.`);
   return ExitCode.done;
 }

@@ -19,14 +19,14 @@ export async function joinByInvitation(request: JoinRequest, words: readonly str
   const { places, url: gateway, name, replace } = request;
   const { code, fingerprint } = invitationOf(words);
   const known = replace ? undefined : await knownDevice(places, gateway);
-  if (known === undefined) await refuseUsedConfig(places, true, replace);
+  if (known === undefined) await refuseUsedConfig(places, true, replace, connectUrl(gateway));
   const key = await deviceKey(known?.device_key ?? expandHome(defaultKeyFile(places.config)));
   const caFile = await authorityFile(places, gateway, fingerprint, request.caFile ?? known?.ca_file);
   const paired = await pair(gateway, { code, name, key, ca: readAuthority(caFile) });
   const { deviceId, orgId, servesFiles } = paired;
-  request.say(`${gateway.host} has paired this host, for the work of "${orgId}".`);
+  request.say(`${gateway.host} has paired this host, for organisation "${orgId}".`);
   if (known !== undefined && known.device_id !== deviceId) {
-    const advice = 'type the same line again with --replace, which keeps the old file beside the new one';
+    const advice = 'run the command again with --replace, which keeps a backup of the file';
     throw new CommandError(ExitCode.usage, `${places.config} is for another organisation of this gateway: ${advice}`);
   }
   const entry = {
@@ -46,8 +46,8 @@ export async function joinByInvitation(request: JoinRequest, words: readonly str
 function invitationOf(words: readonly string[]): NonNullable<ReturnType<typeof readInvitation>> {
   const invitation = readInvitation(words.join(''));
   if (invitation !== undefined) return invitation;
-  const form = 'it has 8 letters and digits, or 24 if the gateway has a certificate of its own';
-  throw new CommandError(ExitCode.usage, `"${words.join(' ')}" is no code of an invitation: ${form}`);
+  const form = 'a code has 8 letters and digits, or 24 if the gateway uses a private CA';
+  throw new CommandError(ExitCode.usage, `"${words.join(' ')}" is not an invitation code: ${form}`);
 }
 
 /** The certificate of a private authority, as a file beside the configuration, or the file that the owner names. */
@@ -81,5 +81,5 @@ function storeAdvice({ origin }: URL, { filesAt }: Paired): string | undefined {
   if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return undefined;
   const { host, protocol } = new URL(filesAt);
   const entry = protocol === 'http:' ? `http://${host}` : host;
-  return `Files come from ${filesAt}. If you know it as a store in your own network, add: allow_stores = ["${entry}"]`;
+  return `Files come from ${filesAt}. If that is a trusted store on your private network, add: allow_stores = ["${entry}"]`;
 }

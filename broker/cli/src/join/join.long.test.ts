@@ -43,14 +43,17 @@ it('a lost answer costs nothing: the same line works again, and only for this co
   const second = reelhost('join', url, ...words, '--json');
   expect({ code: second.code, answer: JSON.parse(second.out) }).toMatchObject({
     code: 0,
-    answer: { orgId: 'default' },
+    answer: { orgId: 'default', keyFile: join(dir, 'home/config/device.pem') },
   });
   expect(reelhost('up', '--check').code).toBe(0);
   const other = spawnReelhost(scope, ['join', url, ...words], home('other'));
   expect(await other.exited).toEqual({ code: 77, signal: null });
-  expect(other.stderr.all.join('\n')).toContain('another computer has used this invitation');
+  expect(other.stderr.all.join('\n')).toContain('another host has used this invitation');
   const { devices } = JSON.parse(reelhost('gateway', 'devices', '--json').out) as { devices: object[] };
   expect(devices).toMatchObject([{ name: 'edit-3', deviceId: JSON.parse(second.out).deviceId, connected: false }]);
+
+  const moved = reelhost('join', `http://127.0.0.1:${refusing}`, ...words);
+  expect(moved).toMatchObject({ code: 2, err: expect.stringContaining(`set gateway = "ws://127.0.0.1:${refusing}"`) });
 
   const advice = `reelhost gateway revoke ${JSON.parse(second.out).deviceId}`;
   expect(reelhost('leave')).toMatchObject({ code: 0, out: expect.stringContaining(advice) });

@@ -20,7 +20,7 @@ import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.j
 import { up } from '../up/up.js';
 import { joinByApproval } from './by-approval.js';
 import { joinByInvitation } from './by-invitation.js';
-import type { Joined, JoinRequest } from './joining.js';
+import { configuredBridge, type Joined, type JoinRequest } from './joining.js';
 import { removeRecord } from './pairing-record.js';
 
 /** The flags. */
@@ -59,7 +59,9 @@ export async function joinGateway(address: string, words: readonly string[], opt
   if (options.json !== true) tellComputer(results, faults, options.color);
   const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
   if (platform !== null) removeRecord(config, platform);
-  say(isChanged ? `Wrote ${config}.` : `${config} stays as it is.`);
+  say(isChanged ? `Wrote ${config}.` : `${config} is unchanged.`);
+  const keyFile = (await configuredBridge(places))?.device_key ?? null;
+  if (keyFile !== null) say(`This host's private key is ${keyFile}. Keep it secret.`);
   if (joined.storeAdvice !== undefined) remark(joined.storeAdvice);
 
   const next = faults.length > 0 ? 'reelhost doctor' : 'reelhost up';
@@ -71,12 +73,13 @@ export async function joinGateway(address: string, words: readonly string[], opt
       deviceId,
       orgId,
       config,
+      keyFile,
       problems: faults,
       next,
     });
   }
   if (faults.length > 0) {
-    say(`It was not started. Fix what is missing, then look again: ${next}`);
+    say(`The host was not started. Fix the problems above, then run: ${next}`);
     return ExitCode.done;
   }
   if (options.service === true) return await installService({ config });
@@ -93,7 +96,10 @@ function readAddress(text: string, isInvited: boolean): URL {
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '') {
     const what = isInvited ? 'gateway' : 'platform';
-    throw new CommandError(ExitCode.usage, `${text} is no ${what}; write it like https://${what}.example.com`);
+    throw new CommandError(
+      ExitCode.usage,
+      `${text} is not a valid ${what} URL; write it like https://${what}.example.com`,
+    );
   }
   if (url.protocol === 'http:' && !isLoopback(url.hostname)) {
     const certificate = isInvited ? '. The gateway needs a certificate for that: reelhost gateway --tls-own' : '';
@@ -120,17 +126,17 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   const { stateDir, file } = await readConfig(places);
   const { up: running, troubles } = await readHostStatus({ stateDir });
   if (running?.alive !== true || running.config === LOCAL_HOST) {
-    say('It starts now. Ctrl-C stops it; "reelhost service install" keeps it running.');
+    say('Starting the host. Ctrl-C stops it; "reelhost service install" keeps it running.');
     return await up({ config: file });
   }
   const host = await runningUp({ stateDir });
   if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
     // A reload would find no change, and a revoked bridge waits minutes before it dials again.
     await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
-    say('The host runs already, and reconnects now.');
+    say('The host is already running, and reconnects now.');
   } else if (platform !== null && running.config === file) {
     await askUp(stateDir, host.up, { type: 'reload' });
-    say('The host runs already, and has reloaded its configuration.');
-  } else say('The host runs already. Apply the change: reelhost reload');
+    say('The host is already running, and has reloaded its configuration.');
+  } else say('The host is already running. Apply the change: reelhost reload');
   return ExitCode.done;
 }

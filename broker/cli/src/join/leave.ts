@@ -69,7 +69,7 @@ async function leaveUnfinished(record: PairingRecord, options: LeaveOptions): Pr
   }
   const removal = approval && (await remove({ ...approval, platform, keyFile, caFile }, options));
   removeRecord(config, platform);
-  if (approval === undefined) say(options, `Dropped the open request to pair with ${new URL(platform).host}.`);
+  if (approval === undefined) say(options, `Cancelled the pending pairing with ${new URL(platform).host}.`);
   return { platform, deviceId: approval?.deviceId ?? null, removal: removal ?? null };
 }
 
@@ -87,7 +87,7 @@ async function leaveConfigured(config: UpConfig, bridge: Bridge, options: LeaveO
       );
     }
     if (await stopBridge(config)) {
-      say(options, 'The host keeps running for local jobs. To end it: reelhost stop, or reelhost service uninstall');
+      say(options, 'The host keeps running for local jobs. To stop it: reelhost stop, or reelhost service uninstall');
     }
     await forgetBridge(config.stateDir);
     if (emptySourceCache(config.stateDir).bytes > 0) say(options, 'Emptied the source cache.');

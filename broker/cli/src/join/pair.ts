@@ -53,7 +53,7 @@ function refusal({ host }: URL, status: number, said: unknown): CommandError {
       'compare the address with the line that "reelhost gateway invite" printed; for a ReelBolt platform, leave out the code';
     return new CommandError(ExitCode.notPaired, `${host} takes no invitations (HTTP ${status}): ${advice}`);
   }
-  return new CommandError(ExitCode.notPaired, `${host} did not pair this computer: ${message}`);
+  return new CommandError(ExitCode.notPaired, `${host} did not pair this host: ${message}`);
 }
 
 /**
@@ -65,7 +65,7 @@ export async function findAuthority(gateway: URL, fingerprint: string): Promise<
   const { certificates } = await callGateway(gateway, 'HEAD', { anybody: true });
   const found = certificates.find((each) => authorityFingerprint(each) === fingerprint);
   if (found !== undefined) return found.toString();
-  const what = `${gateway.host} is not the gateway that invited you, or somebody stands in between`;
+  const what = `${gateway.host} is not the gateway that invited you, or the connection is being intercepted`;
   const advice = 'compare the whole line with the one that "reelhost gateway invite" printed';
   throw new CommandError(ExitCode.notPaired, `${what}: ${advice}`);
 }

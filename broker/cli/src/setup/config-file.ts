@@ -34,14 +34,23 @@ export interface ConfigChange {
  * @param replace set the old file aside
  * @throws CommandError usage when the file exists and names a gateway, or no gateway is to be added
  */
-export async function refuseUsedConfig(places: HostPaths, wantsGateway: boolean, replace: boolean): Promise<void> {
+export async function refuseUsedConfig(
+  places: HostPaths,
+  wantsGateway: boolean,
+  replace: boolean,
+  newGateway = 'wss://NEW-ADDRESS',
+): Promise<void> {
   if (replace || !existsSync(places.config)) return;
   const { bridge } = await readConfig(places);
   if (wantsGateway && bridge === undefined) return;
   const what = bridge?.gateway === undefined ? 'exists' : `exists, for ${bridge.gateway},`;
   const first = wantsGateway ? 'run "reelhost leave" first' : 'start it with "reelhost up"';
   const advice = `${first}, or write a new one with --replace, which keeps the old one beside it`;
-  throw new CommandError(ExitCode.usage, `${places.config} ${what} and is left as it is: ${advice}`);
+  const moved =
+    wantsGateway && bridge?.gateway !== undefined
+      ? `if that gateway only moved, set gateway = "${newGateway}" under [bridge] and run "reelhost reload". Otherwise `
+      : '';
+  throw new CommandError(ExitCode.usage, `${places.config} ${what} and is left as it is: ${moved}${advice}`);
 }
 
 /**
