@@ -4,8 +4,9 @@ import { assignLanes, type DayJob, summarizeDay } from './day-summary.js';
 const DAY = { from: 0, to: 24 * 60 };
 const MINUTE = 60_000;
 
+const run = (from: number, to: number) => ({ from: from * MINUTE, to: to * MINUTE });
 function job(id: string, from: number, to: number, more: Partial<DayJob> = {}): DayJob {
-  return { id, what: 'ffmpeg', state: 'done', reason: null, from: from * MINUTE, to: to * MINUTE, ...more };
+  return { id, what: 'ffmpeg', state: 'done', reason: null, runs: [run(from, to)], ...more };
 }
 const summary = (...jobs: DayJob[]) => summarizeDay(jobs, { from: 0, to: DAY.to * MINUTE });
 
@@ -35,7 +36,7 @@ it('tells how long each kind of job took', () => {
   const other = { what: 'video.compile' };
   const found = summary(job('e', 0, 1), job('d', 0, 9), job('c', 0, 2), job('b', 0, 30, other), job('a', 0, 4, other));
   expect(found.kinds).toEqual([
-    { what: 'video.compile', count: 2, medianMs: 4 * MINUTE, longestMs: 30 * MINUTE, totalMs: 34 * MINUTE },
+    { what: 'video.compile', count: 2, medianMs: 17 * MINUTE, longestMs: 30 * MINUTE, totalMs: 34 * MINUTE },
     { what: 'ffmpeg', count: 3, medianMs: 2 * MINUTE, longestMs: 9 * MINUTE, totalMs: 12 * MINUTE },
   ]);
   expect(found.longest).toEqual({ id: 'b', what: 'video.compile', ms: 30 * MINUTE });
@@ -43,7 +44,7 @@ it('tells how long each kind of job took', () => {
 });
 
 it('puts jobs that overlap into lanes of their own, up to a bound', () => {
-  const jobs = [job('d', 5, 9), job('c', 2, 6), job('b', 1, 8), job('a', 0, 2)];
+  const jobs = [run(5, 9), run(2, 6), run(1, 8), run(0, 2)];
   expect(assignLanes(jobs, 9)).toEqual([2, 0, 1, 0]);
   expect(assignLanes(jobs, 2)).toEqual([1, 0, 1, 0]);
 });

@@ -7,12 +7,14 @@ export interface Worked {
 }
 
 /** A job of the day. */
-export interface DayJob extends Worked {
+export interface DayJob {
   readonly id: string;
   readonly what: string;
   readonly state: string;
   /** Why it failed. */
   readonly reason: string | null;
+  /** When it ran. Empty if it never did; a gateway's job has one period for each op. */
+  readonly runs: readonly Worked[];
 }
 
 /** The answer. Times in milliseconds. */
@@ -26,7 +28,7 @@ export interface DaySummary {
   readonly hours: readonly number[];
   /** The most frequent reason first. `latest` is the id of the last job that it ended. */
   readonly failures: readonly { readonly reason: string; readonly count: number; readonly latest: string }[];
-  /** The kind with the most time first. */
+  /** Only jobs that ran. The kind with the most time first. */
   readonly kinds: readonly {
     readonly what: string;
     readonly count: number;
@@ -41,12 +43,15 @@ const HOUR_MS = 3_600_000;
 
 /** @param jobs the newest first @param day the whole day; a job counts with its part of it */
 export function summarizeDay(jobs: readonly DayJob[], day: Worked): DaySummary {
-  const busy = union(jobs.map((job) => clip(job, day)));
+  const busy = union(jobs.flatMap(({ runs }) => runs.map((run) => clip(run, day))));
   const hours = Array.from({ length: Math.ceil((day.to - day.from) / HOUR_MS) }, (_, hour) => {
     const from = day.from + hour * HOUR_MS;
     return total(busy.map((each) => clip(each, { from, to: from + HOUR_MS }))) / HOUR_MS;
   });
-  const byLength = [...jobs].sort((a, b) => lengthOf(b) - lengthOf(a));
+  const byLength = jobs
+    .filter(({ runs }) => runs.length > 0)
+    .map(({ id, what, runs }) => ({ id, what, ms: total(runs) }))
+    .sort((a, b) => b.ms - a.ms);
   const [longest] = byLength;
   const failed = jobs.filter(({ state }) => state === 'failed');
   return {
@@ -62,12 +67,12 @@ export function summarizeDay(jobs: readonly DayJob[], day: Worked): DaySummary {
       .map(([what, all]) => ({
         what,
         count: all.length,
-        medianMs: lengthOf(all[Math.floor(all.length / 2)]),
-        longestMs: lengthOf(all[0]),
-        totalMs: total(all),
+        medianMs: median(all.map(({ ms }) => ms)),
+        longestMs: all[0]?.ms ?? 0,
+        totalMs: all.reduce((sum, { ms }) => sum + ms, 0),
       }))
       .sort((a, b) => b.totalMs - a.totalMs),
-    longest: longest === undefined ? null : { id: longest.id, what: longest.what, ms: lengthOf(longest) },
+    longest: longest ?? null,
   };
 }
 
@@ -90,23 +95,24 @@ function clip({ from, to }: Worked, by: Worked): Worked {
   return { from: Math.max(from, by.from), to: Math.max(Math.min(to, by.to), Math.max(from, by.from)) };
 }
 
-/** The same time without overlaps. */
-function union(all: readonly Worked[]): Worked[] {
+/** The same time without overlaps. Gaps of up to `gapMs` are closed. */
+export function union(all: readonly Worked[], gapMs = 0): Worked[] {
   const merged: { from: number; to: number }[] = [];
   for (const { from, to } of [...all].sort((a, b) => a.from - b.from)) {
     const last = merged.at(-1);
-    if (last !== undefined && from <= last.to) last.to = Math.max(last.to, to);
+    if (last !== undefined && from <= last.to + gapMs) last.to = Math.max(last.to, to);
     else merged.push({ from, to });
   }
   return merged;
 }
 
 function total(all: readonly Worked[]): number {
-  return all.reduce((sum, each) => sum + lengthOf(each), 0);
+  return all.reduce((sum, each) => sum + each.to - each.from, 0);
 }
 
-function lengthOf(work: Worked | undefined): number {
-  return work === undefined ? 0 : work.to - work.from;
+function median(sorted: readonly number[]): number {
+  const middle = (sorted.length - 1) / 2;
+  return Math.round(((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2);
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (one: T) => string): Map<string, T[]> {

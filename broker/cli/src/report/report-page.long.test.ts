@@ -1,15 +1,12 @@
 /** The page of a day, in a real browser where there is one. Names in it come from strangers. */
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { browserProgram, requires } from '@reelhost/fixtures/harness';
-import { expect, it } from 'vitest';
+import { BrowserPage, requires, Scope } from '@reelhost/fixtures/harness';
+import { expect, it, onTestFinished } from 'vitest';
 import type { JobEntry } from '../client/history.js';
 import { summarizeDay } from '../core/day-summary.js';
-import { reportPage, timeOf } from './report-page.js';
+import { reportPage, runsOf } from './report-page.js';
 
-const browser = browserProgram();
 const DAY = { from: Date.parse('2026-12-16T00:00:00Z'), to: Date.parse('2026-12-17T00:00:00Z') };
 const EVIL = `"'><script>document.title='taken'</script><img src=x onerror="document.title='taken'">\u202e`;
 
@@ -28,9 +25,15 @@ function job(id: string, minute: number, more: Partial<JobEntry> = {}): JobEntry
   return { ...entry, ...times, ops: [op], ...more };
 }
 
+function summaryOf(jobs: readonly JobEntry[]) {
+  return summarizeDay(
+    jobs.map((one) => ({ ...one, runs: runsOf(one) })),
+    DAY,
+  );
+}
+
 function pageOf(jobs: readonly JobEntry[]): string {
-  const day = jobs.map(({ id, what, state, reason, ...times }) => ({ id, what, state, reason, ...timeOf(times) }));
-  return reportPage({ title: 'Wednesday', host: EVIL, day: DAY, jobs, summary: summarizeDay(day, DAY) });
+  return reportPage({ title: 'Wednesday', host: EVIL, day: DAY, jobs, summary: summaryOf(jobs) });
 }
 
 const hostile = job(EVIL, 70, { what: EVIL, state: 'failed', reason: EVIL, failedOps: 1 });
@@ -42,21 +45,33 @@ it('turns no name into markup, and asks for nothing outside the file', () => {
   expect(pageOf([])).toContain('No job ran on this day.');
 });
 
-it.runIf(requires('browser'))('is drawn by a browser as it was written', () => {
-  const dir = mkdtempSync(join(tmpdir(), 'rh-page-'));
-  try {
-    writeFileSync(join(dir, 'day.html'), pageOf([hostile, job('b', 60)]));
-    const flags = ['--headless', '--no-sandbox', '--disable-gpu', `--user-data-dir=${join(dir, 'profile')}`];
-    const shown = spawnSync(browser ?? '', [...flags, '--dump-dom', `file://${join(dir, 'day.html')}`], {
-      encoding: 'utf8',
-      env: { PATH: process.env['PATH'], HOME: dir },
-    }).stdout;
-    expect(shown).toContain('<title>Wednesday</title>');
-    expect(shown).not.toMatch(/<script|<img/);
-    // Two jobs in the picture of the day, and their ops in that of the busiest hour.
-    expect(shown.match(/<rect class="bar /g)).toHaveLength(4);
-    expect(shown).toContain('slot 2');
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
+it('counts only the time in which an op ran', () => {
+  const [first, second] = [job('a', 0), job('a', 50)].flatMap(({ ops }) => ops);
+  const never = job('never-ran', 0, { state: 'cancelled', ops: [{ ...first, startedAt: null, state: 'cancelled' }] });
+  const retrying = job('retrying', 0, { state: 'waiting', ops: [{ ...first, endedAt: null, state: 'waiting' }] });
+  const jobs = [never, retrying, job('a', 0, { ops: [first, second] })];
+  const ms = 40 * 60_000;
+  expect(summaryOf(jobs)).toMatchObject({ jobs: 3, busyMs: ms, longest: { id: 'a', ms }, kinds: [{ count: 1 }] });
+  expect(pageOf(jobs)).not.toMatch(/never-ra|retrying|slot 2/);
+  expect(pageOf([never])).toContain('No job ran on this day.');
+});
+
+it.runIf(requires('browser'))('fits every screen, and a colour means the same in both charts', async () => {
+  const scope = new Scope();
+  onTestFinished(() => scope.close());
+  const file = join(await scope.tempDir('page'), 'day.html');
+  writeFileSync(file, pageOf([hostile, job('b', 60, { from: 'local', what: 'x'.repeat(200) })]));
+  const page = await BrowserPage.open(scope, `file://${file}`);
+  await page.shows('Running time');
+  expect(await page.value('[document.title, document.querySelector("script, img")]')).toEqual(['Wednesday', null]);
+  for (const width of [390, 800, 1_240]) {
+    await page.picture(width);
+    const shown = (await page.value(`[...document.querySelectorAll('rect.bar, td, .legend span')]
+      .map((one) => ({ fill: one.matches('rect') && getComputedStyle(one).fill, ...one.getBoundingClientRect().toJSON() }))
+      .filter((one) => one.width > 0)`)) as { fill: string | false; right: number }[];
+    expect(Math.max(...shown.map(({ right }) => right))).toBeLessThanOrEqual(width);
+    const [gateway, local, ...inTheHour] = shown.flatMap(({ fill }) => fill || []);
+    expect(gateway).not.toBe(local);
+    expect(inTheHour).toEqual([gateway, local]);
   }
 });

@@ -10,7 +10,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDay, formatDuration } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { reportPage, timeOf } from './report-page.js';
+import { reportPage, runsOf } from './report-page.js';
 
 /** More jobs than this are not drawn. The newest stay. */
 const MOST_JOBS = 5_000;
@@ -34,13 +34,7 @@ export async function report(options: ReportOptions): Promise<number> {
     readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to }),
   );
   const summary = summarizeDay(
-    jobs.map((job) => ({
-      id: job.id,
-      what: cut(job.what, TITLE_CHARS),
-      state: job.state,
-      reason: job.reason,
-      ...timeOf(job),
-    })),
+    jobs.map((job) => ({ ...job, what: cut(job.what, TITLE_CHARS), runs: runsOf(job) })),
     day,
   );
   const weekday = start.toLocaleDateString('en', { weekday: 'long' });
@@ -48,7 +42,7 @@ export async function report(options: ReportOptions): Promise<number> {
   try {
     writeFileSync(file, reportPage({ title: `${weekday}, ${date}`, host: hostname(), day, jobs, summary }));
   } catch (cause) {
-    const message = `the report cannot be written: ${(cause as Error).message}; name another place with --out`;
+    const message = `the report cannot be written: ${(cause as Error).message}; choose another file with --out`;
     throw new CommandError(ExitCode.unexpected, message, { cause });
   }
   if (options.json === true) {
@@ -67,7 +61,7 @@ export async function report(options: ReportOptions): Promise<number> {
   for (const { reason, count: number, latest } of failures.slice(0, REASONS_SHOWN)) {
     print(`failed ${number}×: ${reason} (reelhost jobs ${latest.slice(0, 8)})`);
   }
-  if (isCut) print(`only the latest ${MOST_JOBS} jobs of the day are in it`);
+  if (isCut) print(`the report covers only the day's latest ${MOST_JOBS} jobs`);
   print(`wrote ${file}`);
   return ExitCode.done;
 }

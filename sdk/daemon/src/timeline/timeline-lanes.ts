@@ -1,8 +1,16 @@
 /** Draws work as bars in lanes over a stretch of time, as SVG. */
 import { escapeHtml, opClass } from './timeline-markup.js';
 
-const WIDTH = 1_200;
-const LEFT = 104;
+/** `left` is the room for the lanes' names. */
+interface Layout {
+  readonly width: number;
+  readonly left: number;
+  readonly maxTicks: number;
+}
+
+const WIDE: Layout = { width: 1_200, left: 104, maxTicks: 12 };
+const TABLET: Layout = { width: 680, left: 66, maxTicks: 12 };
+const PHONE: Layout = { width: 330, left: 62, maxTicks: 4 };
 const RIGHT = 20;
 const TOP = 30;
 const LANE_HEIGHT = 44;
@@ -46,35 +54,48 @@ export interface Stretch {
 }
 
 /** `name` is for screen readers. `clock` makes labels for the ticks; by default they tell the time since the beginning. */
-export function lanesSvg(
+export function lanesSvg(content: Lanes, stretch: Stretch, name: string, clock?: (at: number) => string): string {
+  return `<div class="scroll">${draw(WIDE, content, stretch, name, clock)}</div>`;
+}
+
+/** Like {@link lanesSvg}, but it never scrolls: the page's style shows the drawing that fits. Names must be short. */
+export function responsiveLanesSvg(...what: Parameters<typeof lanesSvg>): string {
+  return Object.entries({ wide: WIDE, tablet: TABLET, phone: PHONE })
+    .map(([size, layout]) => `<div class="fit ${size}">${draw(layout, ...what)}</div>`)
+    .join('');
+}
+
+function draw(
+  layout: Layout,
   { lanes, spans: allSpans, marks: allMarks }: Lanes,
   stretch: Stretch,
   name: string,
   clock?: (at: number) => string,
 ): string {
+  const { width, left, maxTicks } = layout;
   const length = Math.max(1, stretch.to - stretch.from);
-  const x = (at: number): number => LEFT + ((at - stretch.from) / length) * (WIDTH - LEFT - RIGHT);
+  const x = (at: number): number => left + ((at - stretch.from) / length) * (width - left - RIGHT);
   const height = TOP + lanes.length * LANE_HEIGHT + 6;
   const top = (lane: string): number => TOP + lanes.findIndex((each) => each.name === lane) * LANE_HEIGHT;
   const spans = allSpans.filter(({ from, to }) => to >= stretch.from && from < stretch.to);
   const marks = allMarks.filter(({ at }) => at >= stretch.from && at <= stretch.to);
   const parts = [
-    ...lanes.map((lane) => laneBand(lane, top(lane.name))),
-    ...tickTimes(length).map((ms) =>
+    ...lanes.map((lane) => laneBand(lane, top(lane.name), width)),
+    ...tickTimes(length, maxTicks).map((ms) =>
       tick(
         clock?.(stretch.from + ms) ?? (length < 2_000 ? `${ms} ms` : `${ms / 1_000} s`),
         x(stretch.from + ms),
         height,
       ),
     ),
-    ...spans.map((span) => bar(span, x, top(span.lane) + (LANE_HEIGHT - BAR_HEIGHT) / 2 - 2)),
+    ...spans.map((span) => bar(span, layout, x, top(span.lane) + (LANE_HEIGHT - BAR_HEIGHT) / 2 - 2)),
     ...marks.map((mark) => moment(mark, x(mark.at), top(mark.lane), height)),
   ];
-  return `<div class="scroll"><svg viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escapeHtml(name)}">${parts.join('')}</svg></div>`;
+  return `<svg viewBox="0 0 ${width} ${height}" role="img" aria-label="${escapeHtml(name)}">${parts.join('')}</svg>`;
 }
 
-function laneBand({ name, note }: Lane, y: number): string {
-  return `<rect class="lane" x="0" y="${y + 2}" width="${WIDTH}" height="${LANE_HEIGHT - 4}" rx="6"/><text class="lane" x="10" y="${y + 19}">${escapeHtml(name)}</text><text class="note" x="10" y="${y + 33}">${escapeHtml(note)}</text>`;
+function laneBand({ name, note }: Lane, y: number, width: number): string {
+  return `<rect class="lane" x="0" y="${y + 2}" width="${width}" height="${LANE_HEIGHT - 4}" rx="6"/><text class="lane" x="10" y="${y + 19}">${escapeHtml(name)}</text><text class="note" x="10" y="${y + 33}">${escapeHtml(note)}</text>`;
 }
 
 function tick(label: string, at: number, height: number): string {
@@ -82,9 +103,9 @@ function tick(label: string, at: number, height: number): string {
   return `<line class="tick" x1="${x}" x2="${x}" y1="${TOP - 6}" y2="${height - 6}"/><text class="tick" x="${x}" y="${TOP - 12}">${label}</text>`;
 }
 
-function bar(span: Span, x: (at: number) => number, y: number): string {
-  const left = Math.max(x(span.from), LEFT - 2);
-  const width = Math.max(1.5, Math.min(x(span.to), WIDTH - RIGHT) - left - 0.5);
+function bar(span: Span, layout: Layout, x: (at: number) => number, y: number): string {
+  const left = Math.max(x(span.from), layout.left - 2);
+  const width = Math.max(1.5, Math.min(x(span.to), layout.width - RIGHT) - left - 0.5);
   const ms = span.to - span.from;
   const took = tookText(ms);
   const room = Math.floor((width - 12) / LETTER);
@@ -111,9 +132,9 @@ function moment(mark: Mark, at: number, laneTop: number, height: number): string
   return `<g class="mark">${title}<circle cx="${x}" cy="${laneTop + LANE_HEIGHT - 7}" r="2.4"/></g>`;
 }
 
-/** At most twelve ticks at round times. */
-function tickTimes(lengthMs: number): number[] {
+/** Ticks at round times, with at most `most` steps between them. */
+function tickTimes(lengthMs: number, most: number): number[] {
   const steps = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000, 600_000];
-  const step = steps.find((ms) => lengthMs / ms <= 12) ?? 7_200_000;
+  const step = [...steps, 900_000, 7_200_000].find((ms) => Math.floor(lengthMs / ms) <= most) ?? 21_600_000;
   return Array.from({ length: Math.floor(lengthMs / step) + 1 }, (_, at) => at * step);
 }
