@@ -96,6 +96,19 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
   }
 }
 
+/** A small part of {@link readBrokerStatus}, for callers that ask regularly. Never throws. */
+export async function readConnected(
+  socket: string,
+  withinMs: number,
+): Promise<Pick<BrokerStatus, 'code' | 'connected'>> {
+  try {
+    const { data } = await askBroker(socket, withinMs, (client) => inspect(client, 'runtimes'));
+    return { code: null, connected: data.map(readExecutor) };
+  } catch (error) {
+    return { code: failureOf(error, socket)[0], connected: [] };
+  }
+}
+
 /** Connects for one question. @throws BrokerError */
 export async function askBroker<T>(
   socket: string,

@@ -2,7 +2,7 @@
  * Notices parts that run but do not answer: a stuck broker, and executors whose last message to the broker is too old.
  * A part counts as silent only after two looks in a row, because everything is silent while the computer sleeps.
  */
-import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { type BrokerStatus, readConnected } from '../client/broker-status.js';
 import type { Supervisor } from './supervisor.js';
 
 /** Starts to look. Returns a function that ends the watch. */
@@ -14,7 +14,7 @@ export function watchSilence(socket: string, limitMs: number, supervisor: Superv
     if (isLooking) return;
     isLooking = true;
     // On a busy computer an answer may take long.
-    const broker = await readBrokerStatus(socket, limitMs / 2);
+    const broker = await readConnected(socket, limitMs / 2);
     isLooking = false;
     if (broker.code !== 'broker_stuck') brokerHeardAt = Date.now();
     const silent = silentParts(supervisor, broker, Date.now() - brokerHeardAt, limitMs);
@@ -27,7 +27,7 @@ export function watchSilence(socket: string, limitMs: number, supervisor: Superv
 
 function silentParts(
   { parts }: Supervisor,
-  { connected }: BrokerStatus,
+  { connected }: Pick<BrokerStatus, 'connected'>,
   brokerSilentMs: number,
   limitMs: number,
 ): Map<string, number> {

@@ -16,10 +16,13 @@ import { ProgramsMissing } from './probe/programs.js';
 import { noSandbox, type Sandbox } from './sandbox/sandbox.js';
 import { openToolchain, sandboxReasons, type Toolchain, type ToolchainRequest } from './toolchain.js';
 
+/** The first check comes soon, because the start may have relied on a remembered self-test. */
+const FIRST_CHECK_MS = 30_000;
 /** Between two checks of a working toolchain, so that an idle host notices a fault too. */
-const CHECK_MS = 30_000;
-/** Between two attempts to end a fault. It doubles up to CHECK_MS. */
+const CHECK_MS = 15 * 60_000;
+/** Between two attempts to end a fault. It doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 1_000;
+const MAX_RETRY_MS = 30_000;
 
 export interface ToolchainListener {
   /** While true, the periodic check waits: it would disturb a benchmark. */
@@ -45,7 +48,7 @@ export class ToolchainWatch {
   ) {
     this.#scratch = request.scratch;
     this.#scratchFiles = readdirSync(request.scratch);
-    this.#checkIn(CHECK_MS);
+    this.#checkIn(FIRST_CHECK_MS);
   }
 
   /** Call before a job. Starts no process while all is well. @returns the fault that keeps the job from running */
@@ -83,7 +86,7 @@ export class ToolchainWatch {
       const isSkipped = (await this.listener.isHostTaken()) || this.#isClosed;
       const fault = isSkipped ? this.#fault : await this.check();
       // A new fault has set a timer of its own.
-      if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(CHECK_MS, delayMs * 2));
+      if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(MAX_RETRY_MS, delayMs * 2));
     }, delayMs);
     this.#timer = timer;
   }
