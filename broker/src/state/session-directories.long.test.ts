@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
@@ -14,17 +14,18 @@ function nest(directory: string): void {
   execFileSync(process.execPath, ['-e', script], { cwd: directory });
 }
 
-it('removes a session and sweeps an orphan, whatever a program left in them', async () => {
+it('removes a session and sweeps an orphan with their pins, whatever a program left in them', async () => {
   const directories = new SessionDirectories(state);
   for (const id of ['closed', 'orphan', 'alive']) {
     directories.make(id);
     nest(directories.pathOf(id));
+    mkdirSync(`${directories.pathOf(id)}+pins`);
   }
   await directories.remove('closed');
   const swept = directories.sweep((id) => id === 'alive', '1');
   await swept.done;
   expect(swept.directories).toBe(1);
   expect(readdirSync(state)).toEqual(['sessions']);
-  expect(readdirSync(join(state, 'sessions'))).toEqual(['alive']);
+  expect(readdirSync(join(state, 'sessions'))).toEqual(['alive', 'alive+pins']);
   await directories.remove('alive');
 });

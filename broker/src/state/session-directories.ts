@@ -1,10 +1,11 @@
 /**
  * The directories of sessions: `<state>/sessions/<id>`, mode 0700. Made when a session is opened, removed when it is
- * closed, orphans swept at start.
+ * closed, orphans swept at start. An executor may add a folder of pins beside one, which goes with it.
  */
 import { chmodSync, readdirSync, realpathSync, renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { PIN_FOLDER_SUFFIX, pinFolderOf } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 
 export class SessionDirectories {
@@ -33,7 +34,8 @@ export class SessionDirectories {
 
   /** Removes a directory with all that is in it. What cannot be removed stays for the next sweep. */
   remove(sessionId: string): Promise<void> {
-    return removeTree(this.pathOf(sessionId));
+    const path = this.pathOf(sessionId);
+    return removeTree(pinFolderOf(path)).finally(() => removeTree(path));
   }
 
   /** Moves the directories of dead sessions out of the way at once. `done`: they are removed, which may take long. */
@@ -41,7 +43,7 @@ export class SessionDirectories {
     isAlive: (sessionId: string) => boolean,
     stamp: string,
   ): { readonly directories: number; readonly done: Promise<void> } {
-    const orphans = readdirSync(this.root).filter((name) => !isAlive(name));
+    const orphans = readdirSync(this.root).filter((name) => !isAlive(basename(name, PIN_FOLDER_SUFFIX)));
     if (orphans.length > 0) makePrivateFolder(join(this.#trash, stamp), { flush: false });
     for (const name of orphans) {
       // A program may have closed its session's directory, and a closed one cannot be moved.
@@ -49,6 +51,6 @@ export class SessionDirectories {
       renameSync(join(this.root, name), join(this.#trash, stamp, name));
     }
     const done = removeTree(this.#trash).catch(() => undefined);
-    return { directories: orphans.length, done };
+    return { directories: orphans.filter((name) => !name.endsWith(PIN_FOLDER_SUFFIX)).length, done };
   }
 }

@@ -55,7 +55,7 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
 
 async function checkDisk(stateDir: string): Promise<CheckResult> {
   const { freeBytes } = await diskSpace(nearestFolder(stateDir));
-  const cachedBytes = new SourceCacheFolder(stateDir).bytesOnDiskOf(stateDir);
+  const cachedBytes = new SourceCacheFolder(stateDir).bytesOnStateDisk();
   const cached = cachedBytes === 0 ? '' : `, and ${formatBytes(cachedBytes)} in the source cache`;
   const found = `${stateDir}, ${formatBytes(freeBytes)} free${cached}`;
   const roomBytes = freeBytes + cachedBytes;

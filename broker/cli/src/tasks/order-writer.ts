@@ -136,7 +136,7 @@ class OrderWriter {
   async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const cache = new SourceCacheFolder(this.stateDir);
     const roomNow = (): number =>
-      Math.max(0, cache.bytesOnDiskOf(this.stateDir) + diskSpaceSync(this.stateDir).freeBytes - this.reserveBytes);
+      Math.max(0, cache.bytesOnStateDisk() + diskSpaceSync(this.stateDir).freeBytes - this.reserveBytes);
     let room = roomNow();
     let size = 0;
     for await (const chunk of chunks) {

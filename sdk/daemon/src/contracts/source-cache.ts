@@ -1,11 +1,24 @@
 /**
  * The folder in which executors keep staged objects, as all processes of a host see it: its size, and what goes when.
  *
- * It has no index and no lock. An entry is one file, and its modification time is its last use. Any process may remove
- * any file at any time: a reader keeps its open file or notices that it was cut, and a writer notices the removal.
+ * It has no index and no lock. An entry is one file, and its modification time is its last use. Its content may be in a
+ * second file, which sessions pin with hard links. Any process may remove any file at any time: a pin keeps its content,
+ * a reader keeps its open file or notices that it was cut, and a writer notices the removal.
  * Evictions are synchronous, so that no check of the free space in this process overtakes one.
  */
-import { accessSync, constants, lstatSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  fstatSync,
+  ftruncateSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { diskSpaceSync, settleDisk } from '../platform/disk-space.js';
 import { type BridgeStatusFile, readHostFile } from './host-files.js';
@@ -13,6 +26,8 @@ import { type BridgeStatusFile, readHostFile } from './host-files.js';
 const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
 /** Ends the name of an entry that is being written. */
 export const UNFINISHED_SOURCE = '.part';
+/** Ends the name of an entry's content file. No dot: 0.3.0 would take it for an entry, and truncate it under a pin. */
+export const SOURCE_CONTENT = '-content';
 /** An unfinished entry that has not grown for this long may be taken over. */
 export const STALLED_SOURCE_MS = 5_000;
 
@@ -25,10 +40,12 @@ const SMALL_BYTES = 1024 ** 2;
 const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;
 
 interface Entry {
-  readonly path: string;
+  readonly paths: readonly string[];
   /** An unfinished entry has its final length from the start, if that is known. */
   readonly bytes: number;
   readonly diskBytes: number;
+  /** The part of `diskBytes` that an eviction frees: none while a session has pinned the entry. */
+  readonly freeableBytes: number;
   readonly idleMs: number;
   readonly isUnfinished: boolean;
 }
@@ -76,10 +93,25 @@ export class SourceCacheFolder {
     }
   }
 
-  /** The space that it can give back on the disk of `folder`. */
-  bytesOnDiskOf(folder: string): number {
+  /** The space that evictions can free. */
+  freeableBytes(): number {
+    return freeableOf(this.#entries());
+  }
+
+  /** The space that it can give back on the disk of `folder`, which may be a mount that hangs. */
+  async bytesOnDiskOf(folder: string): Promise<number> {
+    const stats = await stat(folder).catch(() => undefined);
+    return stats === undefined ? 0 : this.#bytesOnDevice(() => stats.dev);
+  }
+
+  /** The same for the disk of the state directory. */
+  bytesOnStateDisk(): number {
+    return this.#bytesOnDevice(() => statSync(this.stateDir).dev);
+  }
+
+  #bytesOnDevice(device: () => number): number {
     try {
-      return statSync(folder).dev === statSync(this.path).dev ? this.usage().bytes : 0;
+      return device() === statSync(this.path).dev ? this.freeableBytes() : 0;
     } catch {
       return 0;
     }
@@ -121,11 +153,12 @@ export class SourceCacheFolder {
       return this.#laggingBytes;
     }
     const entries = this.#entries();
-    const canFit = disk.freeBytes + usageOf(entries).bytes >= reserveBytes + comingBytes;
+    const canFit = disk.freeBytes + freeableOf(entries) >= reserveBytes + comingBytes;
     const wantedBytes = reserveBytes + disk.headroomBytes + (canFit ? comingBytes : 0);
     let { freeBytes } = disk;
     for (const entry of entries) {
-      if (freeBytes < wantedBytes && evict(entry, { fromReaders: true })) freeBytes += entry.diskBytes;
+      const isPinned = entry.freeableBytes < entry.diskBytes;
+      if (freeBytes < wantedBytes && !isPinned && evict(entry, { fromReaders: true })) freeBytes += entry.diskBytes;
     }
     if (freeBytes > disk.freeBytes) this.#settle(freeBytes);
     return this.#laggingBytes;
@@ -144,10 +177,10 @@ export class SourceCacheFolder {
     const freeBytes = this.#disk()?.freeBytes ?? 0;
     // Unlike the listing, this reports a folder that the user may not change.
     if (statSync(this.path, { throwIfNoEntry: false })?.isDirectory()) accessSync(this.path, constants.W_OK);
-    for (const entry of entries) if (!evict(entry)) rmSync(entry.path, { force: true });
+    for (const entry of entries) if (!evict(entry)) for (const path of entry.paths) rmSync(path, { force: true });
     // A download may have finished, and changed its name, since the listing.
     for (const entry of this.#entries()) evict(entry);
-    if (entries.length > 0) this.#settle(freeBytes + usageOf(entries).bytes);
+    if (entries.length > 0) this.#settle(freeBytes + freeableOf(entries));
     return usageOf(entries);
   }
 
@@ -179,22 +212,43 @@ export class SourceCacheFolder {
   #entries(): Entry[] {
     try {
       const now = Date.now();
-      return readdirSync(this.path)
-        .flatMap((name): Entry[] => {
-          const path = join(this.path, name);
-          const stats = lstatSync(path, { throwIfNoEntry: false });
-          // The folder may be a link or a mount point. Files of others are never removed.
-          if (stats?.isFile() !== true || !/^[0-9a-f]{64}(?:$|\.)/.test(name)) return [];
-          const isUnfinished = name.endsWith(UNFINISHED_SOURCE);
-          // A time in the future, after the clock was set back, must not keep an entry for ever.
-          const idleMs = stats.mtimeMs > now + 1_000 ? Number.MAX_SAFE_INTEGER : now - stats.mtimeMs;
-          return [{ path, bytes: stats.size, diskBytes: stats.blocks * 512, idleMs, isUnfinished }];
+      // The folder may be a link or a mount point. Files of others are never removed.
+      const names = new Set(readdirSync(this.path).filter((name) => /^[0-9a-f]{64}(?:$|\.|-content$)/.test(name)));
+      return [...names]
+        .filter((name) => !name.endsWith(SOURCE_CONTENT) || !names.has(name.slice(0, -SOURCE_CONTENT.length)))
+        .flatMap((name) => {
+          const files = [name, `${name}${SOURCE_CONTENT}`].filter((each) => names.has(each));
+          return (
+            entryOf(
+              files.map((each) => join(this.path, each)),
+              now,
+            ) ?? []
+          );
         })
         .sort((a, b) => Number(isStalled(b)) - Number(isStalled(a)) || b.idleMs - a.idleMs);
     } catch {
       return [];
     }
   }
+}
+
+function entryOf(paths: readonly string[], now: number): Entry | undefined {
+  const files = paths.flatMap((path) => {
+    const stats = lstatSync(path, { throwIfNoEntry: false });
+    return stats?.isFile() ? [{ path, stats }] : [];
+  });
+  const [first] = files;
+  if (first === undefined) return undefined;
+  const diskBytes = sum(files.map(({ stats }) => stats.blocks * 512));
+  return {
+    paths: files.map(({ path }) => path),
+    bytes: sum(files.map(({ stats }) => stats.size)),
+    diskBytes,
+    freeableBytes: files.some(({ stats }) => stats.nlink > 1) ? 0 : diskBytes,
+    // A time in the future, after the clock was set back, must not keep an entry for ever.
+    idleMs: first.stats.mtimeMs > now + 1_000 ? Number.MAX_SAFE_INTEGER : now - first.stats.mtimeMs,
+    isUnfinished: first.path.endsWith(UNFINISHED_SOURCE),
+  };
 }
 
 function isStalled({ isUnfinished, idleMs }: Entry): boolean {
@@ -206,15 +260,28 @@ function isRunning(entry: Entry): boolean {
 }
 
 /** `fromReaders` frees the space at once. A job that is copying the entry then downloads the object. */
-function evict({ path, isUnfinished }: Entry, { fromReaders = false } = {}): boolean {
+function evict({ paths, isUnfinished }: Entry, { fromReaders = false } = {}): boolean {
+  // An open file keeps its space, and a writer may be waiting for the network.
+  return paths.every((path) => removeFile(path, isUnfinished || fromReaders));
+}
+
+function removeFile(path: string, truncates: boolean): boolean {
+  let file: number | undefined;
   try {
-    // An open file keeps its space, and a writer may be waiting for the network.
-    if (isUnfinished || fromReaders) truncateSync(path);
+    if (truncates) file = openSync(path, constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     rmSync(path, { force: true });
+    // A session may have pinned it since the listing. Without a name it cannot be pinned any more.
+    if (file !== undefined && fstatSync(file).nlink === 0) ftruncateSync(file);
     return true;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT';
+  } finally {
+    if (file !== undefined) closeSync(file);
   }
+}
+
+function freeableOf(entries: readonly Entry[]): number {
+  return sum(entries.map(({ freeableBytes }) => freeableBytes));
 }
 
 function usageOf(entries: readonly Entry[]): { objects: number; bytes: number } {

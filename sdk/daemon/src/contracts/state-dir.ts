@@ -8,3 +8,11 @@ export function stateDirOf(terms: { readonly sessionsDir?: string | undefined } 
 export function stateDirOf(terms: { readonly sessionsDir?: string | undefined } | undefined): string | undefined {
   return terms?.sessionsDir === undefined ? undefined : dirname(terms.sessionsDir);
 }
+
+/** Ends the name of a folder of pins. No session id contains a plus sign. */
+export const PIN_FOLDER_SUFFIX = '+pins';
+
+/** The folder beside a session in which it pins cached sources. It is removed with the session. */
+export function pinFolderOf(sessionDir: string): string {
+  return `${sessionDir}${PIN_FOLDER_SUFFIX}`;
+}

@@ -5,6 +5,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { listPins } from '@reelhost/session-ops/internal';
 import { Command, CommanderError, Option } from 'commander';
 import { judgeArgv } from './argv-judge.js';
 import type { ArgvVerdict } from './core/argv/check.js';
@@ -96,8 +97,9 @@ function isDirectory(path: string): boolean {
   return existsSync(path) && statSync(path).isDirectory();
 }
 
-function check(tool: Tool, argv: readonly string[], session: string, version: string): Promise<ArgvVerdict> {
-  return judgeArgv({ tool, argv, session: realpathSync(session), version });
+async function check(tool: Tool, argv: readonly string[], session: string, version: string): Promise<ArgvVerdict> {
+  const real = realpathSync(session);
+  return judgeArgv({ tool, argv, session: real, version, pins: await listPins(real, Number.POSITIVE_INFINITY) });
 }
 
 function answer(id: unknown, verdict: ArgvVerdict): object {

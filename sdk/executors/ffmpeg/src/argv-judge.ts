@@ -16,6 +16,7 @@ import type { LocalMode } from './core/argv/local-policy.js';
 import { rebuildArgv } from './core/argv/model.js';
 import { type Denial, denial } from './core/argv/verdict.js';
 import type { LocalNames } from './local/local-names.js';
+import type { Pins } from './session-files.js';
 
 /**
  * Longest time one argv may take to judge; an ordinary one takes about a millisecond. Refused with rule `argv.time`.
@@ -34,6 +35,7 @@ export type ArgvOrder = {
   version: string;
   /** Ignored for a session's directory. */
   local?: LocalMode;
+  pins?: Pins;
 };
 /** What the thread answers: functions cannot be sent. */
 export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;

@@ -5,9 +5,17 @@ import { checkArgv } from './core/argv/check.js';
 import { localFiles } from './local/local-files.js';
 import { sessionFiles } from './session-files.js';
 
-parentPort?.on('message', ({ tool, argv, session, version, local }: ArgvOrder) => {
-  const files = typeof session === 'string' ? sessionFiles(session) : localFiles(session);
-  const verdict = checkArgv({ tool, argv, files, version, local: typeof session === 'string' ? undefined : local });
+parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOrder) => {
+  const files = typeof session === 'string' ? sessionFiles(session, pins) : localFiles(session);
+  const pinned = pins && [...pins.keys()];
+  const verdict = checkArgv({
+    tool,
+    argv,
+    files,
+    version,
+    pinned,
+    local: typeof session === 'string' ? undefined : local,
+  });
   let answer: ArgvAnswer = verdict;
   if (verdict.verdict === 'allow') {
     const { rebuild: _, ...facts } = verdict;

@@ -82,6 +82,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     ...first,
     gpu,
     brokerSocket: options.socket,
+    canPin: () => services.sandbox.protectsPins === true,
     programLost: (program, message) => watch.report(programFault(program, message)),
     findFault: () => watch.check(),
     prepare: () => watch.prepare(),

@@ -1,18 +1,22 @@
 /**
  * Lets the validator look at a real session directory. It checks every part of a path with lstat and opens files
- * without following links, so it never leaves the directory. Paths are relative and normalised.
+ * without following links, so it leaves the directory only for a pinned source, which counts as a regular file. Paths
+ * are relative and normalised.
  */
-import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileFacts, FileHead, SessionFiles } from './core/argv/session-files.js';
 
+/** The files of pinned sources, by session path. */
+export type Pins = ReadonlyMap<string, string>;
+
 /** The session files below `directory`, which is a real path. */
-export function sessionFiles(directory: string): SessionFiles {
+export function sessionFiles(directory: string, pins: Pins = new Map()): SessionFiles {
   return {
-    facts: (path) => factsOf(directory, path),
-    head: (path, maxBytes) => headOf(directory, path, maxBytes),
+    facts: (path) => factsOf(directory, path, pins),
+    head: (path, maxBytes) => headOf(directory, path, maxBytes, pins),
     names: (path) => {
-      if (factsOf(directory, path).kind !== 'directory') return [];
+      if (factsOf(directory, path, pins).kind !== 'directory') return [];
       try {
         return readdirSync(join(directory, path));
       } catch {
@@ -22,7 +26,7 @@ export function sessionFiles(directory: string): SessionFiles {
   };
 }
 
-function factsOf(directory: string, path: string): FileFacts {
+function factsOf(directory: string, path: string, pins: Pins): FileFacts {
   const parts = path === '' ? [] : path.split('/');
   if (parts.some((part) => part === '' || part === '.' || part === '..')) return { kind: 'other' };
   let facts: FileFacts = one(directory, '');
@@ -33,15 +37,17 @@ function factsOf(directory: string, path: string): FileFacts {
     if (facts.kind !== 'directory') return { kind: 'absent' };
     at = join(at, part);
     name = name === '' ? part : `${name}/${part}`;
-    facts = one(at, name);
+    facts = one(at, name, pins.get(name));
   }
   return facts;
 }
 
-function one(real: string, name: string): FileFacts {
+function one(real: string, name: string, pin?: string): FileFacts {
   try {
     const stat = lstatSync(real, { bigint: true });
     const id = `${stat.dev}:${stat.ino}`;
+    // With the id of its link, so that two names of one source are two files, as copies are.
+    if (pin !== undefined) return { kind: 'file', bytes: statSync(pin).size, id, links: 1 };
     if (stat.isSymbolicLink()) return name === '' ? { kind: 'directory', id } : { kind: 'symlink', at: name };
     if (stat.isDirectory()) return { kind: 'directory', id };
     if (stat.isFile()) return { kind: 'file', bytes: Number(stat.size), id, links: Number(stat.nlink) };
@@ -51,11 +57,14 @@ function one(real: string, name: string): FileFacts {
   }
 }
 
-function headOf(directory: string, path: string, maxBytes: number): FileHead | undefined {
-  if (factsOf(directory, path).kind !== 'file') return undefined;
+function headOf(directory: string, path: string, maxBytes: number, pins: Pins): FileHead | undefined {
+  if (factsOf(directory, path, pins).kind !== 'file') return undefined;
   let descriptor: number;
   try {
-    descriptor = openSync(join(directory, path), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    descriptor = openSync(
+      pins.get(path) ?? join(directory, path),
+      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+    );
   } catch {
     return undefined;
   }

@@ -8,11 +8,13 @@ import { basename } from 'node:path';
 import { flushTree, watchChanges } from '@reelhost/daemon/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
-import type { OpTable, Services } from './ops/op.js';
+import type { OpRun, OpTable, Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
 import { folderFiles, takeOverFolder } from './session/folder-files.js';
+import { listPins, releaseUnusedPins } from './session/pins.js';
 import { checkSessionDir } from './session/session-path.js';
+import { unpin } from './session/unpin.js';
 
 /** The ops that every session executor serves. */
 export const SESSION_OPS = { stage, read, publish, stat, close } as const satisfies OpTable;
@@ -63,7 +65,7 @@ export async function runSessionOp<S extends Services>(
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
     const cache = context.terms && services.sourceCache?.(context.terms);
-    const result = await op(job.args, {
+    const run: OpRun<S> = {
       cache,
       files:
         (await services.openFiles?.(session, job.op, context.signal)) ??
@@ -75,7 +77,11 @@ export async function runSessionOp<S extends Services>(
       timeLimitMs: context.timeoutMs,
       progress: (report) => context.progress(report),
       services,
-    });
+    };
+    // Another executor, or this one with another sandbox, may have pinned sources here.
+    if (Object.hasOwn(own, job.op) && !services.canPin?.())
+      await unpin(run, [...(await listPins(dir, services.sessionMaxFiles)).keys()]);
+    const result = await op(job.args, run);
     // A session outlives a reboot, and its next op builds on this one's files.
     if (!READING_OPS.has(job.op))
       await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
@@ -95,5 +101,8 @@ export async function runSessionOp<S extends Services>(
       retryable: true,
       cause: error,
     });
+  } finally {
+    // What stays goes with the session.
+    if (!READING_OPS.has(job.op)) await releaseUnusedPins(dir, services.sessionMaxFiles).catch(() => undefined);
   }
 }

@@ -3,9 +3,11 @@
  * validator looks at the files as they are now, not as they were staged.
  */
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
+import { pinFolderOf } from '@reelhost/daemon/internal';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import { listPins, unpin } from '@reelhost/session-ops/internal';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
 import {
   MAX_TIMEOUT_SEC,
@@ -63,7 +65,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const devices = devicesFor(checked.model, run.services.gpu, false);
   const additions = { progress: true, vaapiDevice: devices?.vaapiDevice };
   const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
-    execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads }),
+    execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads, pinFolder: checked.pinFolder }),
   );
   const stderrTail = fitJson(log.end(outcome.exitCode), TAIL_JSON_BYTES, 'end');
   // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
@@ -126,10 +128,8 @@ export const ffprobe: Op<MediaServices> = async (args, run) => {
   const checked = await validate('ffprobe', argv, run);
   const head = new HeadBuffer(MAX_INLINE_BYTES);
   const tail = new TailBuffer(STDERR_TAIL_BYTES);
-  const outcome = await execute('ffprobe', checked.rebuild(), timeoutSec, run, {
-    onStdout: (chunk) => head.feed(chunk),
-    onStderr: (chunk) => tail.feed(chunk),
-  });
+  const sinks = { onStdout: (chunk: Buffer) => head.feed(chunk), onStderr: (chunk: Buffer) => tail.feed(chunk) };
+  const outcome = await execute('ffprobe', checked.rebuild(), timeoutSec, run, sinks, { pinFolder: checked.pinFolder });
   const printed = head.truncated ? alignEnd(head.bytes()) : head.bytes();
   const whole = relativePaths(Buffer.from(printed).toString('utf8'), run.services.sandbox.roots(run.sessionDir));
   const stdout = fitJson(whole, MAX_INLINE_BYTES - ENVELOPE_BYTES - STDERR_TAIL_BYTES * 6, 'start');
@@ -142,17 +142,24 @@ export const ffprobe: Op<MediaServices> = async (args, run) => {
   };
 };
 
+/** Also unpins the sources that the program could not use as it would use a copy. */
 async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<MediaServices>) {
   const { version } = run.services.programs;
-  const verdict = await judgeArgv({ tool, argv, session: run.sessionDir, version }, run.signal);
-  if (verdict.verdict === 'allow') return verdict;
+  const pins = await listPins(run.sessionDir, run.services.sessionMaxFiles);
+  const verdict = await judgeArgv({ tool, argv, session: run.sessionDir, version, pins }, run.signal);
+  if (verdict.verdict === 'allow') {
+    // The sandbox may have changed since the op began.
+    const copied = run.services.sandbox.protectsPins ? verdict.pinnedOutputs : [...pins.keys()];
+    await unpin(run, copied);
+    return { ...verdict, pinFolder: copied.length < pins.size ? pinFolderOf(run.sessionDir) : undefined };
+  }
   throw new TaskError('argv_not_allowed', verdict.message, {
     details: { rule: verdict.rule, index: verdict.index, argument: verdict.argument.slice(0, 512) },
   });
 }
 
 /** What a program may use besides its session. */
-export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices'> {
+export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices' | 'pinFolder'> {
   /** Laid over the environment; `undefined` removes a variable. Local jobs only. */
   variables?: Readonly<Record<string, string | undefined>> | undefined;
 }

@@ -8,7 +8,7 @@ import type { Programs } from '../probe/programs.js';
 import type { Sandbox } from '../sandbox/sandbox.js';
 
 /** Shared by all ops of one ffmpeg executor. */
-export interface MediaOwnServices {
+export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   programs: Programs;
   /** A list is empty if ffmpeg did not answer. */
   capabilities: Capabilities;

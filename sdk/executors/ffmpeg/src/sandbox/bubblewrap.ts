@@ -8,6 +8,7 @@
  * would lie in memory.
  */
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
+import { basename } from 'node:path';
 import { PRLIMIT } from '@reelhost/session-ops/process/kernel-limits';
 import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { socketFilter } from './seccomp.js';
@@ -53,11 +54,14 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
     name: 'bubblewrap',
     network: 'closed',
     showsFiles: true,
+    protectsPins: true,
     wrap(command: SandboxCommand): WrappedCommand {
-      const { program, argv, sessionDir, files = [], reads = [], devices } = command;
+      const { program, argv, sessionDir, pinFolder, files = [], reads = [], devices } = command;
       const filter = socketFilter(process.arch, { gpu: devices !== undefined });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
-      const session = ['--bind', sessionDir, SESSION_MOUNT, ...shown, '--chdir', SESSION_MOUNT];
+      // Beside the session, where its relative links lead.
+      const pins = pinFolder === undefined ? [] : ['--ro-bind', pinFolder, `/${basename(pinFolder)}`];
+      const session = ['--bind', sessionDir, SESSION_MOUNT, ...pins, ...shown, '--chdir', SESSION_MOUNT];
       const closed = ['--remount-ro', '/dev', '--remount-ro', '/'];
       const own = readOnly([...installationOf(program), ...reads]);
       const words = [

@@ -69,11 +69,15 @@ export function landlock(
   ];
   // The namespace is entered first: afterwards the rules are in force for unshare as well.
   const before = guard.kind === 'namespace' ? [guard.unshare, '--user', '--map-current-user', '--net', '--'] : [];
+  // Only the filter refuses chmod and setxattr.
+  const protectsPins = guard.kind === 'filter';
   return {
     name: 'landlock',
     network: guard.kind === 'filter' ? 'closed' : 'open',
     showsFiles: false,
-    wrap({ program, argv, sessionDir, environment, files = [], reads = [], devices }: SandboxCommand): WrappedCommand {
+    protectsPins,
+    wrap(command: SandboxCommand): WrappedCommand {
+      const { program, argv, sessionDir, pinFolder, environment, files = [], reads = [], devices } = command;
       const own = [
         ...allow(RUN, [...LIBRARY_FOLDERS, ...STORES, program, ...librariesOf(program)]),
         ...allow(READ, [
@@ -81,6 +85,7 @@ export function landlock(
           ...KERNEL_FILES,
           ...readable.paths,
           ...reads,
+          ...(protectsPins && pinFolder !== undefined ? [pinFolder] : []),
           ...files.map(({ path }) => path),
         ]),
         ...allow(WRITE, ['/dev/null']),

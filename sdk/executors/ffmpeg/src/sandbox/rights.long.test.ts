@@ -1,5 +1,5 @@
 /** The rights that depend on the job or on the kernel. Perl makes the system calls that ffmpeg has no option for. */
-import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -13,6 +13,9 @@ const folder = await scope.tempDir('rights');
 const parts = await selectionParts(folder);
 const [sessionDir, outside] = [join(folder, 'session'), join(folder, 'outside.txt')];
 mkdirSync(sessionDir);
+const SETXATTR = process.arch === 'x64' ? 188 : 5;
+/** Version 2, then rw- for the owner, the group and others. */
+const OPEN_ACL = 'my $n = "system.posix_acl_access", my $v = pack("V(vvV)3", 2, map { $_, 6, -1 } 1, 4, 32), 28, 0';
 
 async function allows(sandbox: Sandbox, call: string, more: Partial<SandboxCommand> = {}) {
   const argv = ['-e', `print((${call}) ? "yes" : "no")`, outside];
@@ -45,13 +48,53 @@ describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
     expect(await allows(sandbox, 'open(F, ">>", $ARGV[0])', { reads })).toBe(false);
     expect(await allows(sandbox, 'open(F, "<", $ARGV[0])')).toBe(false);
   });
+
+  test("lets a program read, replace and remove a pin's link, but change neither content nor mode", async () => {
+    const sandbox = await makeSandbox(name, parts);
+    const pinFolder = `${sessionDir}+pins`;
+    const pin = join(pinFolder, 'pin');
+    mkdirSync(pinFolder, { recursive: true });
+    const attempt = async (by: Sandbox, call: string) => {
+      for (const path of [pin, join(sessionDir, 'in'), join(sessionDir, 'new')]) rmSync(path, { force: true });
+      writeFileSync(pin, 'kept', { mode: 0o600 });
+      symlinkSync('../session+pins/pin', join(sessionDir, 'in'));
+      const isAllowed = await allows(by, call, { pinFolder });
+      const isIntact =
+        statSync(pin, { throwIfNoEntry: false })?.mode === 0o100600 && readFileSync(pin, 'utf8') === 'kept';
+      return { isAllowed, isIntact };
+    };
+    expect(sandbox.protectsPins).toBe(true);
+    for (const call of [
+      'open(F, "<", "in") && <F> eq "kept"',
+      'open(F, ">", "new") && rename("new", "in")',
+      'unlink("in")',
+    ])
+      expect(await attempt(sandbox, call), call).toEqual({ isAllowed: true, isIntact: true });
+    for (const call of [
+      'open(F, "+<", "in") && syswrite(F, "x")',
+      'open(F, "<", "in") && open(G, ">", "/proc/self/fd/" . fileno(F))',
+      'truncate("in", 0)',
+      'sysopen(F, "in", 01000)',
+      'chmod(0666, "in")',
+      'open(F, "<", "in") && chmod(0666, *F)',
+      `syscall(${SETXATTR}, my $path = "in", ${OPEN_ACL}) == 0`,
+      'link(readlink("in"), "new") && open(F, ">", "new")',
+      'rename(readlink("in"), "new")',
+      'unlink(readlink("in"))',
+    ]) {
+      expect(await attempt(sandbox, call), call).toEqual({ isAllowed: false, isIntact: true });
+      expect(await attempt(noSandbox, call), call).toEqual({ isAllowed: true, isIntact: false });
+    }
+  });
+});
+
+it.runIf(requires('landlock'))('Landlock without the filter gets no pins, because it allows chmod', async () => {
+  expect((await makeSandbox('landlock', parts)).protectsPins).toBe(false);
 });
 
 it.runIf(requires('landlock', 'program:perl'))('no ACL changes the mode of a file outside the session', async () => {
   const sandbox = await makeSandbox('landlock with a call filter', parts);
-  const first = process.arch === 'x64' ? 188 : 5;
-  // Version 2, then rw- for the owner, the group and others.
-  const acl = 'my $n = "system.posix_acl_access", my $v = pack("V(vvV)3", 2, map { $_, 6, -1 } 1, 4, 32), 28, 0';
+  const [first, acl] = [SETXATTR, OPEN_ACL];
   for (const call of [
     `syscall(${first}, $ARGV[0], ${acl}) == 0`,
     `syscall(${first + 1}, $ARGV[0], ${acl}) == 0`,

@@ -14,6 +14,8 @@ export interface SandboxCommand {
   /** Readable and writable, and the working directory. */
   sessionDir: string;
   environment: Readonly<Record<string, string>>;
+  /** The folder of the session's pinned sources, to be read through the session's links. */
+  pinFolder?: string | undefined;
   /** Only a local run has some. */
   files?: readonly ShownFile[];
   /** Files and folders to read at their own path, such as a long filtergraph or the user's fonts. Missing ones are skipped. */
@@ -59,6 +61,8 @@ export interface Sandbox {
   readonly network: 'closed' | 'open';
   /** `files` appear in the session by themselves. Otherwise the session needs a link to each. */
   readonly showsFiles: boolean;
+  /** A program can change neither the content nor the mode of a file in `pinFolder`. Otherwise it is not shown. */
+  readonly protectsPins?: boolean;
   wrap(command: SandboxCommand): WrappedCommand;
   /** How the session directory may be called in the child's output: all of these become relative paths. */
   roots(sessionDir: string): string[];

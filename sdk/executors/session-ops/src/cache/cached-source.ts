@@ -1,13 +1,16 @@
-/** Reads an entry into a session. The session gets a copy or a reflink, never the entry's own file. */
-import { constants, lstatSync, rmSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+/** Reads an entry into a session. The session gets a copy, a reflink or a pin, never a file through which it could write. */
+import { constants, lstatSync, renameSync, rmSync, type Stats } from 'node:fs';
+import { type FileHandle, lutimes, open, truncate, writeFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { IncomingFile, OutgoingFile, TargetFile } from '../session/session-files.js';
+import { flushFolder } from '@reelhost/daemon/internal';
+import type { IncomingFile, NewPin, OutgoingFile, TargetFile } from '../session/session-files.js';
+import { writeAll } from '../session/whole-file.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';
 import { type DigestCheck, mayChangeUnseen } from './cache-rules.js';
-import { readTrailer, type SourceFacts, TRAILER_BYTES } from './entry-trailer.js';
+import { contentPathOf, publishContent, tryLink, type VerifiedContent } from './entry-content.js';
+import { readTrailer, type SourceFacts, TRAILER_BYTES, writeTrailer } from './entry-trailer.js';
 
 /** The op flushes the copy in the end. Flushing on the way lets the disk work during the copy, not after it. */
 const BLOCKS_PER_FLUSH = 16;
@@ -23,21 +26,34 @@ export class CachedSource {
   private constructor(
     private readonly path: string,
     private readonly file: FileHandle,
+    /** Of `file`, which has the content. */
+    private readonly stats: Stats,
+    /** Of the file that has the trailer. */
     private readonly inode: number,
-    private readonly createdMs: number,
     readonly facts: SourceFacts,
   ) {}
 
   /** @throws DamagedEntry, or the error of the file system */
   static async open(path: string): Promise<CachedSource> {
-    const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+    let file = await open(path, flags);
     try {
-      const { size, ino, birthtimeMs, mtimeMs } = await file.stat();
+      let stats = await file.stat();
+      const { size, ino } = stats;
       const trailer = Buffer.alloc(TRAILER_BYTES);
       await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
       const facts = readTrailer(basename(path), trailer);
-      if (facts?.bytes !== size - TRAILER_BYTES) throw new DamagedEntry();
-      return new CachedSource(path, file, ino, Math.min(birthtimeMs, mtimeMs), facts);
+      if (facts === undefined) throw new DamagedEntry();
+      const isApart = size === TRAILER_BYTES && facts.bytes > 0;
+      if (isApart) {
+        await file.close();
+        file = await open(contentPathOf(path), flags);
+        stats = await file.stat();
+      }
+      // After a crash in `#detachTrailer`, a content file still ends with the trailer.
+      if (stats.size !== facts.bytes + TRAILER_BYTES && !(isApart && stats.size === facts.bytes))
+        throw new DamagedEntry();
+      return new CachedSource(path, file, stats, ino, facts);
     } catch (error) {
       await file.close();
       throw error;
@@ -48,11 +64,12 @@ export class CachedSource {
   isConfirmedBy(headers: IncomingHttpHeaders): boolean {
     const { etag, isValidated } = this.facts;
     if ((headers.etag ?? etag) !== etag) return false;
-    return isValidated ?? !mayChangeUnseen(etag, headers, Math.max(0, Date.now() - this.createdMs) + CREATION_DELAY_MS);
+    const createdMs = Math.min(this.stats.birthtimeMs, this.stats.mtimeMs);
+    return isValidated ?? !mayChangeUnseen(etag, headers, Math.max(0, Date.now() - createdMs) + CREATION_DELAY_MS);
   }
 
   touch(): Promise<void> {
-    return markUsed(this.file);
+    return markUsed(this.path);
   }
 
   /**
@@ -64,21 +81,56 @@ export class CachedSource {
     check: DigestCheck | undefined,
     onBytes: (bytes: number) => Promise<void>,
   ): Promise<void> {
-    const clone = this.#isInPlace() ? await target.clone?.(this.path, this.facts.bytes) : undefined;
+    const from = this.#contentPath();
+    const clone = from === undefined ? undefined : await target.clone?.(from, this.facts.bytes);
     const copy = clone ?? (await target.create());
     try {
-      const checksum = await this.#pass(clone ?? this.file, clone ? undefined : copy, check, onBytes);
-      if (checksum !== this.facts.crc32 || check?.matches(this.facts.sha256) === false) throw new DamagedEntry();
+      await this.#pass(clone ?? this.file, clone ? undefined : copy, check, onBytes);
       await copy.finish();
     } finally {
       await copy.close();
     }
   }
 
+  /**
+   * Like `copyTo`, but it writes no content, and reads it only if it is not in `verified`.
+   * @returns false if it cannot be linked; a copy may still work
+   */
+  async pinTo(
+    pin: NewPin,
+    verified: VerifiedContent,
+    check: DigestCheck | undefined,
+    onBytes: (bytes: number) => Promise<void>,
+  ): Promise<boolean> {
+    const from = this.#contentPath();
+    if (from === undefined || !tryLink(from, pin.path) || inodeOf(pin.path) !== this.stats.ino) return false;
+    if (!verified.has(await this.file.stat(), this.facts, check !== undefined)) {
+      await this.#pass(this.file, undefined, check, onBytes);
+      if ((await this.file.stat()).size > this.facts.bytes) await this.#detachTrailer(pin.path);
+      verified.add(await this.file.stat(), this.facts, check !== undefined);
+    }
+    await pin.finish();
+    return true;
+  }
+
+  /** Each step leaves a whole entry. */
+  async #detachTrailer(pinPath: string): Promise<void> {
+    const trailerPath = `${pinPath}.trailer`;
+    await writeFile(trailerPath, writeTrailer(basename(this.path), this.facts), { mode: 0o600, flush: true });
+    // Unless it was evicted or replaced meanwhile, or another job has come this far.
+    if (inodeOf(this.path) === this.stats.ino) {
+      publishContent(pinPath, this.path);
+      renameSync(trailerPath, this.path);
+      await flushFolder(dirname(this.path));
+    }
+    await truncate(pinPath, this.facts.bytes);
+  }
+
   /** Leaves a newer entry of the same name alone. */
   remove(): void {
     try {
-      if (this.#isInPlace()) rmSync(this.path);
+      if (inodeOf(this.path) === this.inode) rmSync(this.path);
+      if (inodeOf(contentPathOf(this.path)) === this.stats.ino) rmSync(contentPathOf(this.path));
     } catch {
       // The next use checks it again.
     }
@@ -88,16 +140,18 @@ export class CachedSource {
     return this.file.close().catch(() => undefined);
   }
 
-  #isInPlace(): boolean {
-    return lstatSync(this.path, { throwIfNoEntry: false })?.ino === this.inode;
+  /** Undefined once it was evicted or replaced. */
+  #contentPath(): string | undefined {
+    return [contentPathOf(this.path), this.path].find((path) => inodeOf(path) === this.stats.ino);
   }
 
+  /** @throws DamagedEntry unless the checksum and `check` agree */
   async #pass(
     from: Pick<OutgoingFile, 'read'>,
     to: IncomingFile | undefined,
     check: DigestCheck | undefined,
     onBytes: (bytes: number) => Promise<void>,
-  ): Promise<number> {
+  ): Promise<void> {
     const { bytes } = this.facts;
     const blocks = takeBlocks();
     let checksum = 0;
@@ -120,7 +174,7 @@ export class CachedSource {
         at += bytesRead;
       }
       await Promise.all([written, flushed]);
-      return checksum;
+      if (checksum !== this.facts.crc32 || check?.matches(this.facts.sha256) === false) throw new DamagedEntry();
     } finally {
       await Promise.allSettled([written, flushed]);
       giveBackBlocks(blocks.map(({ memory }) => ({ memory, free: Promise.resolve() })));
@@ -129,11 +183,11 @@ export class CachedSource {
 }
 
 /** Makes an entry the last to be evicted. The kernel's own stamps are too coarse to order quick uses. */
-export async function markUsed(file: FileHandle): Promise<void> {
+export async function markUsed(path: string): Promise<void> {
   const nowSec = Date.now() / 1_000;
-  await file.utimes(nowSec, nowSec).catch(() => undefined);
+  await lutimes(path, nowSec, nowSec).catch(() => undefined);
 }
 
-async function writeAll(file: IncomingFile, piece: Buffer, position: number): Promise<void> {
-  for (let at = 0; at < piece.length; ) at += (await file.writev([piece.subarray(at)], position + at)).bytesWritten;
+function inodeOf(path: string): number | undefined {
+  return lstatSync(path, { throwIfNoEntry: false })?.ino;
 }

@@ -1,6 +1,7 @@
 /**
  * An entry is the object's bytes followed by a trailer. So one rename publishes both, and a reflink can share the
- * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and each use checks the bytes.
+ * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and one for the bytes. An entry
+ * that has been pinned keeps its bytes apart, see entry-content.ts.
  */
 import { createHash } from 'node:crypto';
 
@@ -11,7 +12,7 @@ export interface SourceFacts {
   readonly etag: string;
   readonly bytes: number;
   readonly sha256: string;
-  /** What each use checks. It only has to find damage, and SHA-256 would take longer than the copy. */
+  /** It only has to find damage, and SHA-256 would take longer than the copy. */
   readonly crc32: number;
   /** The ETag passed the rules for times and digests when it was kept. Otherwise, as in 0.3.0, each use checks them. */
   readonly isValidated?: true;

@@ -144,6 +144,23 @@ describe.each([
     expect(kit.files()).toHaveLength(2);
   });
 
+  test('a pin needs no room and keeps its own, and an entry without one is evicted for its copy', async () => {
+    const body = Buffer.alloc(20 * MIB + 1, randomBytes(1_009));
+    const [whole, pinning] = [{ sha256: digestOf(body) }, { services: { canPin: () => true } }];
+    kit.put('/a', body);
+    const first = await kit.stage('/a', {}, pinning);
+    await fill(0, 10);
+    const hit = await kit.stage('/a', {}, pinning);
+    expect([first, hit, kit.statuses()]).toMatchObject([whole, whole, [200, 304]]);
+    expect(await hostRoom(root, 0, kit.cache)).toBeLessThan(body.length);
+    const unpinning = kit.op(hit.dir, 'own', {}, { ops: { own: async () => ({}) } });
+    await expect(unpinning).rejects.toMatchObject({ code: 'disk_full', retryable: true });
+    expect(digestOf(readFileSync(hit.path))).toBe(whole.sha256);
+
+    for (const { dir } of [first, hit]) await kit.op(dir, 'close', {});
+    expect([await kit.stage('/a'), kit.statuses().slice(2)]).toMatchObject([whole, [304, 200]]);
+  });
+
   if (type === 'xfs') {
     // The file stays open, and so keeps its preallocated blocks, until the session has been measured.
     const WRITE = 'exec >output; dd if=/dev/zero bs=1M count=70 status=none; sleep 1.5';

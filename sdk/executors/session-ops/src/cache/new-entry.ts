@@ -1,13 +1,17 @@
 /**
  * Writes an entry from the bytes of a download as they arrive, never from the session's file. Its unfinished file also
  * tells other jobs that the object is on its way. After any failure it gives up, and the download goes on alone.
+ *
+ * If the download goes into a pin, that file becomes the entry's content. The unfinished file then stays sparse, and has
+ * the count of bytes in the place of its trailer.
  */
-import { fstatSync, renameSync, rmSync } from 'node:fs';
+import { closeSync, fstatSync, lstatSync, openSync, readSync, renameSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { DigestCheck } from './cache-rules.js';
 import { markUsed } from './cached-source.js';
+import { publishContent, tryLink, type VerifiedContent } from './entry-content.js';
 import { TRAILER_BYTES, writeTrailer } from './entry-trailer.js';
 
 export interface EntryPlan {
@@ -21,6 +25,7 @@ export interface EntryPlan {
   readonly isValidated: boolean;
   /** `check` runs to the end even if the entry is given up, because only a pass ends the doubt. */
   readonly isDoubted: boolean;
+  readonly verified: VerifiedContent;
   onChecked(hasPassed: boolean): void;
   /** Makes room for a file of this length, which it has already. False if there is none. */
   admit(bytes: number): boolean;
@@ -35,6 +40,7 @@ export class NewEntry {
   #bytes = 0;
   #admittedBytes = 0;
   #crc32 = 0;
+  #pinPath: string | undefined;
 
   private constructor(
     private readonly plan: EntryPlan,
@@ -52,6 +58,15 @@ export class NewEntry {
     return entry;
   }
 
+  /** Takes its content from a pin that is complete before `keep`. Call it before `write`. @returns false if it cannot */
+  adopt(pinPath: string): boolean {
+    const trial = `${pinPath}.trial`;
+    if (this.#file === undefined || !tryLink(this.plan.unfinishedPath, trial)) return false;
+    rmSync(trial);
+    this.#pinPath = pinPath;
+    return true;
+  }
+
   /** Pieces that it has already are ignored. It reads their memory only until it resolves. */
   async write(pieces: readonly Buffer[], position: number): Promise<void> {
     if (position < this.#bytes || !this.#isChecking()) return;
@@ -62,6 +77,7 @@ export class NewEntry {
     }
     await this.#whileWanted(async (file) => {
       if (this.#bytes > this.#admittedBytes + STEP_BYTES && !(await this.#grow(file, this.#bytes))) return;
+      if (this.#pinPath !== undefined) return void (await file.write(String(this.#bytes), this.#admittedBytes));
       const { bytesWritten } = await file.writev(pieces, position);
       if (position + bytesWritten < this.#bytes) await this.close();
     });
@@ -78,9 +94,15 @@ export class NewEntry {
       if (this.#bytes > this.#admittedBytes && !(await this.#grow(file, this.#bytes))) return;
       const facts = { etag, bytes: this.#bytes, sha256, crc32: this.#crc32, ...(isValidated && { isValidated }) };
       const trailer = writeTrailer(basename(path), facts);
-      await file.write(trailer, 0, TRAILER_BYTES, this.#bytes);
-      await markUsed(file);
+      const pinPath = this.#pinPath;
+      if (pinPath !== undefined) await file.truncate(0);
+      await file.write(trailer, 0, TRAILER_BYTES, pinPath === undefined ? this.#bytes : 0);
+      await markUsed(unfinishedPath);
       if (!isLinked(file)) return;
+      if (pinPath !== undefined) {
+        publishContent(pinPath, path);
+        this.plan.verified.add(lstatSync(pinPath), facts);
+      }
       renameSync(unfinishedPath, path);
       this.#file = undefined;
       await file.close();
@@ -122,6 +144,19 @@ export class NewEntry {
       await this.close();
       this.plan.onFailure(error);
     }
+  }
+}
+
+/** The bytes that another download has received for its unfinished entry. @throws the error of the file system */
+export function receivedBytes(unfinishedPath: string): number {
+  const file = openSync(unfinishedPath, 'r');
+  try {
+    const { size, blocks } = fstatSync(file);
+    const count = Buffer.alloc(16);
+    readSync(file, count, 0, count.length, Math.max(0, size - TRAILER_BYTES));
+    return Number(/^\d+(?=\0)/.exec(count.toString('latin1'))?.[0] ?? blocks * 512);
+  } finally {
+    closeSync(file);
   }
 }
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import type { Scope } from '@reelhost/fixtures/harness';
-import type { Services } from '../ops/op.js';
+import type { OpTable, Services } from '../ops/op.js';
 import { runSessionOp } from '../session-task.js';
 import { createTransport } from '../transfer/transport.js';
 import { SourceCache } from './source-cache.js';
@@ -16,6 +16,7 @@ import { SourceCache } from './source-cache.js';
 export const digestOf = (bytes: Buffer, kind = 'sha256'): string => createHash(kind).update(bytes).digest('hex');
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => unknown;
+type Variation = { signal?: AbortSignal; services?: object; ops?: OpTable };
 
 export async function openCacheKit(scope: Scope, place?: string) {
   const stateDir = place ?? (await scope.tempDir('cache'));
@@ -42,6 +43,7 @@ export async function openCacheKit(scope: Scope, place?: string) {
   const transport = scope.use(createTransport({ variables: {}, allowStores: [parseStoreEntry('http://127.0.0.1:*')] }));
   const note = (event: object): void => void events.push(event);
   let count = 0;
+  const sessionsDir = join(stateDir, 'sessions');
   const cache: SourceCache = new SourceCache(folder, {
     get limitBytes() {
       return kit.limitBytes;
@@ -66,27 +68,37 @@ export async function openCacheKit(scope: Scope, place?: string) {
     put(target: string, body: Buffer, headers: OutgoingHttpHeaders = { etag: `"${digestOf(body, 'md5')}"` }) {
       objects.set(target, { body, headers });
     },
-    /** Stages `target` with a new signature into a new session. */
-    async stage(target: string, args: object = {}, more: { signal?: AbortSignal; services?: object } = {}) {
+    /** With a new signature. */
+    urlOf(target: string): string {
       count += 1;
-      const sessionsDir = join(stateDir, 'sessions');
+      return `${origin}${target}${target.includes('?') ? '&' : '?'}sig=good${count}`;
+    },
+    newSession(): string {
+      count += 1;
       const dir = join(sessionsDir, String(count));
       mkdirSync(dir, { recursive: true, mode: 0o700 });
+      return dir;
+    },
+    op(dir: string, op: string, args: object, more: Variation = {}) {
       const services = { transport, sessionQuotaBytes: 1 << 30, sessionMaxFiles: 100, sourceCache: () => cache };
-      const url = `${origin}${target}${target.includes('?') ? '&' : '?'}sig=good${count}`;
-      const result = await runSessionOp(
-        {},
-        { op: 'stage', args: { url, path: 'in', ...args }, session: { id: 's', dir } },
+      return runSessionOp(
+        more.ops ?? {},
+        { op, args, session: { id: 's', dir } },
         {
           signal: more.signal ?? new AbortController().signal,
           timeoutMs: 60_000,
           progress: () => undefined,
           terms: { sessionsDir, hostReserveBytes: 0 },
         },
-        { ...services, ...more.services } as unknown as Services,
+        { ...services, maxOutputBytes: 1 << 30, ...more.services } as unknown as Services,
       );
+    },
+    /** Stages `target` into a new session. */
+    async stage(target: string, args: object = {}, more: Variation = {}) {
+      const dir = kit.newSession();
+      const result = await kit.op(dir, 'stage', { url: kit.urlOf(target), path: 'in', ...args }, more);
       const path = join(dir, 'in');
-      return { result, path, sha256: digestOf(readFileSync(path)), names: readdirSync(dir) };
+      return { result, dir, path, sha256: digestOf(readFileSync(path)), names: readdirSync(dir) };
     },
   };
   return kit;

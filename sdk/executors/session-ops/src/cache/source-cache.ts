@@ -13,8 +13,9 @@ import { type SourceCacheFolder, STALLED_SOURCE_MS, settleDisk, UNFINISHED_SOURC
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { claimedDigest, DigestCheck, isUniqueEtag, keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
 import { CachedSource } from './cached-source.js';
+import { contentPathOf, VerifiedContent } from './entry-content.js';
 import { TRAILER_BYTES } from './entry-trailer.js';
-import { NewEntry } from './new-entry.js';
+import { NewEntry, receivedBytes } from './new-entry.js';
 
 export interface SourceCacheOptions {
   /** Undefined: the host's default. 0 keeps nothing. */
@@ -39,6 +40,7 @@ const MAX_DOUBTED = 1_000;
 export class SourceCache {
   /** The key groups whose last download contradicted its ETag. The next may not be kept either. */
   readonly doubted = new Set<string>();
+  readonly verified = new VerifiedContent();
 
   constructor(
     readonly folder: SourceCacheFolder,
@@ -129,7 +131,7 @@ export class SourceSlot {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       this.cache.noteFailure(error);
-      this.#remove(path);
+      for (const file of [path, contentPathOf(path)]) this.#remove(file);
     }
     return undefined;
   }
@@ -161,6 +163,7 @@ export class SourceSlot {
         check: claimed === undefined ? undefined : new DigestCheck(claimed, this.sha256),
         isValidated: claimed === claimedDigest(etag, headers),
         isDoubted,
+        verified: this.cache.verified,
         onChecked: (hasPassed) => this.#remember(hasPassed),
         admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0, !isDoubted),
         onFailure: (error) => this.cache.noteFailure(error),
@@ -179,7 +182,8 @@ export class SourceSlot {
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
     const cachedBytes = folder.usage().bytes;
-    const fitsDisk = folder.slackBytes(options.reserveBytes) + (mayEvict ? cachedBytes : 0) >= comingBytes * 2;
+    const fitsDisk =
+      folder.slackBytes(options.reserveBytes) + (mayEvict ? folder.freeableBytes() : 0) >= comingBytes * 2;
     const fitsLimit = bytes + (mayEvict ? 0 : cachedBytes) <= this.limitBytes;
     return fitsLimit && fitsDisk && folder.trim(this.limitBytes);
   }
@@ -210,8 +214,8 @@ async function follow(path: string, signal: AbortSignal, onBytes: (bytes: number
 /** The bytes that an unfinished entry has. A killed writer looks like one whose store has stalled. */
 function progressOf(path: string): number | 'stalled' | 'gone' {
   try {
-    const { mtimeMs, blocks } = lstatSync(path);
-    return Math.abs(Date.now() - mtimeMs) > STALLED_SOURCE_MS ? 'stalled' : blocks * 512;
+    const { mtimeMs } = lstatSync(path);
+    return Math.abs(Date.now() - mtimeMs) > STALLED_SOURCE_MS ? 'stalled' : receivedBytes(path);
   } catch {
     return 'gone';
   }

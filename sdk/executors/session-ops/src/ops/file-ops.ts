@@ -1,8 +1,9 @@
 /** The ops that look at files of the session: `read`, `stat`, `list`, and `close`, which removes them all. */
-import { walkTree } from '@reelhost/daemon/folder-tree';
+import type { TreeEntry } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { MAX_DEPTH } from '../session/disk-usage.js';
+import { walkSession } from '../session/pins.js';
 import { resolveSessionPath } from '../session/session-path.js';
 import { readWhole } from '../session/whole-file.js';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, parseArgs } from './op.js';
@@ -45,14 +46,16 @@ export const stat: Op = async (args, run) => {
  */
 export const list: Op = async (args, run) => {
   const { path, after } = parseArgs(listArgs, args);
-  const { kind, absolute } = await resolveSessionPath(run.sessionDir, path ?? '.');
+  const { kind, relative } = await resolveSessionPath(run.sessionDir, path ?? '.');
   if (kind === 'missing' || kind === 'file')
     throw new TaskError('invalid_path', `${JSON.stringify(path)} is not a folder`);
   const found: { path: string; bytes: number }[] = [];
-  const overflow = await walkTree(absolute, { entries: run.services.sessionMaxFiles, depth: MAX_DEPTH }, (entry) => {
+  const visit = (entry: TreeEntry): void => {
     const name = Buffer.from(entry.path, 'latin1').toString();
     if (entry.stats.isFile() && name > (after ?? '')) found.push({ path: name, bytes: entry.stats.size });
-  });
+  };
+  const bounds = { entries: run.services.sessionMaxFiles, depth: MAX_DEPTH };
+  const overflow = await walkSession(run.sessionDir, bounds, visit, relative);
   if (overflow !== undefined)
     throw new TaskError('output_too_large', 'the folder has too many entries; raise --session-max-files');
   let room = LIST_PAGE_BYTES;

@@ -36,6 +36,11 @@ export interface Services {
     readonly sessionsDir: string | undefined;
     readonly hostReserveBytes: number;
   }): SourceCache | undefined;
+  /**
+   * Whether its programs run in a sandbox that protects the content and mode of a pinned source. Its own ops must then
+   * show the pins, and unpin what they write. Otherwise they only ever see copies.
+   */
+  canPin?(): boolean;
   /** Opens the files of a session that do not lie in its folder on the host. It is called for every op, by name. */
   openFiles?(
     session: { id: string; dir: string; spec?: unknown },

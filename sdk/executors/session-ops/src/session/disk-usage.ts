@@ -3,15 +3,16 @@
  *
  * Four bounds: the disk space of the whole session, the number of its entries, the size of any single file, and the
  * space that stays free on the disk for the host. A file counts with the larger of its length and its blocks on the
- * disk, so neither holes nor tiny files are free. Folders count too.
+ * disk, so neither holes nor tiny files are free. Folders count too, and a pinned source counts like a copy.
  */
 import { randomUUID } from 'node:crypto';
 import { rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { removeTree, type TreeEntry } from '@reelhost/daemon/folder-tree';
 import { diskSpace, settleDisk } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
+import { MAX_DEPTH, walkSession } from './pins.js';
 import { RESERVED_PREFIX } from './session-path.js';
 
 /** The bounds of one session. `fileBytes` is that of a single file. */
@@ -37,8 +38,7 @@ export interface DiskUsage {
   overflow: 'entries' | 'depth' | undefined;
 }
 
-/** Deeper than any path that an op can name. */
-export const MAX_DEPTH = 512;
+export { MAX_DEPTH };
 /** How often a session is looked at while a program runs. */
 export const WATCH_MS = 500;
 /** Btrfs needs two commits to free a file that was being written. */
@@ -50,7 +50,7 @@ const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
 export async function measure(root: string, maxEntries: number): Promise<DiskUsage> {
   const files = new Map<string, number>();
   const usage: DiskUsage = { bytes: 0, preallocatedBytes: 0, largestBytes: 0, files, overflow: undefined };
-  usage.overflow = await walkTree(root, { entries: maxEntries, depth: MAX_DEPTH }, ({ path, stats }) => {
+  usage.overflow = await walkSession(root, { entries: maxEntries, depth: MAX_DEPTH }, ({ path, stats }) => {
     usage.bytes += Math.max(stats.isFile() ? stats.size : 0, (stats.blocks ?? 0) * 512);
     const size = stats.isDirectory() ? 0 : stats.size;
     const beyondBytes = (stats.blocks ?? 0) * 512 - size;
@@ -73,7 +73,7 @@ export async function hostRoom(
   wantedBytes = 1,
 ): Promise<number> {
   for (let settled = 0; ; settled += 1) {
-    const cachedBytes = cache?.folder.bytesOnDiskOf(root) ?? 0;
+    const cachedBytes = (await cache?.folder.bytesOnDiskOf(root)) ?? 0;
     const roomBytes = (await diskSpace(root)).freeBytes + cachedBytes - hostReserveBytes;
     if (roomBytes >= wantedBytes || settled === MAX_SETTLES || !(await settleDisk(root))) return roomBytes;
   }
@@ -164,7 +164,7 @@ export async function removeGrown(root: string, before: ReadonlyMap<string, numb
       });
     }
   };
-  await walkTree(root, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, remove);
+  await walkSession(root, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, remove);
 }
 
 /** Looks at the session until `stop` is called. `onBreach` is called at most once. */

@@ -1,17 +1,26 @@
 /**
- * The files of a session in a folder on the host. Links are never followed; see the SDK's Workspace for the rules of
+ * The files of a session in a folder on the host. No link is followed but that of a pin; see the SDK's Workspace for the rules of
  * paths.
  */
 import { randomBytes } from 'node:crypto';
 import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
-import { copyFile, type FileHandle, open, rename, truncate, unlink } from 'node:fs/promises';
+import { copyFile, type FileHandle, open, rename, symlink, truncate, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
-import { diskSpace } from '@reelhost/daemon/internal';
+import { diskSpace, flushFile, flushFolder, pinFolderOf } from '@reelhost/daemon/internal';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { TaskError } from '@reelhost/sdk';
 import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
-import type { IncomingFile, OutgoingFile, SessionFiles } from './session-files.js';
-import { RESERVED_PREFIX, resolveFile, resolveSessionPath, resolveTarget } from './session-path.js';
+import { newPinPath, pinLinkText, releaseUnusedPins } from './pins.js';
+import type { IncomingFile, NewPin, OutgoingFile, SessionFiles } from './session-files.js';
+import {
+  RESERVED_PREFIX,
+  resolveFile,
+  resolvePin,
+  resolveSessionPath,
+  resolveTarget,
+  sessionNames,
+} from './session-path.js';
 
 /** Exists at the top of a session while a download runs, so that no op has to search the session for partial files. */
 const DOWNLOAD_MARK = `${RESERVED_PREFIX}pending`;
@@ -23,6 +32,8 @@ export interface FolderBounds {
   readonly sessionQuotaBytes: number;
   readonly sessionMaxFiles: number;
   readonly hostReserveBytes: number;
+  /** Whether a cached source may be pinned instead of copied. */
+  canPin?(): boolean;
 }
 
 /** The files below `folder`, an absolute path. */
@@ -30,7 +41,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
   const mark = join(folder, DOWNLOAD_MARK);
   let downloads = 0;
 
-  async function marked<File extends IncomingFile>(begin: () => Promise<File>): Promise<File> {
+  async function marked<File extends Pick<IncomingFile, 'close'>>(begin: () => Promise<File>): Promise<File> {
     if (!exists(mark)) writeFileSync(mark, '', { flag: 'wx', mode: 0o600 });
     downloads += 1;
     const unmark = (): void => {
@@ -46,19 +57,44 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
     }
   }
 
+  async function newPin(name: string): Promise<NewPin> {
+    makePrivateFolder(pinFolderOf(folder), { flush: false });
+    const path = newPinPath(folder);
+    const finish = async (): Promise<void> => {
+      await Promise.all([flushFile(path), flushFolder(dirname(path)), flushFolder(dirname(folder))]);
+      const partial = partialBeside(join(folder, name));
+      const link = await marked(async () => {
+        await symlink(pinLinkText(folder, name, path), partial);
+        return { close: () => unlink(partial).catch(() => undefined) };
+      });
+      await rename(partial, join(folder, name)).finally(link.close);
+    };
+    const create = async (): Promise<IncomingFile> => {
+      const file = await marked(() => newFile(path));
+      return { ...file, finish: () => file.finish().then(finish) };
+    };
+    return { path, create, finish };
+  }
+
   return {
     async look(path) {
+      const pin = await resolvePin(folder, path);
+      if (pin !== undefined) return { exists: true, bytes: pin.stats.size };
       const { kind, bytes } = await resolveSessionPath(folder, path);
       return { exists: kind !== 'missing', bytes };
     },
     async source(path) {
-      const { absolute } = await resolveFile(folder, path);
+      const absolute = (await resolvePin(folder, path))?.path ?? (await resolveFile(folder, path)).absolute;
       return { open: () => openFile(absolute) };
     },
     async target(path) {
-      const { absolute, bytes } = await resolveTarget(folder, path);
+      const name = sessionNames(path).join('/');
+      const absolute = join(folder, name);
+      // A new file replaces the link to a pin, and is never written through it.
+      const bytes = (await resolvePin(folder, path))?.stats.size ?? (await resolveTarget(folder, path)).bytes;
       return {
         bytes,
+        ...(bounds.canPin?.() && { pin: () => newPin(name) }),
         create: () => marked(() => newFile(absolute)),
         clone: (from, length) => marked(() => newClone(absolute, from, length)).catch(() => undefined),
       };
@@ -72,13 +108,15 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
         diskBytes: (wantedBytes) => hostRoom(folder, bounds.hostReserveBytes, undefined, wantedBytes),
       };
     },
-    clear: () => emptyFolder(folder),
+    clear: () => emptyFolder(folder).finally(() => removeTree(pinFolderOf(folder))),
   };
 }
 
 /** Removes what a killed executor left of its downloads. Any executor may get the next op, so each op begins here. */
 export async function takeOverFolder(folder: string, maxFiles: number): Promise<void> {
-  if (exists(join(folder, DOWNLOAD_MARK))) await removePartials(folder, maxFiles);
+  if (!exists(join(folder, DOWNLOAD_MARK))) return;
+  await releaseUnusedPins(folder, maxFiles);
+  await removePartials(folder, maxFiles);
 }
 
 /** A session runs one op at a time, so every partial file is abandoned. No op could name it. Returns what stays. */
@@ -144,7 +182,7 @@ function withoutPreallocation(file: FileHandle, plain: IncomingFile): IncomingFi
       end = Math.max(end, position + written.bytesWritten);
       return written;
     },
-    finish: () => file.truncate(end).then(plain.finish),
+    finish: (options) => file.truncate(end).then(() => plain.finish(options)),
   };
 }
 
@@ -170,7 +208,8 @@ function incoming(file: FileHandle, partial: string, path: string): IncomingFile
   return {
     writev: (pieces, position) => file.writev(pieces, position),
     flush: () => file.datasync(),
-    async finish() {
+    async finish(options) {
+      if (options?.flush) await file.datasync();
       await rename(partial, path);
       isFinished = true;
     },

@@ -31,6 +31,18 @@ export interface TargetFile {
   create(): Promise<IncomingFile>;
   /** Like `create`, as a reflink of the first `bytes` of a file on the host. Undefined if the file system has none. */
   clone?(path: string, bytes: number): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined>;
+  /** Begins a pin, see pins.ts. Only where the executor's programs cannot alter one. */
+  pin?(): Promise<NewPin>;
+}
+
+/** A pin that has no name in the session yet. One that gets none is removed at the end of the op. */
+export interface NewPin {
+  /** Where its file belongs. Temporary files may begin with this path too. */
+  readonly path: string;
+  /** Begins that file. Its `finish` includes the pin's. */
+  create(): Promise<IncomingFile>;
+  /** Flushes the file, and gives it the target's name. */
+  finish(): Promise<void>;
 }
 
 /** An open file that is read. */
@@ -47,8 +59,8 @@ export interface IncomingFile {
   writev(pieces: readonly Buffer[], position: number): Promise<{ bytesWritten: number }>;
   /** Sends what it has so far to the disk. */
   flush?(): Promise<void>;
-  /** Gives the complete file its name. */
-  finish(): Promise<void>;
+  /** Gives the complete file its name. `flush`: not before its content is on the disk. */
+  finish(options?: { flush: true }): Promise<void>;
   /** Closes it. One that is not finished disappears. */
   close(): Promise<void>;
 }

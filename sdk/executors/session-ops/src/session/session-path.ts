@@ -4,8 +4,10 @@
  * are reserved.
  */
 import { lstat } from 'node:fs/promises';
-import { dirname, isAbsolute, normalize } from 'node:path';
+import { basename, dirname, isAbsolute, normalize } from 'node:path';
+import { PIN_FOLDER_SUFFIX } from '@reelhost/daemon/internal';
 import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
+import { type Pin, pinAt } from './pins.js';
 
 /** Temporary files of transfers begin with this; an op may not name them. */
 export const RESERVED_PREFIX = '.part-';
@@ -17,7 +19,7 @@ export const RESERVED_PREFIX = '.part-';
  */
 export async function checkSessionDir(root: string, sessionsDir: string | undefined): Promise<void> {
   const isThere = sessionsDir === undefined ? isAbsolute(root) : dirname(root) === sessionsDir;
-  if (!isThere || normalize(root) !== root)
+  if (!isThere || normalize(root) !== root || basename(root).endsWith(PIN_FOLDER_SUFFIX))
     throw new TaskError(
       'invalid_path',
       'the session directory is not in the folder that the broker named for sessions',
@@ -41,6 +43,14 @@ export async function resolveTarget(root: string, path: unknown): Promise<Worksp
 /** A regular file that must exist. @throws TaskError `invalid_path`. */
 export async function resolveFile(root: string, path: unknown): Promise<WorkspaceEntry> {
   return workspaceFor(root, path).input(path);
+}
+
+/** The pin behind a path, if it names a pinned source. The functions above refuse one. @throws TaskError `invalid_path` */
+export async function resolvePin(root: string, path: unknown): Promise<Pin | undefined> {
+  const name = sessionNames(path).join('/');
+  const pin = pinAt(root, name);
+  if (pin !== undefined) await resolveSessionPath(root, dirname(name));
+  return pin;
 }
 
 /**

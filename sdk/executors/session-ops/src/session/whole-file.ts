@@ -1,6 +1,6 @@
 /** Reads and writes a small file of a session in one go. */
 import { TaskError } from '@reelhost/sdk';
-import type { SourceFile, TargetFile } from './session-files.js';
+import type { IncomingFile, SourceFile, TargetFile } from './session-files.js';
 
 /** @throws TaskError `file_too_large` beyond `limit` bytes */
 export async function readWhole(source: SourceFile, limit: number): Promise<Buffer> {
@@ -25,9 +25,13 @@ export async function readWhole(source: SourceFile, limit: number): Promise<Buff
 export async function writeWhole(target: TargetFile, bytes: Buffer): Promise<void> {
   const file = await target.create();
   try {
-    for (let at = 0; at < bytes.length; ) at += (await file.writev([bytes.subarray(at)], at)).bytesWritten;
+    await writeAll(file, bytes, 0);
     await file.finish();
   } finally {
     await file.close();
   }
+}
+
+export async function writeAll(file: IncomingFile, piece: Buffer, position: number): Promise<void> {
+  for (let at = 0; at < piece.length; ) at += (await file.writev([piece.subarray(at)], position + at)).bytesWritten;
 }

@@ -16,9 +16,10 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { TaskError } from '@reelhost/sdk';
 import { forbidsKeeping } from '../cache/cache-rules.js';
 import type { CachedSource } from '../cache/cached-source.js';
+import { MIN_PINNED_BYTES } from '../cache/entry-content.js';
 import { NewEntry } from '../cache/new-entry.js';
 import type { OtherDownload, SourceCache, SourceSlot } from '../cache/source-cache.js';
-import type { IncomingFile, TargetFile } from '../session/session-files.js';
+import type { IncomingFile, NewPin, TargetFile } from '../session/session-files.js';
 import { answerTo, refusal, remark, systemClock, type TransferClock, withTries } from './exchange.js';
 import { PartialFile } from './partial-file.js';
 import { redactUrl, TransferError } from './transfer-error.js';
@@ -33,7 +34,7 @@ const MAX_WAITS = 3;
 export interface DownloadRequest {
   url: string;
   /** Where the object goes. */
-  target: Pick<TargetFile, 'create' | 'clone'>;
+  target: Pick<TargetFile, 'create' | 'clone' | 'pin'>;
   /** Largest object that is accepted; more is `too_large`. */
   maxBytes: number;
   /** What the session's quota leaves; more is `disk_full`. */
@@ -158,7 +159,7 @@ class Download {
     }
     // A weak ETag does not promise equal bytes.
     this.#etag = response.headers.etag?.startsWith('"') ? response.headers.etag : undefined;
-    const file = new PartialFile(await this.#create(), declared, this.request.signal, (bytes) =>
+    const file = new PartialFile(await this.#create(declared), declared, this.request.signal, (bytes) =>
       this.#count(bytes, declared),
     );
     this.#file = file;
@@ -167,15 +168,22 @@ class Download {
   }
 
   /** The session's file, which also feeds the new entry. */
-  async #create(): Promise<IncomingFile> {
+  async #create(declared: number | undefined): Promise<IncomingFile> {
     const { target, cache } = this.request;
     const entry = this.#entry;
     const withRoom = <T>(write: () => Promise<T>): Promise<T> =>
       write().catch((error: unknown) => (cache?.giveWayAfter(error) ? write() : Promise.reject(error)));
-    const file = await withRoom(() => target.create());
+    const pin = entry && (await this.#newPin(declared ?? 0));
+    const place = pin && entry?.adopt(pin.path) ? pin : target;
+    const file = await withRoom(() => place.create());
     const writev: IncomingFile['writev'] = async (pieces, at) =>
       (await Promise.all([withRoom(() => file.writev(pieces, at)), entry?.write(pieces, at)]))[0];
     return { writev, finish: () => file.finish(), close: () => file.close() };
+  }
+
+  /** Undefined if the session gets a file of its own. */
+  async #newPin(bytes: number): Promise<NewPin | undefined> {
+    return bytes < MIN_PINNED_BYTES ? undefined : this.request.target.pin?.().catch(() => undefined);
   }
 
   /** Waits for another job's download. The store has just given this request a 200 with the same ETag. */
@@ -200,16 +208,28 @@ class Download {
     const { target, signal, cache } = this.request;
     const { bytes, sha256 } = cached.facts;
     await cached.touch();
-    await this.#admit(bytes).catch((error: unknown) => {
-      // The open entry may hold the very space that the copy needs.
-      if (!(error instanceof TransferError && error.retryable)) throw error;
-    });
+    await this.close();
+    checkSize(bytes, this.request);
     try {
-      await cached.copyTo(target, this.#slot?.checkOf(cached, headers), (done) => {
+      const check = this.#slot?.checkOf(cached, headers);
+      const pin = await this.#newPin(bytes);
+      const onChecked = async (done: number): Promise<void> => {
         signal.throwIfAborted();
-        return this.#count(done, bytes);
-      });
-      cache?.options.log.info({ event: 'cache.hit', bytes });
+        this.request.onBytes?.(done, bytes);
+      };
+      const pinned =
+        pin !== undefined && cache !== undefined && (await cached.pinTo(pin, cache.verified, check, onChecked));
+      if (!pinned) {
+        await this.#admit(bytes).catch((error: unknown) => {
+          // The open entry may hold the very space that the copy needs.
+          if (!(error instanceof TransferError && error.retryable)) throw error;
+        });
+        await cached.copyTo(target, check, (done) => {
+          signal.throwIfAborted();
+          return this.#count(done, bytes);
+        });
+      }
+      cache?.options.log.info({ event: 'cache.hit', bytes, ...(pinned && { pinned }) });
       return { bytes, sha256 };
     } catch (error) {
       if (signal.aborted) throw error;
@@ -265,8 +285,8 @@ class Download {
         detail: 'digest',
       });
     }
-    await this.#entry?.keep(sha256);
     await file.keep();
+    await this.#entry?.keep(sha256);
     return { bytes: file.bytes, sha256 };
   }
 

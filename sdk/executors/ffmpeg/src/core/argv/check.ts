@@ -32,6 +32,8 @@ export type ArgvQuestion = {
   version: string;
   /** Set for a local job only; see local-policy.ts. */
   local?: LocalMode | undefined;
+  /** Session paths that are shown read-only. */
+  pinned?: readonly string[] | undefined;
 };
 
 /** An accepted argv. Paths are session-relative. */
@@ -44,6 +46,8 @@ export type ArgvAllowance = {
   inputs: string[];
   /** Files that are written. Some may be templates (`frames/%04d.png`). */
   outputs: string[];
+  /** Those of `pinned` that ffmpeg may write. */
+  pinnedOutputs: string[];
   /** Names of the filters in all graphs. */
   filters: string[];
   /** Folders of outputs that do not exist yet; ffmpeg does not create them. */
@@ -99,6 +103,7 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
     rebuild: (options) => rebuildArgv(model, options),
     inputs: paths.inputs,
     outputs: paths.outputs,
+    pinnedOutputs: question.pinned?.filter((path) => paths.mayWrite(path)) ?? [],
     filters: [...context.filters.keys()],
     missingFolders: paths.missingFolders,
     expectedDurationUs: durations.length === 0 ? undefined : Math.max(...durations),

@@ -276,6 +276,15 @@ export class SessionPaths {
     return undefined;
   }
 
+  /** Whether the argv may write a file of this name. It errs towards yes. */
+  mayWrite(path: string): boolean {
+    const folded = foldedPath(path);
+    const patterns = [...this.#made, ...this.#written.flatMap(({ pattern }) => pattern ?? [])];
+    return [folded, folded.replace(/\.tmp$/, '')].some(
+      (name) => this.#written.some((one) => foldedPath(one.path) === name) || patterns.some((one) => one.test(name)),
+    );
+  }
+
   /** A file that the argv both reads and writes, or writes twice. */
   overlap(): (Problem & { path: string }) | undefined {
     const readNames = new Set([...this.#read.keys()].map(foldedPath));

@@ -1,0 +1,84 @@
+/**
+ * A pin gives a session a cached source without a copy. It is a hard link to the entry's content, in a folder beside
+ * the session that a sandbox shows read-only. The staged name is a relative symbolic link to the pin.
+ *
+ * That link is the only record, so it survives a restart and can be renamed or removed like a file. Code that does not
+ * know pins refuses it, like any symbolic link.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, lstatSync, readlinkSync, type Stats } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { type TreeBounds, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { flushTree, pinFolderOf } from '@reelhost/daemon/internal';
+
+/** Deeper than any path that an op can name. */
+export const MAX_DEPTH = 512;
+const PIN_NAME = /^[0-9a-f]{24}$/;
+
+export interface Pin {
+  readonly path: string;
+  readonly stats: Stats;
+}
+
+export function newPinPath(root: string): string {
+  return join(pinFolderOf(root), randomBytes(12).toString('hex'));
+}
+
+/** The target of the symbolic link at the session path `name`. It is relative, so it names no folder of the owner. */
+export function pinLinkText(root: string, name: string, pinPath: string): string {
+  return `${'../'.repeat(name.split('/').length)}${basename(pinFolderOf(root))}/${basename(pinPath)}`;
+}
+
+/**
+ * The pin behind the normalised session path `name`, whose folders the caller has checked. A program can make links
+ * too, so only the exact link to a pin of this session counts.
+ */
+export function pinAt(root: string, name: string, at: string | Buffer = join(root, name)): Pin | undefined {
+  try {
+    const text = readlinkSync(at);
+    if (!PIN_NAME.test(basename(text)) || text !== pinLinkText(root, name, text)) return undefined;
+    const path = join(pinFolderOf(root), basename(text));
+    const stats = lstatSync(path);
+    return stats.isFile() ? { path, stats } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Like `walkTree`, from the session path `below`. But a pinned source has the `stats` of its content. */
+export function walkSession(
+  root: string,
+  bounds: TreeBounds,
+  visit: (entry: TreeEntry, pin: Pin | undefined) => Promise<void> | void,
+  below = '.',
+): ReturnType<typeof walkTree> {
+  const hasPins = existsSync(pinFolderOf(root));
+  return walkTree(join(root, below), bounds, (entry) => {
+    const pin = hasPins && entry.stats.isSymbolicLink() ? pinAt(root, join(below, entry.path), entry.at) : undefined;
+    return visit(pin === undefined ? entry : { ...entry, stats: pin.stats }, pin);
+  });
+}
+
+/** The files of the pinned sources, by session path. */
+export async function listPins(root: string, maxFiles: number): Promise<Map<string, string>> {
+  const pins = new Map<string, string>();
+  if (!existsSync(pinFolderOf(root))) return pins;
+  await walkSession(root, { entries: maxFiles, depth: MAX_DEPTH }, ({ path }, pin) => {
+    if (pin !== undefined) pins.set(Buffer.from(path, 'latin1').toString(), pin.path);
+  });
+  return pins;
+}
+
+/** Removes the pins that no name leads to, and what a killed executor left among them. */
+export async function releaseUnusedPins(root: string, maxFiles: number): Promise<void> {
+  const bounds = { entries: maxFiles, depth: MAX_DEPTH };
+  const folder = pinFolderOf(root);
+  if (!existsSync(folder)) return;
+  const unused = new Set((await readdir(folder)).map((name) => join(folder, name)));
+  const overflow = await walkSession(root, bounds, (_entry, pin) => void (pin && unused.delete(pin.path)));
+  if (overflow !== undefined || unused.size === 0) return;
+  // Otherwise a power cut could bring back a link without its pin.
+  await flushTree(root, bounds, (stats) => stats.isDirectory());
+  for (const path of unused) await rm(path, { force: true });
+}
