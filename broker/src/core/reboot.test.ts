@@ -73,6 +73,27 @@ describe('the timeout of a restored job', () => {
     expect(h.job(job)).toMatchObject({ state: 'executing', attempt: 1, interruptions: 1 });
   });
 
+  it('keeps the time that it was suspended, across restarts and after its end', () => {
+    const { h, job, connection, ids } = running();
+    const report = (from, stage) =>
+      h.request(from, 'progress', { ...ids, progress: { stage, held: stage === 'paused' } });
+    expect(Object.keys(h.job(job)).filter((key) => key.startsWith('suspended'))).toEqual([]);
+    report(connection, 'paused');
+    h.pass(4_000);
+    report(connection, 'paused');
+    expect(h.job(job)).toMatchObject({ suspended_since: h.job(job).started_at + 10_000 });
+    h.crash(1_000);
+    const back = h.executor('a', { pid: 7, resume: [{ ...ids, job_id: job, state: 'running' }] });
+    report(back, 'resumed');
+    h.pass(1_000);
+    expect([h.job(job).suspended_since, h.job(job).suspended_ms]).toEqual([undefined, 5_000]);
+    report(back, 'paused');
+    h.pass(2_000);
+    h.request(back, 'cancel', { job_id: job });
+    h.crash(1_000);
+    expect([h.job(job).suspended_since, h.job(job).suspended_ms]).toEqual([undefined, 7_000]);
+  });
+
   it.each([
     ['a suspend', 20_000, ({ h }) => h.pass(0, 8 * HOUR_MS)],
     [

@@ -22,6 +22,7 @@ type JobTerms = Pick<
   readonly spent: number;
   readonly newPriority?: number | undefined;
   readonly foreign?: NonNullable<Job['foreign']> | undefined;
+  readonly suspension?: NonNullable<Job['suspension']> | undefined;
 };
 
 const PLAIN_JOB: JobTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
@@ -84,10 +85,15 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
   JOB_STATES.map((state, number) => [state, number]),
 );
 
-export function termsText({ definition, spentAttempts: spent, newPriority, foreign }: Job): string | null {
+export function termsText({ definition, spentAttempts: spent, newPriority, foreign, suspension }: Job): string | null {
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
-  if (isPlain && spent === 0 && (newPriority ?? foreign) === null && (hasTaskRetries ?? availabilityKey) === undefined)
+  if (
+    isPlain &&
+    spent === 0 &&
+    (newPriority ?? foreign ?? suspension) === null &&
+    (hasTaskRetries ?? availabilityKey) === undefined
+  )
     return null;
   return JSON.stringify({
     priority,
@@ -101,6 +107,7 @@ export function termsText({ definition, spentAttempts: spent, newPriority, forei
     spent,
     newPriority: newPriority ?? undefined,
     foreign: foreign ?? undefined,
+    suspension: suspension ?? undefined,
   } satisfies JobTerms);
 }
 
@@ -110,6 +117,7 @@ export function jobOf(row: JobRow): Job {
     spent,
     newPriority = null,
     foreign = null,
+    suspension = null,
     ...terms
   } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   // Definitions are compared by the keys that they have.
@@ -134,6 +142,7 @@ export function jobOf(row: JobRow): Job {
   job.spentAttempts = spent;
   job.newPriority = newPriority;
   job.foreign = foreign;
+  job.suspension = suspension;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

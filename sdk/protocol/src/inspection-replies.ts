@@ -117,6 +117,7 @@ const job = object(
     ...{ created_at: maybeNumber, started_at: maybeNumber, failure: text, op: text, title: text, session_id: text },
     ...{ priority: number, after: list(text), uses: fields, exclusive: flag, cwd: text, umask: number },
     ...{ units: record(list(text)), run_if: text, skipped: flag, foreign: text },
+    ...{ suspended_since: number, suspended_ms: number },
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),

@@ -42,6 +42,8 @@ export interface OpEntry {
   readonly errorType?: string | undefined;
   /** It is done without a run, because of `--run-if`. */
   readonly skipped?: boolean | undefined;
+  /** Part of the time since `startedAt`. Absent if it was never suspended. */
+  readonly suspendedMs?: number | undefined;
   /** Only while it waits. */
   readonly waiting?: Waiting | undefined;
 }
@@ -65,6 +67,8 @@ export interface JobEntry {
   readonly failedOps: number;
   /** Set among the running jobs: it only waits for its parts, and none runs on this host. */
   readonly isIdle?: true;
+  /** It is running, and its processes are suspended. */
+  readonly suspended?: true;
   readonly ops: readonly OpEntry[];
 }
 
@@ -268,6 +272,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
       : null,
     reason: failed.at(-1)?.reason ?? null,
     failedOps: failed.length,
+    ...(jobs.some((job) => job.suspended_since !== undefined) && { suspended: true }),
     ops,
   };
 }
@@ -289,6 +294,7 @@ const STATES: Readonly<Record<string, JobState>> = {
 
 function opOf({ progress, ...job }: JobView): OpEntry {
   const reason = job.failure || null;
+  const since = job.suspended_since;
   return {
     id: job.id,
     op: job.op || null,
@@ -299,6 +305,7 @@ function opOf({ progress, ...job }: JobView): OpEntry {
     endedAt: timeOf(job.completed_at),
     reason,
     skipped: job.skipped,
+    suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
     errorType: job.errors[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
     progress: progress

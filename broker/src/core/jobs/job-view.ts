@@ -70,7 +70,14 @@ export function jobSummary(core: Core, job: Job, members: string): string {
 
 /** When a job began, how far it is, and why it failed. */
 export function courseFields(job: Job): string {
-  const text = jobMembers({ created_at: job.createdAt, started_at: job.startedAt, failure: job.failure ?? undefined });
+  const { createdAt, startedAt, failure, suspension } = job;
+  const text = jobMembers({
+    created_at: createdAt,
+    started_at: startedAt,
+    failure: failure ?? undefined,
+    suspended_since: suspension?.since ?? undefined,
+    suspended_ms: suspension?.ms || undefined,
+  });
   return job.state === 'executing' && job.progress !== null
     ? text + rawJobMember('progress', job.progress.latest)
     : text;

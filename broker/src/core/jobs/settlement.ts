@@ -23,6 +23,7 @@ import {
 import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
+import { setSuspended } from '../model/suspension.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
 import { isNeedless, unlink } from './dependencies.js';
 import { detachExecution, freeExecution, hasEnded } from './executions.js';
@@ -90,6 +91,7 @@ function move(core: Core, job: Job, fate: Fate): void {
   job.timer?.cancel();
   job.timer = null;
   if (job.state === 'executing') {
+    job.suspension = setSuspended(job.suspension, false, core.now.wall);
     if (job.execution !== null) detachExecution(core, job);
     if (job.definition.sessionId === null) leaveQueue(core, job.definition.queue);
   }

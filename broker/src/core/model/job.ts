@@ -7,6 +7,7 @@ import type { EnqueueOptions, JobState } from '@reelhost/protocol';
 import type { DependencyView, ResourceUnits } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
+import type { Suspension } from './suspension.js';
 import type { Timer } from './timers.js';
 
 /** A JSON text exactly as a peer wrote it. Never parsed, never re-encoded. */
@@ -164,6 +165,8 @@ export class Job {
   failure: string | null = null;
   /** UTC ms of the begin of the last execution. */
   startedAt: number | null = null;
+  /** Null if the job was never suspended. */
+  suspension: Suspension | null = null;
   /** Raw JSON of a completed job's result. Null if there is no result or only the journal has it. */
   result: JsonText | null = null;
   resultBytes = 0;
@@ -255,6 +258,8 @@ export function moveJob(job: Job, to: JobState): void {
   if (!JOB_TRANSITIONS[job.state].includes(to))
     throw new Error(`job ${job.id}: ${job.state} → ${to} is not a transition`);
   job.state = to;
+  // Not null, so that the journal overwrites the time of the execution before.
+  if (to === 'executing' && job.suspension !== null) job.suspension = { ms: 0, since: null };
 }
 
 /** Whether two definitions are equal. Arguments are not compared, nor is the order of `after`. */

@@ -12,6 +12,7 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import { setSuspended } from '../model/suspension.js';
 import { coordinatorWait } from '../sharing/coordinator-wait.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { releaseHold } from '../sharing/holds.js';
@@ -188,8 +189,12 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   execution.started = true;
   if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
   holdTimeLimit(core, execution, request.progress.held === true);
+  const { job } = execution;
+  const suspension = setSuspended(job.suspension, request.progress.stage === 'paused', core.now.wall);
+  if (suspension !== job.suspension) core.records.jobs.add(job);
+  job.suspension = suspension;
   const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;
-  publishProgress(core, execution.job, JSON.stringify({ ...request.progress, waiting }));
+  publishProgress(core, job, JSON.stringify({ ...request.progress, waiting }));
 }
 
 /** Handles `output`. A job that is given secrets, as those of a gateway are, could print them, so none of it is kept. */

@@ -1,0 +1,17 @@
+/** How long the last execution of a job was suspended. Unlike the run clock, it outlasts the job and counts wall time. */
+export interface Suspension {
+  /** The sum of the periods that have ended. */
+  readonly ms: number;
+  /** UTC ms at which the current period began; null while the work runs. */
+  readonly since: number | null;
+}
+
+export function suspendedMs({ ms, since }: Suspension, wallMs: number): number {
+  return ms + Math.max(0, wallMs - (since ?? wallMs));
+}
+
+/** Returns the same object if nothing changes. */
+export function setSuspended(before: Suspension | null, isSuspended: boolean, wallMs: number): Suspension | null {
+  if (isSuspended === ((before?.since ?? null) !== null)) return before;
+  return { ms: before === null ? 0 : suspendedMs(before, wallMs), since: isSuspended ? wallMs : null };
+}
