@@ -1,31 +1,24 @@
-/**
- * `reelhost pause` and `resume`. They write a file in the state directory, which broker and bridges watch. So they work
- * while the host is down, and a pause survives restarts.
- */
-import { existsSync } from 'node:fs';
-import { setTimeout as wait } from 'node:timers/promises';
-import { type BridgeControlFile, MAX_NOTE_CHARS, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
-import { takeStateFolder } from '@reelhost/daemon/private-folder';
-import { readGate } from '@reelhost/daemon/work-gate';
+/** `reelhost pause` and `resume`. */
+import { readHostFile } from '@reelhost/daemon/host-files';
+import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
-import { readLiveBridges } from '../client/bridge-status.js';
-import { rereadGate } from '../client/broker-status.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
+import { type Heard, pauseHost, resumeHost } from './pause-control.js';
+import { awaitEffect, describeEffect, readRemoteWork } from './pause-now.js';
 import { untilNothingRuns, workLeft } from './work-left.js';
-
-const HEARD_WITHIN_MS = 5_000;
-const LOOK_EVERY_MS = 100;
 
 /** The options of `pause`. */
 export interface PauseOptions extends PathOptions {
   readonly note?: string;
   /** Milliseconds. */
   readonly for?: number;
+  /** Suspend running work. */
+  readonly now?: boolean;
   /** Return when nothing runs any more. */
   readonly wait?: boolean;
   readonly json?: boolean;
@@ -33,29 +26,33 @@ export interface PauseOptions extends PathOptions {
 
 /** Takes no new work. Says when the computer is free for its owner. */
 export async function pause(options: PauseOptions): Promise<number> {
-  if (options.note !== undefined && options.note.length > MAX_NOTE_CHARS) {
-    throw new CommandError(
-      ExitCode.usage,
-      `--note may have ${MAX_NOTE_CHARS} characters; this one has ${options.note.length}`,
-    );
-  }
-  const until = options.for === undefined ? undefined : new Date(Date.now() + options.for).toISOString();
-  const heard = await ask(options, {
-    paused: true,
-    ...(options.note !== undefined && { note: options.note }),
-    ...(until !== undefined && { until }),
-  });
+  const { now = false } = options;
+  const wasSuspended = isPausedNow(readGate(runningHost(options).stateDir));
+  const remote = await readRemoteWork(options);
+  const { heard, until } = await pauseHost(options, { now, note: options.note, forMs: options.for });
   const exempt = exemptions(options);
-  const how = until === undefined ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
+  const how = until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
+  if (now) {
+    const effect = await awaitEffect(options, remote, options.json === true && options.wait === true);
+    const running = effect.notSuspended.length;
+    const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
+    if (options.json === true) return code;
+    print(...describeEffect(effect, options.wait === true), ...exemptLines(exempt));
+    if (options.wait !== true || running === 0) return code;
+    await awaitEffect(options, remote, true);
+    print('Nothing runs now.');
+    return code;
+  }
   if (options.json === true) {
     if (options.wait === true) await untilNothingRuns(options);
     const { jobs } = await workLeft(options);
-    return answer(options, { paused: true, heard, until: until ?? null, running: jobs, exempt }, '');
+    return answer(options, { paused: true, heard, until, running: jobs, exempt }, '');
   }
-  const code = answer(options, { paused: true, heard, until: until ?? null }, `no new work ${how}`);
+  const code = answer(options, { paused: true, heard, until }, `no new work ${how}`);
+  if (wasSuspended) print('Suspended jobs continue. To suspend them again: reelhost pause --now');
   if (options.wait === true) await untilNothingRuns(options);
   const { jobs, first } = await workLeft(options);
-  if (exempt.length > 0) print(`Jobs of ${exempt.join(', ')} still start (ignore_pause).`);
+  for (const line of exemptLines(exempt)) print(line);
   if (jobs === 0) print(exempt.length > 0 ? 'Nothing runs now.' : 'Nothing runs: the computer is yours.');
   else
     print(
@@ -66,18 +63,15 @@ export async function pause(options: PauseOptions): Promise<number> {
 
 /** Lets the host take work again. */
 export async function resume(options: PathOptions & { json?: boolean }): Promise<number> {
-  const heard = await ask(options, { paused: false });
+  const heard = await resumeHost(options);
   const gate = readGate(runningHost(options).stateDir);
   const text = gate.isOpen ? 'resumed' : `resumed, but its [guest] rules still hold work: ${describeGate(gate)}`;
   return answer(options, { paused: false, heard, until: null }, text);
 }
 
-/** The bridge's reaction. `silent`: it runs, but has not confirmed in time. */
-type Heard = 'yes' | 'not-running' | 'silent';
-
 function answer(
   options: { json?: boolean },
-  answered: { paused: boolean; heard: Heard; until: string | null; running?: number; exempt?: string[] },
+  answered: { paused: boolean; heard: Heard; until: string | null; running?: number; exempt?: string[]; now?: true },
   text: string,
 ): number {
   const because = {
@@ -90,31 +84,8 @@ function answer(
   return answered.heard === 'silent' ? ExitCode.unhealthy : ExitCode.done;
 }
 
-async function ask(options: PathOptions, wish: Pick<BridgeControlFile, 'paused' | 'note' | 'until'>): Promise<Heard> {
-  const { stateDir, socket, hint } = runningHost(options);
-  if (options.stateDir === undefined && !existsSync(stateDir)) {
-    const advice = hint ?? 'name the state directory of yours with --state-dir';
-    throw new CommandError(ExitCode.notRunning, `no host has run here yet (${stateDir} does not exist): ${advice}`);
-  }
-  const requestedAt = new Date().toISOString();
-  const control: BridgeControlFile = { schema: 'reelhost.bridge-control/1', ...wish, requestedAt };
-  takeStateFolder(stateDir);
-  writeHostFile(stateDir, 'bridgeControl', control);
-  await rereadGate(socket);
-  return bridgeHeard(stateDir, wish.paused);
-}
-
-/** Waits until each bridge's status file shows the change. */
-async function bridgeHeard(stateDir: string, paused: boolean): Promise<Heard> {
-  const until = Date.now() + HEARD_WITHIN_MS;
-  for (;;) {
-    const bridges = await readLiveBridges(stateDir);
-    if (bridges.length === 0) return 'not-running';
-    // It may have another reason to take no work.
-    if (bridges.every(({ pauseCode }) => (pauseCode === 'owner') === paused)) return 'yes';
-    if (Date.now() >= until) return 'silent';
-    await wait(LOOK_EVERY_MS);
-  }
+function exemptLines(exempt: readonly string[]): string[] {
+  return exempt.length === 0 ? [] : [`Jobs of ${exempt.join(', ')} still start (ignore_pause).`];
 }
 
 /** The executors and tasks that go on, from the policy of the running host. */

@@ -2,7 +2,7 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { readBrokerStatus } from '../client/broker-status.js';
+import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -21,17 +21,21 @@ export interface WorkLeft {
   readonly first: { readonly what: string; readonly percent: number | null; readonly detail: string | null } | null;
 }
 
-/**
- * Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come.
- * @throws CommandError unhealthy when the broker runs but does not answer
- */
-export async function workLeft(options: PathOptions): Promise<WorkLeft> {
-  const { socket, stateDir } = runningHost(options);
-  const [broker, held] = await Promise.all([readBrokerStatus(socket, ANSWER_WITHIN_MS), readRemoteJobs(stateDir)]);
+/** @throws CommandError unhealthy when the broker runs but does not answer */
+export async function askWhatRuns(options: PathOptions): Promise<BrokerStatus> {
+  const broker = await readBrokerStatus(runningHost(options).socket, ANSWER_WITHIN_MS);
   const { activity, code, reason } = broker;
   if (activity === null && code !== 'broker_not_running') {
     throw new CommandError(ExitCode.unhealthy, `the broker does not tell what runs: ${reason}; see: reelhost status`);
   }
+  return broker;
+}
+
+/** Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come. */
+export async function workLeft(options: PathOptions): Promise<WorkLeft> {
+  const { stateDir } = runningHost(options);
+  const [broker, held] = await Promise.all([askWhatRuns(options), readRemoteJobs(stateDir)]);
+  const { activity } = broker;
   const running = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
   // A job that was cancelled or timed out works on until its executor has stopped it.

@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { describeEffect, effectOf } from './pause-now.js';
+
+const job = (digit: string, what: string, more = {}) => ({
+  id: digit.repeat(32),
+  from: 'local',
+  what,
+  ops: [],
+  ...more,
+});
+const remote = (digit: string, from: string, what: string) => ({ id: digit.repeat(32), from, what });
+
+it('sorts each job by what became of it', () => {
+  const [podcast, benchmark, pull] = [
+    remote('a', 'gateway', 'Podcast 12'),
+    remote('b', 'bencher', 'benchmark'),
+    remote('c', 'bencher', 'pull'),
+  ];
+  const partly = { stage: 'partly paused', detail: 'no permission to suspend sudo' };
+  const running = [
+    job('1', 'make', { suspended: true }),
+    job('2', 'sudo make', { ops: [{ progress: partly }] }),
+    job('3', 'waits for the fleet', { isIdle: true }),
+    // Its op is still being stopped.
+    job('a', 'video.compile', { from: 'gateway', suspended: true }),
+  ];
+  const effect = effectOf(
+    { jobs: [podcast, benchmark, pull], modelRequests: 2 },
+    { jobs: [pull], modelRequests: 0 },
+    running,
+  );
+  expect(describeEffect(effect, false).map((line) => line.replace(/^ {2}\w{8} {2}/, '  '))).toEqual([
+    'Suspended 1 job. Suspended jobs keep their memory, also on a GPU.',
+    '  make',
+    'Handed 1 job back to the gateway.',
+    '  Podcast 12',
+    'Stopped 1 job of Bencher, which will show as failed there.',
+    '  benchmark',
+    'Aborted 2 model requests.',
+    'Could not suspend 2 jobs, still running:',
+    '  sudo make',
+    '    no permission to suspend sudo',
+    '  pull',
+    'Containers, third-party executors and tasks with ignore_pause are not suspended.',
+    'To wait: reelhost pause --now --wait. To end a job: reelhost cancel ID',
+  ]);
+});
