@@ -102,6 +102,7 @@ export async function serveLocked(
   const knownJobs = {
     running: () => new Map([...engine.view.executions].map(([id, { job }]) => [id, job.id])),
     isKept: (id: string) => journal.findJob(id) !== null,
+    isRemoved: (id: string) => journal.findJob(id) === 'expired',
     isNeeded: (id: string) => journal.dependentsOf(id).length > 0,
   };
   const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);

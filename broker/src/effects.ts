@@ -14,7 +14,7 @@ import type { SessionDirectories } from './state/session-directories.js';
 export interface EffectParts extends Connections {
   readonly journal: Pick<Journal, 'readArgs'>;
   readonly directories: SessionDirectories;
-  readonly output: Pick<OutputStore, 'write' | 'changed'> | undefined;
+  readonly output: Pick<OutputStore, 'write' | 'changed' | 'remove'> | undefined;
   readonly orders: CommandOrders | undefined;
   readonly lateReplies: LateReplies;
   /** A peer is behind with reading. */
@@ -68,6 +68,9 @@ export class Effects {
         return this.#removeDirectory(effect.sessionId);
       case 'closeOrder':
         return this.parts.orders?.close(effect.jobId);
+      case 'removeJobFiles':
+        this.parts.orders?.remove(effect.jobId);
+        return this.parts.output?.remove(effect.jobId);
       case 'log':
         this.parts.log[effect.level]({ event: effect.event, ...effect.fields });
         return undefined;

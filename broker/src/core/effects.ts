@@ -41,6 +41,8 @@ export type Effect =
     }
   /** Removes the environment and standard input of a job that has succeeded, or the whole order of a schedule. */
   | { readonly kind: 'closeOrder'; readonly jobId: string }
+  /** Removes the output and the command files of a job that `remove` has dropped. */
+  | { readonly kind: 'removeJobFiles'; readonly jobId: string }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }
   | {
@@ -59,7 +61,7 @@ export interface Records {
   readonly holds: Map<string, Hold | null>;
   readonly sessions: Set<Session>;
   readonly schedules: Set<Schedule>;
-  /** Finished jobs of sessions of which only the id is kept from now on. */
+  /** Finished jobs of which only the id is kept from now on. */
   readonly tombstones: string[];
   /** Cancelled schedules of which nothing is kept from now on. */
   readonly forgottenSchedules: string[];

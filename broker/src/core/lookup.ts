@@ -5,15 +5,18 @@ import type { Session } from './model/session.js';
 import { type Asking, type Core, refuse } from './state.js';
 
 export function findJob(core: Core, id: string): Job | 'expired' | null {
-  return core.jobs.get(id) ?? core.recent.get(id) ?? core.archive.findJob(id);
+  return core.jobs.get(id) ?? core.recent.get(id) ?? findArchived(core, id);
 }
 
 /** The same without the jobs that retention has removed and only memory still has. */
 export function findDurableJob(core: Core, id: string): Job | 'expired' | null {
   const recent = core.recent.get(id);
-  return (
-    core.jobs.get(id) ?? (recent !== undefined && core.records.jobs.has(recent) ? recent : core.archive.findJob(id))
-  );
+  return core.jobs.get(id) ?? (recent !== undefined && core.records.jobs.has(recent) ? recent : findArchived(core, id));
+}
+
+/** The journal does not know the tombstones of the open turn yet. */
+function findArchived(core: Core, id: string): Job | 'expired' | null {
+  return core.records.tombstones.includes(id) ? 'expired' : core.archive.findJob(id);
 }
 
 /** The job that a request asks for. Null if there is none or its result is no longer kept: the request is refused. */

@@ -3,7 +3,9 @@
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { inspect, result, status } from './inspection.js';
 import { cancelJob } from './jobs/cancellation.js';
+import { watchEnds } from './jobs/end-watch.js';
 import { setPriority } from './jobs/priority.js';
+import { removeJob } from './jobs/removal.js';
 import { retryJob } from './jobs/retry.js';
 import { brokerError } from './jobs/settlement.js';
 import { enqueue } from './jobs/submission.js';
@@ -109,6 +111,8 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   inspect,
   retry: retryJob,
   set_priority: setPriority,
+  remove: removeJob,
+  watch_ends: watchEnds,
   reload_policy: reloadPolicy,
   executor_exited: executorExited,
   hold: holdForClient,

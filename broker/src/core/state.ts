@@ -10,7 +10,7 @@ import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
 import { Outages } from './model/outages.js';
-import type { ConnectionId, Peer, Servers, Standby } from './model/peer.js';
+import type { ConnectionId, EndTally, Peer, Servers, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
 import type { Schedule } from './model/schedule.js';
@@ -92,6 +92,8 @@ export class Core {
   readonly subscribers = new Map<string, Set<Peer>>();
   /** With the prefix of the task keys that each asks for. */
   readonly registrySubscribers = new Map<Peer, string>();
+  /** The connections of `watch_ends`. `sentAt`: monotonic ms of the last push. */
+  readonly endWatchers = new Map<Peer, { ends: EndTally | null; sentAt: number }>();
   registryDirty = false;
   /** Monotonic ms of the last push to registry subscribers. */
   registrySentAt = Number.NEGATIVE_INFINITY;

@@ -10,6 +10,7 @@
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
+import { jobEnded } from './jobs/end-watch.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
@@ -146,6 +147,7 @@ export class Engine {
     const core = this.#core;
     for (const job of core.records.jobs) {
       job.stored = true;
+      if (job.completedAt !== null) jobEnded(core, job);
       if (job.resident || job.args === null || job.argsBytes <= KEPT_ARGS_BYTES) continue;
       // The recent jobs have counted them.
       if (!core.jobs.has(job.id)) continue;

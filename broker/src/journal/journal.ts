@@ -199,11 +199,12 @@ export class Journal implements Archive {
   #writeTombstone(id: string, buried: number[]): void {
     const row = this.#jobRow(id);
     if (row === undefined || row.endState === null || row.endState === TOMBSTONE) return;
-    this.#sql('UPDATE jobs SET args = NULL, args_bytes = 0 WHERE seq = ?').run(row.seq);
+    this.#sql('UPDATE jobs SET args = NULL, args_bytes = 0, error = NULL WHERE seq = ?').run(row.seq);
     this.#sql(
       `UPDATE outcomes SET state = ${TOMBSTONE}, result = NULL, error = NULL, failure = NULL, result_bytes = 0 WHERE seq = ?`,
     ).run(row.seq);
     this.#sql('DELETE FROM payloads WHERE key IN (?, ?)').run(row.seq * 2, row.seq * 2 + 1);
+    this.#sql('DELETE FROM dependencies WHERE child = ?').run(row.seq);
     buried.push(row.endState);
   }
 

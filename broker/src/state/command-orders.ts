@@ -63,6 +63,11 @@ export class CommandOrders implements Chore {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
   }
 
+  /** After `remove`. The tombstone keeps the id from running again, so the next sweep may repair a failure. */
+  remove(jobId: string): void {
+    this.#attempt(() => this.forget(jobId));
+  }
+
   /** Compares all files with the journal. */
   sweep(): void {
     if (!hasOrdersFolder(this.stateDir)) return;

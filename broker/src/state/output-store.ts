@@ -19,6 +19,8 @@ export interface KnownJobs {
   /** The job id of each execution, by execution id. */
   running(): ReadonlyMap<string, string>;
   isKept(jobId: string): boolean;
+  /** Whether only its id is kept. */
+  isRemoved?(jobId: string): boolean;
   /** Whether a job that names it in `after` has not succeeded. */
   isNeeded(jobId: string): boolean;
 }
@@ -88,6 +90,15 @@ export class OutputStore implements Chore {
     if (this.#entries.has(jobId)) this.#changed.add(jobId);
   }
 
+  /** Removes the output of a job. The mark that it leaves tells a reader that its copy is incomplete. */
+  remove(jobId: string): void {
+    try {
+      if (existsSync(join(this.directory, jobId))) this.#evict(jobId);
+    } catch (error) {
+      this.#warn(error);
+    }
+  }
+
   run(): Promise<void> {
     this.#round ??= this.#look()
       .catch((error: unknown) => this.#warn(error))
@@ -111,6 +122,8 @@ export class OutputStore implements Chore {
     for (const id of this.#writers.keys()) if (!executions.has(id)) this.#writers.delete(id);
     await this.#each([...this.#changed], (id, isRunning) => {
       if (!isRunning) this.#changed.delete(id);
+      // A crash may have come between the removal of a job and that of its files.
+      if (!isRunning && !this.#entries.has(id) && this.jobs.isRemoved?.(id) === true) this.remove(id);
       if (isRunning || this.jobs.isKept(id)) this.#measure(id);
       else this.#forget(id);
     });

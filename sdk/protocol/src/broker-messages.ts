@@ -41,6 +41,17 @@ export interface JobView {
   readonly durability?: 'persistent';
 }
 
+/** What has ended since the last `jobs_ended`. The jobs of a session and the parts of a job are left out. */
+export interface EndedJobs {
+  readonly done: number;
+  readonly failed: number;
+  readonly cancelled: number;
+  /** The first of these jobs, and the first that failed. */
+  readonly job_ids: readonly string[];
+  /** Closed sessions. The numbers do not include them. */
+  readonly session_ids: readonly string[];
+}
+
 /** An entry of `job.errors`. Codes: 1 task failed, 5 timeout, 7 interrupted. */
 export interface JobErrorView {
   readonly code: number;
@@ -267,6 +278,8 @@ export type BrokerMessage =
   | (Base<'watching'> & { readonly job_ids: readonly string[]; readonly unknown: readonly string[] })
   | (Base<'retried'> & { readonly job_id: string; readonly job: JobView; readonly revived: readonly string[] })
   | (Base<'priority_set'> & { readonly job_id: string; readonly priority: number })
+  | (Base<'removed'> & { readonly job_id: string })
+  | (Base<'jobs_ended'> & EndedJobs)
   | (Base<'hold_state'> & { readonly state: 'held' | 'wanted' | 'refused'; readonly message: string })
   | (Base<'exit_noted'> & { readonly jobs: number })
   | JobSettled

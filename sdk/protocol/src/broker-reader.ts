@@ -80,7 +80,7 @@ function readDependency(value: JsonValue): DependencyView {
 /** The pushes. All other messages are replies. */
 export type Push = Extract<
   BrokerMessage,
-  { type: 'execute' | 'cancel_execution' | 'ping' | 'job_settled' | 'job_progress' | 'registry_changed' }
+  { type: 'execute' | 'cancel_execution' | 'ping' | 'job_settled' | 'job_progress' | 'registry_changed' | 'jobs_ended' }
 >;
 
 /** Reads a push. Undefined for a reply. @throws ProtocolViolation */
@@ -143,6 +143,12 @@ export function readPush(envelope: Envelope): Push | undefined {
       const progress = readProgress(envelope.value('progress'));
       if (typeof progress === 'string') throw new ProtocolViolation(`job_progress: ${progress}`);
       return { type: 'job_progress', request_id, job_id: text(envelope, 'job_id'), progress };
+    }
+    case 'jobs_ended': {
+      const ids = (name: string): string[] => [envelope.value(name) ?? []].flat().map(String);
+      const count = (name: string): number => Number(envelope.value(name) ?? 0);
+      const counts = { done: count('done'), failed: count('failed'), cancelled: count('cancelled') };
+      return { type: 'jobs_ended', request_id, ...counts, job_ids: ids('job_ids'), session_ids: ids('session_ids') };
     }
     case 'registry_changed': {
       const runtimes = envelope.value('runtimes');

@@ -87,6 +87,7 @@ export const ERROR_CODES = {
   invalid_inspect: row('peer', false, false, true, 'what, id, limit, cursor or state is wrong'),
   retry_rejected: row('none', false, false, true, 'the job cannot run again; reason says why'),
   priority_rejected: row('none', false, false, true, 'the job does not wait; reason is running or finished'),
+  remove_rejected: row('none', false, false, true, 'the job must be kept; reason says why'),
   invalid_policy: row('host', false, false, true, 'the policy file is unreadable or wrong; nothing has changed'),
 } as const satisfies Record<string, ErrorRow>;
 

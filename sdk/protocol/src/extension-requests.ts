@@ -35,6 +35,8 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'inspect'
       | 'retry'
       | 'set_priority'
+      | 'remove'
+      | 'watch_ends'
       | 'reload_policy'
       | 'executor_exited'
       | 'hold'
@@ -72,6 +74,16 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     case 'retry': {
       const job_id = envelope.value('job_id');
       return isJobId(job_id) ? accept({ type: 'retry', request_id, job_id }) : refuse('invalid_job_id', BAD_JOB_ID);
+    }
+    case 'remove': {
+      const job_id = envelope.value('job_id');
+      return isJobId(job_id) ? accept({ type: 'remove', request_id, job_id }) : refuse('invalid_job_id', BAD_JOB_ID);
+    }
+    case 'watch_ends': {
+      const since = envelope.value('since') ?? undefined;
+      return since === undefined || (typeof since === 'number' && Number.isSafeInteger(since))
+        ? accept({ type: 'watch_ends', request_id, since })
+        : refuse('invalid_watch', 'since must be a whole number of UTC milliseconds');
     }
     case 'set_priority':
       return readSetPriority(envelope);

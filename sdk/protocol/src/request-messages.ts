@@ -236,6 +236,9 @@ export type Request =
   | (Base<'watch_registry'> & { readonly task_prefix: string })
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
+  | (Base<'remove'> & { readonly job_id: string })
+  /** `since`, in UTC ms, adds the jobs that have ended from then on and are still in the broker's memory. */
+  | (Base<'watch_ends'> & { readonly since: number | undefined })
   | Base<'reload_policy'>
   /** Resources for a client's own work. `name` tells waiting jobs who is in their way. */
   | (Base<'hold'> & {

@@ -44,6 +44,8 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'inspect',
   'retry',
   'set_priority',
+  'remove',
+  'watch_ends',
   'reload_policy',
   'executor_exited',
   'hold',
@@ -126,6 +128,8 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'inspect':
     case 'retry':
     case 'set_priority':
+    case 'remove':
+    case 'watch_ends':
     case 'reload_policy':
     case 'executor_exited':
     case 'hold':

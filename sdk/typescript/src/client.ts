@@ -12,6 +12,7 @@ import {
   type Push,
   submissionJobId,
 } from '@reelhost/protocol';
+import type { EndedJobs } from '@reelhost/protocol/internal';
 import { ClientConnection, type ConnectionOwner } from './client-connection.js';
 import {
   type EnqueueRequest,
@@ -118,6 +119,7 @@ export class BrokerClient implements ConnectionOwner {
   readonly #jobs: JobWatches;
   readonly #registry: RegistryWatch;
   readonly #unserved: UnservedTasks;
+  #onEnds: ((ended: EndedJobs) => void) | undefined;
   #process: ReturnType<typeof processFields> | undefined;
 
   private constructor(options: ClientOptions) {
@@ -246,6 +248,23 @@ export class BrokerClient implements ConnectionOwner {
     await this.#extended('set_priority', { job_id: jobId, priority });
   }
 
+  /**
+   * Removes a finished job with its result and output. Its id stays used: a repeated `enqueue` gets `job_expired`.
+   * @throws BrokerError `remove_rejected` with a reason, `not_found`; `unknown_message` from a broker before 0.4.0
+   */
+  async remove(jobId: string): Promise<void> {
+    await this.#extended('remove', { job_id: jobId });
+  }
+
+  /**
+   * For supervisors: reports the jobs that end from `since` on, in UTC ms. After a reconnect, call it again.
+   * @throws BrokerError `unknown_message` from a broker before 0.4.0
+   */
+  async watchEnds(since: number, listener: (ended: EndedJobs) => void): Promise<void> {
+    this.#onEnds = listener;
+    await this.#extended('watch_ends', { since }, { repeatable: false });
+  }
+
   /** For supervisors: makes the broker read its policy file and the pause again. @throws BrokerError `invalid_policy` */
   async reloadPolicy(): Promise<void> {
     await this.#extended('reload_policy', {});
@@ -356,6 +375,9 @@ export class BrokerClient implements ConnectionOwner {
         return;
       case 'registry_changed':
         this.#registry.push(readRuntimes(envelope));
+        return;
+      case 'jobs_ended':
+        this.#onEnds?.(push);
         return;
       case 'ping':
       case 'execute':

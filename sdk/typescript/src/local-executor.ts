@@ -250,6 +250,7 @@ export class LocalExecutor implements Executor, LinkOwner {
       case 'job_settled':
       case 'job_progress':
       case 'registry_changed':
+      case 'jobs_ended':
         return;
     }
   }

@@ -92,7 +92,8 @@ function reviveDependents(core: Core, rootId: string): string[] {
   return ids.slice(1);
 }
 
-function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
+/** Finds the jobs that name one in `after` and had not succeeded at the last commit. */
+export function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
   // The journal does not know the jobs of the open turn yet.
   const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
   return function* (parentId) {

@@ -35,6 +35,9 @@ export interface Standby {
   startTimer: Timer | null;
 }
 
+/** The fields of the next `jobs_ended`. */
+export type EndTally = Record<'done' | 'failed' | 'cancelled', number> & Record<'job_ids' | 'session_ids', string[]>;
+
 export class Peer {
   mode: 'new' | 'client' | 'embedded' | 'worker' = 'new';
   runtimeId = '';

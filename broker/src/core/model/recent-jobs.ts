@@ -17,6 +17,10 @@ export class RecentJobs {
     return this.#jobs.get(id);
   }
 
+  values(): Iterable<Job> {
+    return this.#jobs.values();
+  }
+
   /** Adds a finished job. Jobs of an uncommitted turn must stay, so the caller trims after the commit. */
   add(job: Job): void {
     this.#jobs.set(job.id, job);

@@ -35,6 +35,7 @@ export function peerClosed(core: Core, peer: Peer): void {
   peer.helloTimer?.cancel();
   forgetWatches(core, peer);
   core.registrySubscribers.delete(peer);
+  core.endWatchers.delete(peer);
   for (const task of [...peer.tasks.keys()]) withdraw(core, peer, task);
   peer.idleTimer?.cancel();
   if (peer.isRetired) reviewStandby(core);

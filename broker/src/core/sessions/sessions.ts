@@ -5,6 +5,7 @@
  * pinned session lives in one process. That process may come back on another connection. Another process that uses its
  * runtime id may not.
  */
+import { sessionEnded } from '../jobs/end-watch.js';
 import { executionOf, stopExecution } from '../jobs/executions.js';
 import { brokerError, conclude } from '../jobs/settlement.js';
 import { findSession } from '../lookup.js';
@@ -103,6 +104,7 @@ export function directoryRemoved(core: Core, sessionId: string): void {
   session.closedAt = core.now.wall;
   core.records.sessions.add(session);
   core.sessions.delete(sessionId);
+  sessionEnded(core, sessionId);
   for (const answer of session.closers) answer();
 }
 
