@@ -5,6 +5,7 @@ import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { BencherTable } from './bencher-table.js';
 import { checkModel, ModelTable } from './model-table.js';
+import { NotifyTable } from './notify-table.js';
 import { Resources } from './resource-table.js';
 import { Commands, checkReferences, Executor, Task, Watch } from './work-tables.js';
 
@@ -102,6 +103,7 @@ export const Config = z
     restart: Restart.prefault({}),
     guest: Guest.prefault({}),
     cache: Cache.optional(),
+    notify: NotifyTable.optional(),
   })
   .superRefine(checkModel, { when: ({ issues }) => issues.length === 0 })
   .superRefine(checkReferences, { when: ({ issues }) => issues.length === 0 });
@@ -117,6 +119,7 @@ const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
   restart: Restart,
   guest: Guest,
   cache: Cache,
+  notify: NotifyTable,
   broker: Broker,
 };
 

@@ -77,8 +77,9 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     const lines = parsed.error.issues.map((issue) => `  ${describe(issue)}`);
     throw new CommandError(ExitCode.badConfig, `${file} is not right:\n${lines.join('\n')}`);
   }
-  const { state_dir, socket, bridge, bencher, model, executor, task, watch, ...rest } = parsed.data;
+  const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
+  const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
   const placed = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
   return {
@@ -96,8 +97,9 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     model: model && {
       ...model,
       api_key_file: model.api_key_file && absolute(model.api_key_file),
-      unload: model.unload?.map((word, at) => (at === 0 && word.includes('/') ? absolute(word) : word)),
+      unload: model.unload?.map(withProgram),
     },
+    notify: notify && { ...notify, command: notify.command.map(withProgram) },
     watch: watch.map((one) => ({
       ...one,
       folder: absolute(one.folder),

@@ -53,6 +53,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'link.open': ({ part, runnerId }) => `connected to the ${remoteOf(part)} as ${runnerId}`,
   'bridge.paused': () => 'paused: no new work is taken',
   'bridge.resumed': () => 'resumed: new work is taken',
+  'notify.failed': ({ reason }) => `the command of [notify] failed: ${reason}`,
   'guest.pauses': ({ reason }) => `no work now: ${reason}`,
   'guest.works': () => 'work may run again',
   'job.accepted': ({ jobId, jobType }) => `job ${short(jobId)} began: ${jobType}`,

@@ -31,11 +31,15 @@ function fixedSettings({ config }: HostPlan): Settings {
   return { state_dir: config.stateDir, socket: config.socket, 'broker.enabled': config.broker.enabled };
 }
 
-function liveSettings({ config: { resources, guest, restart, task, idle_stop_sec }, parts }: HostPlan): Settings {
+function liveSettings({
+  config: { resources, guest, restart, notify, task, idle_stop_sec },
+  parts,
+}: HostPlan): Settings {
   return {
     resources,
     guest,
     restart,
+    notify,
     idle_stop_sec,
     ...Object.fromEntries(parts.map(({ name, rules }) => [name, rules])),
     ...Object.fromEntries(

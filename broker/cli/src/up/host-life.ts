@@ -18,6 +18,7 @@ import { LOCAL_HOST } from '../config/local-host-config.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../core/supervision.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { watchGuest } from '../guest/guest-watch.js';
+import { Notifier } from '../notify/notifier.js';
 import { version } from '../version.js';
 import { BrokerLink } from './broker-link.js';
 import { checkReload, partsNamed } from './changes.js';
@@ -58,6 +59,7 @@ export async function runHost(
   });
 
   const broker = new BrokerLink(first.config);
+  const notifier = new Notifier(socket, log);
   const supervisor: Supervisor = new Supervisor({
     ...output,
     clock: Date.now,
@@ -147,6 +149,7 @@ export async function runHost(
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     await host.change(next);
     await guest.setRules(next.config.guest);
+    notifier.configure(next.config.notify);
     if (changes.applied.includes('guest')) await rereadGate(socket);
     if (changes.applied.includes('restart') && !hasEnded) {
       endSilenceWatch();
@@ -167,10 +170,12 @@ export async function runHost(
   try {
     serveRequests(stateDir, log, handle);
     log('info', 'up.starts', { version, config: file, stateDir, socket });
+    notifier.configure(first.config.notify);
     host.start(isLazy);
     await finished;
   } finally {
     hasEnded = true;
+    await notifier.end();
     for (const end of [endSignals, endSilenceWatch, guest.end, ...stopWatches]) end();
     standby?.end();
     removeUpStatus(stateDir);

@@ -1,0 +1,31 @@
+/** The table `[notify]`: a program that runs when a job ends. docs/reference/configuration.md, Notifications */
+import { nearest } from '@reelhost/daemon/nearest';
+import { z } from 'zod';
+
+const NAMES = ['id', 'state', 'what'];
+const EXAMPLE = 'must be a list of words, such as ["notify-send", "{state}", "{what}"]';
+
+export const NotifyTable = z.strictObject({
+  command: z
+    .array(z.string(), { error: EXAMPLE })
+    .min(1, EXAMPLE)
+    .superRefine((words, context) => {
+      const [program = 'missing'] = words;
+      const add = (message: string): void => context.addIssue({ code: 'custom', message });
+      if (program.trim() === '' || /\{\w+\}|^[^/]*\s/.test(program)) add(`${EXAMPLE}; the first is the program alone`);
+      if (words.some((word) => word.includes('\0'))) add('cannot contain NUL');
+      // Other braces stay text, as JSON, awk and `${NAME}` need.
+      for (const [, name = ''] of words.join('\n').matchAll(/(?<!\$)\{ ?(\w{1,8}) ?\}/g)) {
+        const meant = nearest(name.toLowerCase(), NAMES);
+        if (meant !== undefined && !words.some((word) => word.includes(`{${name}}`) && name === meant))
+          add(`{${name}} is not a placeholder; write {${meant}}`);
+      }
+    }),
+  /** Notifications that may follow each other at once. */
+  burst: z.int().min(1).max(30).default(5),
+  /** After a burst, the time until the next one is allowed. */
+  interval_sec: z.int().min(1).max(86_400).default(30),
+  timeout_sec: z.int().min(1).max(3_600).default(10),
+});
+
+export type NotifyConfig = z.infer<typeof NotifyTable>;

@@ -1,0 +1,38 @@
+/** Turns the broker's `jobs_ended` into notices. A gateway's job is one session, and so one notice. */
+import { PREPARE_TASK } from '@reelhost/daemon/benchmark';
+import { isCommandTask } from '@reelhost/daemon/internal';
+import type { EndedJobs } from '@reelhost/protocol/internal';
+import { type BrokerClient, redactLine } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
+import { findEntries, inBatches, type JobEntry, readSession } from '../client/history.js';
+import { queuedCommand } from '../client/queued-command.js';
+import { commandName, type EndCounts, type Notice } from '../core/notices.js';
+
+/** Never rejects. Jobs that cannot be looked up are only counted. */
+export async function readNotices(
+  client: BrokerClient,
+  { done, failed, cancelled, job_ids, session_ids }: EndedJobs,
+): Promise<{ readonly notices: Notice[]; readonly unlisted: EndCounts }> {
+  const unlisted = { done, failed, cancelled };
+  const notices: Notice[] = [];
+  const none = (): JobEntry[] => [];
+  const [jobs, sessions] = await Promise.all([
+    inBatches(job_ids, (id) => findEntries(client, id).catch(none)),
+    inBatches(session_ids, (id) => readSession(client, id).then((entry) => [entry], none)),
+  ]);
+  const isCounted = new Set(jobs.flat());
+  for (const job of [...isCounted, ...sessions.flat()]) {
+    const { id, state, task, ops } = job;
+    // It has been retried meanwhile, or it is a session without work.
+    if (state === 'waiting' || state === 'running' || ops.length === 0) continue;
+    if (isCounted.has(job)) unlisted[state] = Math.max(0, unlisted[state] - 1);
+    // The pull of an image is only the first step of a Bencher job.
+    if (task !== PREPARE_TASK || state !== 'done') notices.push({ id, state, what: nameOf(client, job) });
+  }
+  return { notices, unlisted };
+}
+
+function nameOf(client: BrokerClient, { id, task, what }: JobEntry): string {
+  if (!isCommandTask(task)) return redactLine(what);
+  return commandName(queuedCommand(requireStateDir(client), task, id)?.argv ?? ['command']);
+}
