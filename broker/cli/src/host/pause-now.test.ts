@@ -29,7 +29,7 @@ it('sorts each job by what became of it', () => {
     { jobs: [pull], modelRequests: 0 },
     running,
   );
-  expect(describeEffect(effect, false).map((line) => line.replace(/^ {2}\w{8} {2}/, '  '))).toEqual([
+  expect(describeEffect(effect, false).map((line) => line.replace(/^ {2}\w+ {2}/, '  '))).toEqual([
     'Suspended 1 job. Suspended jobs keep their memory, also on a GPU.',
     '  make',
     'Handed 1 job back to the gateway.',

@@ -13,7 +13,7 @@ const SUSPENDED_WITHIN_MS = 3_000;
 const POLL_MS = 100;
 const WAIT_POLL_MS = 500;
 const MAX_JOBS_SHOWN = 10;
-const NAME_CHARS = 66;
+const NAME_CHARS = 64;
 
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'> {
   /** Why it is not suspended, if its executor says so. */
