@@ -31,7 +31,14 @@ export class NoticeQueue {
   /** When the bucket is full again. */
   #fullAt = Number.NEGATIVE_INFINITY;
 
-  constructor(public limits: NoticeLimits) {}
+  constructor(private limits: NoticeLimits) {}
+
+  /** Other limits begin with a full bucket. */
+  setLimits(limits: NoticeLimits): void {
+    if (limits.burst !== this.limits.burst || limits.intervalMs !== this.limits.intervalMs)
+      this.#fullAt = Number.NEGATIVE_INFINITY;
+    this.limits = limits;
+  }
 
   /** `unlisted` counts further ends, of which nothing else is known. */
   add(notices: readonly Notice[], unlisted?: EndCounts): void {

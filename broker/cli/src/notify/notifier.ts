@@ -39,7 +39,7 @@ export class Notifier {
       this.#subscription = undefined;
       this.#queue.clear();
     } else {
-      this.#queue.limits = { burst: config.burst, intervalMs: config.interval_sec * 1_000 };
+      this.#queue.setLimits({ burst: config.burst, intervalMs: config.interval_sec * 1_000 });
       if (this.#subscription === undefined) {
         this.#subscription = new AbortController();
         void this.#subscribe(this.#subscription.signal);
