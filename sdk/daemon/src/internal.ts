@@ -20,7 +20,7 @@ export {
   REMOVED,
   removePiece,
 } from './output/pieces.js';
-export { type OutputPart, OutputReader, readOutput } from './output/reader.js';
+export { LineTail, type OutputPart, OutputReader, readOutput } from './output/reader.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';

@@ -1,10 +1,12 @@
 /** Copies ffmpeg's log to standard error while the executor writes it. Measurements and errors are in that log. */
-import { createReadStream, rmSync, statSync } from 'node:fs';
+import { closeSync, createReadStream, existsSync, fstatSync, openSync, readSync, rmSync, statSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
+import { LineTail } from '@reelhost/daemon/internal';
 import type { ProgressLine } from '../terminal/progress-line.js';
 import { printable } from '../terminal/terminal.js';
 
 const POLL_MS = 100;
+const BLOCK_BYTES = 65_536;
 
 /** Follows one log file, which need not exist yet. */
 export class LogFollower {
@@ -13,10 +15,14 @@ export class LogFollower {
   #copying: Promise<void> | undefined;
   #bytes = 0;
 
+  /** @param lastLines begins with this many of the last lines */
   constructor(
     private readonly path: string,
     private readonly line: ProgressLine,
-  ) {}
+    lastLines?: number,
+  ) {
+    if (lastLines !== undefined && existsSync(path)) this.#bytes = startOfLastLines(path, lastLines);
+  }
 
   /** Shows the rest and removes the file. @returns whether there was a log */
   finish(): Promise<boolean> {
@@ -47,6 +53,23 @@ export class LogFollower {
         await new Promise((resolve) => process.stderr.write(shown, resolve));
       }
     });
+  }
+}
+
+function startOfLastLines(path: string, count: number): number {
+  const fd = openSync(path, 'r');
+  try {
+    const tail = new LineTail(count);
+    for (let end = fstatSync(fd).size; end > 0; end -= BLOCK_BYTES) {
+      const from = Math.max(0, end - BLOCK_BYTES);
+      const block = Buffer.alloc(end - from);
+      readSync(fd, block, 0, block.length, from);
+      const start = tail.startIn(block);
+      if (start !== undefined) return from + start;
+    }
+    return 0;
+  } finally {
+    closeSync(fd);
   }
 }
 

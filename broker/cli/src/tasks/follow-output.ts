@@ -3,11 +3,14 @@ import { accessSync, constants } from 'node:fs';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { requireStateDir } from '../client/connection.js';
+import type { JobEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
 import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { defaultJob } from './default-job.js';
 import { awaitHost, type FollowOptions, follow } from './follow.js';
 import { endOf, remarkEnd } from './job-end.js';
 import { OutputFollower, type OutputJob } from './output-follower.js';
@@ -15,14 +18,19 @@ import { OutputFollower, type OutputJob } from './output-follower.js';
 /** The options of `follow`. */
 export interface FollowJobOptions extends PathOptions {
   readonly all?: boolean;
+  readonly lines?: number;
   /** Milliseconds. */
   readonly timeout?: number;
 }
 
 /** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
-export async function followJob(word: string, options: FollowJobOptions): Promise<number> {
-  const { stateDir, job, outcome } = await withBroker(options, (client) => lookUp(client, word, options.all === true));
-  const output = new OutputFollower(stateDir, job, 'Ctrl-C stops following');
+export async function followJob(word: string | undefined, options: FollowJobOptions): Promise<number> {
+  const { stateDir, job, outcome, note } = await withBroker(options, async (client, { runs }) => {
+    const found = word === undefined ? await defaultJob(client, runs) : { job: await findJob(client, word), note: '' };
+    return { ...(await lookUp(client, found.job, options.all === true)), note: found.note };
+  });
+  if (note !== '') remark(note);
+  const output = new OutputFollower(stateDir, { ...job, lines: options.lines }, 'Ctrl-C stops following');
   let client: BrokerClient | undefined;
   try {
     if (outcome !== undefined) return await finish(job.id, output, outcome);
@@ -68,10 +76,9 @@ function requireOwner(stateDir: string): void {
 
 async function lookUp(
   client: BrokerClient,
-  word: string,
+  entry: JobEntry,
   isAll: boolean,
 ): Promise<{ stateDir: string; job: OutputJob; outcome?: JobOutcome }> {
-  const entry = await findJob(client, word);
   const { id, startedAt } = entry;
   if (!isSingleJob(entry)) {
     const why = `its output may hold presigned URLs and is not kept; see: reelhost jobs ${shortId(entry)} --log`;

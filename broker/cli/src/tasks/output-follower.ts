@@ -5,6 +5,7 @@
 import { createReadStream, existsSync, fstatSync } from 'node:fs';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
 import {
+  LineTail,
   type OutputPart,
   OutputReader,
   type OutputStream,
@@ -34,6 +35,8 @@ export interface OutputJob {
   readonly attempt?: number | undefined;
   /** Unix ms. Output that was removed earlier is not missed. */
   readonly since?: number | undefined;
+  /** Begins with this many of the last lines. */
+  readonly lines?: number | undefined;
 }
 
 /** Shown only on a terminal, and only until the output begins. */
@@ -77,7 +80,9 @@ export class OutputFollower {
   ) {
     this.line = new EarlyLine(shortId(job), hint);
     this.#reader = new OutputReader(outputDirOf(stateDir), job.id, job.attempt);
-    if (job.task === LOCAL_RUN_TASK) this.#ffmpegLog = new LogFollower(jobFile(stateDir, job.id, 'log'), this.line);
+    if (job.lines !== undefined) this.#reader.skipToLastLines(job.lines);
+    if (job.task === LOCAL_RUN_TASK)
+      this.#ffmpegLog = new LogFollower(jobFile(stateDir, job.id, 'log'), this.line, job.lines);
     this.#copied = this.#copy();
     // `finish` throws it.
     this.#copied.catch(() => undefined);
@@ -94,11 +99,15 @@ export class OutputFollower {
     await this.#copied;
     const hasLog = await this.#ffmpegLog?.drain();
     this.line.end();
-    const { id, since = 0 } = this.job;
+    const { id, since = 0, lines } = this.job;
     const saved = jobFile(this.stateDir, id, 'stdout');
-    if (existsSync(saved)) for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
+    // The saved standard output of ffmpeg is media, which has no lines.
+    if (lines === undefined && existsSync(saved))
+      for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
     if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)
-      this.#gap(`the output of ${shortId(this.job)} was removed to keep all output within max_output_total_bytes`);
+      this.#gap(
+        `the output of ${shortId(this.job)} was removed, by "reelhost remove" or to keep all output within max_output_total_bytes`,
+      );
     else if (this.#attempt === undefined && hasLog !== true) await this.#showRemains(outcome);
     if (outcome.state !== 'completed') this.#endLine();
   }
@@ -149,8 +158,12 @@ export class OutputFollower {
     this.#note(
       `the whole output is not kept${why ? ` (${why})` : ''}; this is from the ${hasProgram ? 'result' : 'log'}`,
     );
-    if (stdout) await this.#write('stdout', Buffer.from(stdout));
-    if (stderr) await this.#write('stderr', Buffer.from(stderr));
+    const tail = (text: string): Buffer => {
+      const bytes = Buffer.from(text);
+      return bytes.subarray(this.job.lines === undefined ? 0 : new LineTail(this.job.lines).startIn(bytes));
+    };
+    if (stdout) await this.#write('stdout', tail(stdout));
+    if (stderr) await this.#write('stderr', tail(stderr));
   }
 
   async #write(stream: OutputStream, bytes: Buffer): Promise<void> {

@@ -42,6 +42,30 @@ test('makes private files, and none before the first byte', () => {
   expect([join(dir, jobId), ...files()].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
 });
 
+test('begins with the last lines, across pieces and streams, and goes on from there', () => {
+  const output = writer();
+  const tail = (lines) => {
+    const reader = new OutputReader(dir, jobId, 0);
+    reader.skipToLastLines(lines);
+    return reader;
+  };
+  const early = tail(1);
+  for (let line = 100; line < 200; line++) say(output, `${line}\n`);
+  output.write('stderr', Buffer.from('e\n'));
+  const readers = [0, 1, 7, 1_000].map(tail);
+  say(output, 'new');
+  const whole = shown();
+  expect([...readers, early, tail(2)].map((reader) => shown(reader.read()))).toEqual([
+    '<attempt 1>new',
+    '<attempt 1><e\n>new',
+    '<attempt 1>194\n195\n196\n197\n198\n199\n<e\n>new',
+    whole,
+    whole,
+    '<attempt 1><e\n>new',
+  ]);
+  for (const reader of [...readers, early]) reader.close();
+});
+
 test('keeps everything up to the limit, and head and tail beyond it', () => {
   const output = writer();
   say(output, 'h'.repeat(40) + 'm'.repeat(120));

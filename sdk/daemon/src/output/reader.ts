@@ -20,6 +20,7 @@ export type OutputPart =
   | { readonly kind: 'run'; readonly run: number; readonly attempt: number };
 
 const READ_BYTES = 1_048_576;
+const LINE_FEED = 10;
 
 /** The output of the job's last run, as far as it is written. */
 export function* readOutput(outputDir: string, jobId: string): Generator<OutputPart> {
@@ -42,6 +43,8 @@ export class OutputReader {
   /** Of the next byte in the run. */
   #offset = 0;
   #isInGap = false;
+  /** The piece to enter first, and the offset in its run before which bytes are left out. */
+  #start: { readonly piece: Piece; readonly offset: number } | undefined;
 
   /** Begins with the last run, unless that is of an attempt before `attempt`. Without one it begins with the first. */
   constructor(outputDir: string, jobId: string, attempt?: number) {
@@ -53,15 +56,34 @@ export class OutputReader {
     this.skipsRuns = this.#passed.size > 0;
   }
 
+  /**
+   * Begins with the last `count` lines of the last run, of both streams together. It reads only the pieces that hold
+   * them. Call it before {@link read}.
+   */
+  skipToLastLines(count: number): void {
+    const all = piecesIn(this.#folder).filter(({ tag }) => !this.#passed.has(tag));
+    const run = all.filter(({ tag }) => tag === all.at(-1)?.tag);
+    for (const { tag } of all) if (tag !== run[0]?.tag) this.#passed.add(tag);
+    const tail = new LineTail(count);
+    for (const piece of run.reverse()) {
+      const start = piece.gap === undefined ? tail.startIn(bytesOf(pathOf(this.#folder, piece))) : undefined;
+      if (start === undefined) continue;
+      this.#start = { piece, offset: piece.offset + start };
+      return;
+    }
+  }
+
   /** Everything that is new since the last call. */
   *read(): Generator<OutputPart> {
     for (;;) {
       // Asked before the piece is read: with a successor, its end is final.
       const isComplete = this.#next() !== undefined;
       for (const part of this.#file?.read() ?? []) {
+        const skipped = this.#piece?.tag === this.#start?.piece.tag ? (this.#start?.offset ?? 0) - this.#offset : 0;
         if (part.kind === 'bytes') this.#offset += part.bytes.length;
         this.#isInGap = part.kind === 'gap';
-        yield part;
+        if (part.kind !== 'bytes' || skipped <= 0) yield part;
+        else if (skipped < part.bytes.length) yield { ...part, bytes: part.bytes.subarray(skipped) };
       }
       if (!isComplete) return;
       // Asked again, because the consumer may have taken long.
@@ -77,9 +99,11 @@ export class OutputReader {
 
   #next(): Piece | undefined {
     const at = this.#piece;
-    return piecesIn(this.#folder).find((piece) =>
-      piece.tag === at?.tag ? comparePieces({ ...piece, run: at.run }, at) > 0 : !this.#passed.has(piece.tag),
-    );
+    const first = this.#start?.piece;
+    return piecesIn(this.#folder).find((piece) => {
+      if (piece.tag === at?.tag) return comparePieces({ ...piece, run: at.run }, at) > 0;
+      return !this.#passed.has(piece.tag) && (piece.tag !== first?.tag || comparePieces(piece, first) >= 0);
+    });
   }
 
   *#enter(piece: Piece): Generator<OutputPart> {
@@ -91,7 +115,8 @@ export class OutputReader {
       throw error;
     }
     const isNewRun = piece.tag !== this.#piece?.tag;
-    const missing = piece.offset - (isNewRun ? 0 : this.#offset);
+    const runStart = piece.tag === this.#start?.piece.tag ? this.#start.piece.offset : 0;
+    const missing = piece.offset - (isNewRun ? runStart : this.#offset);
     const isSaid = this.#isInGap && !isNewRun;
     this.#piece = piece;
     this.#passed.add(piece.tag);
@@ -102,6 +127,40 @@ export class OutputReader {
     yield piece.gap === undefined
       ? { kind: 'gap', reason: 'limit', bytes: missing }
       : { kind: 'gap', reason: piece.gap };
+  }
+}
+
+/** Finds where the last lines of a text begin. It takes the text in blocks, from the last to the first. */
+export class LineTail {
+  #isAtEnd = true;
+
+  constructor(private missing: number) {}
+
+  /** The index in this block at which they begin. Undefined: in an earlier one. */
+  startIn(block: Buffer): number | undefined {
+    if (this.missing === 0) return block.length;
+    // The line feed that ends the text begins no line.
+    let end = block.length - Number(this.#isAtEnd && block.at(-1) === LINE_FEED);
+    this.#isAtEnd &&= block.length === 0;
+    while (end > 0) {
+      end = block.lastIndexOf(LINE_FEED, end - 1);
+      if (end >= 0 && --this.missing === 0) return end + 1;
+    }
+    return undefined;
+  }
+}
+
+/** Both streams of a piece. Empty if the writer has just removed it. */
+function bytesOf(path: string): Buffer {
+  let file: PieceFile | undefined;
+  try {
+    file = new PieceFile(path);
+    return Buffer.concat([...file.read()].flatMap((part) => (part.kind === 'bytes' ? [part.bytes] : [])));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    return Buffer.alloc(0);
+  } finally {
+    file?.close();
   }
 }
 
