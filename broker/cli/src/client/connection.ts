@@ -19,6 +19,16 @@ export function isEarlierRelease({ terms }: BrokerClient): boolean {
   return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
 }
 
+/** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
+export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
+  if (!/^0\.[0-3]\./.test(terms.brokerVersion ?? '0.0.0')) return;
+  const advice = 'run "reelhost stop --wait" and try again';
+  throw new CommandError(
+    ExitCode.unhealthy,
+    `${feature} needs a host of 0.4.0 or later, and an older one runs; ${advice}`,
+  );
+}
+
 /** The host's state directory. @throws CommandError for another Tay broker */
 export function requireStateDir({ terms }: BrokerClient): string {
   const stateDir = stateDirOf(terms);

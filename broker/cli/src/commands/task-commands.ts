@@ -1,7 +1,9 @@
-/** The commands for jobs of any task: submit, wait, follow, retry, priority and schedules. */
-import { type Command, Option } from 'commander';
+/** The commands for jobs of any task: submit, wait, follow, retry, rerun, remove, clean, priority and schedules. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { PriorityOptions } from '../jobs/priority.js';
+import type { RemoveOptions } from '../jobs/remove.js';
 import type { FollowJobOptions } from '../tasks/follow-output.js';
+import type { RerunOptions } from '../tasks/rerun.js';
 import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
@@ -17,13 +19,20 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .hostCommand(
       'submit',
       'Queue a command, or a job of any task, and print its id.',
-      `  $ reelhost submit -- make -j8\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
+      `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
     )
     .usage('[options] -- <command...>\n       reelhost submit [options] <task> [args...]')
     .showHelpAfterError('(a command goes after "--"; see: reelhost submit --help)')
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
-    .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'json']))
+    .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'batch', 'json']))
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
+    .addOption(
+      new Option(
+        '--batch <file>',
+        'one command per line; with a command, each line replaces {} or is appended',
+      ).conflicts('jsonl'),
+    )
+    .option('--merge-output', 'for a command: send standard error to standard output, in the order written')
     .option('--env <name[=value]>', 'set a variable, or pass yours on; may be repeated', collect)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours");
   withDependencyFlags(submit)
@@ -34,8 +43,9 @@ export function declareTaskCommands(maker: CommandMaker): void {
         .conflicts('delay'),
     )
     .option('--json', 'one JSON line per job');
-  withTask(submit).action(async (task: string, operands: string[], options: SubmitOptions) => {
-    const words = [task, ...operands];
+  withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
+    if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
+    const words = task === undefined ? [] : [task, ...operands];
     maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator(maker, words), options));
   });
 
@@ -53,12 +63,13 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .hostCommand(
       'follow',
       "Print a job's output, live; exit 1 if it fails or redirected output has a gap.",
-      '  $ reelhost follow c4915e20',
+      '  $ reelhost follow c4915e20\n  $ reelhost follow --lines 20',
     )
-    .argument('<id>', 'the job')
+    .argument('[id]', 'the job (default: the running job that started last, or else the latest job)')
+    .addOption(new Option('-n, --lines <number>', 'begin with the last lines').argParser(parseCount).conflicts('all'))
     .option('--all', 'also earlier attempts')
     .option('--timeout <duration>', 'exit 6 after this time', parseDurationMs)
-    .action(async (id: string, options: FollowJobOptions) => {
+    .action(async (id: string | undefined, options: FollowJobOptions) => {
       maker.end(await (await import('../tasks/follow-output.js')).followJob(id, options));
     });
 
@@ -86,7 +97,50 @@ export function declareTaskCommands(maker: CommandMaker): void {
       maker.end(await (await import('../jobs/priority.js')).changePriority([first, ...rest], options));
     });
 
+  declareRerun(maker);
+  declareRemoval(maker);
   declareSchedules(maker);
+}
+
+function declareRerun(maker: CommandMaker): void {
+  maker
+    .hostCommand(
+      'rerun',
+      'Run finished commands again as new jobs, also after a success.',
+      '  $ reelhost rerun c4915e20 --follow\n  $ reelhost rerun c4915e20 --env RATE=0.01',
+    )
+    .argument('<id...>', 'the jobs; the first characters suffice')
+    .option('--env <name[=value]>', 'change a variable, or pass yours on; may be repeated', collect)
+    .option('--stdin <file>', "copy this as the job's standard input; - is yours")
+    .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
+    .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts('json'))
+    .option('--json', 'one JSON line per job')
+    .action(async (ids: string[], options: RerunOptions) => {
+      maker.end(await (await import('../tasks/rerun.js')).rerun(ids, options));
+    });
+}
+
+function declareRemoval(maker: CommandMaker): void {
+  const withFlags = (command: Command): Command =>
+    withFilterFlags(command, 'every finished local job', ['done', 'failed', 'cancelled']).option(
+      '--json',
+      'one JSON line per removed job',
+    );
+  withFlags(maker.hostCommand('remove', 'Remove finished jobs with their output.', '  $ reelhost remove c4915e20'))
+    .alias('rm')
+    .argument('[id...]', 'the jobs; the first characters suffice')
+    .action(async (ids: string[], options: RemoveOptions) => {
+      maker.end(await (await import('../jobs/remove.js')).remove(ids, options));
+    });
+  withFlags(
+    maker.hostCommand(
+      'clean',
+      'Remove all finished jobs with their output.',
+      '  $ reelhost clean\n  $ reelhost clean --done',
+    ),
+  ).action(async (options: RemoveOptions) => {
+    maker.end(await (await import('../jobs/remove.js')).remove([], { ...options, all: true }));
+  });
 }
 
 function declareSchedules(maker: CommandMaker): void {
@@ -142,16 +196,21 @@ function isAfterSeparator({ program }: CommandMaker, words: readonly string[]): 
   return (program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
 }
 
+function parseCount(text: string): number {
+  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError('Give a whole number, 0 or more.');
+  return Number(text);
+}
+
 function collect(value: string, before: string[] = []): string[] {
   return [...before, value];
 }
 
-function withTask(command: Command): Command {
+function withTask(command: Command, task = '<task>'): Command {
   // Not a negation: commander would let the last of the two flags win.
   const noOutputs = new Option('--no-outputs', 'for a command: flush nothing before it succeeds').conflicts('outputs');
   noOutputs.negate = false;
   return withJobFlags(command)
-    .argument('<task>', 'a [[task]] of the configuration, or a task of an executor')
+    .argument(task, 'a [[task]] of the configuration, or a task of an executor')
     .argument('[args...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
     .option('--retries <number>', 'further attempts after a failure (those of its task, or 0)', parseInteger)
     .option('--queue <name>', "the broker's queue (default)")

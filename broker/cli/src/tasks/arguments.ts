@@ -78,7 +78,7 @@ export function countJobs(text: string): number {
 }
 
 /** Without an array of all lines, of which millions may be blank. */
-function* filledLines(text: string): Generator<readonly [line: number, text: string]> {
+export function* filledLines(text: string): Generator<readonly [line: number, text: string]> {
   let line = 1;
   for (const [piece] of text.matchAll(/\r\n|[\r\n]|[^\r\n]+/g)) {
     if (piece[0] === '\n' || piece[0] === '\r') line += 1;

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
-import { COMMAND_TASKS, programProblem } from '@reelhost/daemon/internal';
+import { COMMAND_TASKS, type OrderedCommand, programProblem } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { isEarlierRelease, requireStateDir } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
@@ -25,10 +25,27 @@ export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
 export interface CommandFlags extends JobFlags {
   readonly outputs?: readonly string[];
   readonly noOutputs?: boolean;
+  readonly mergeOutput?: boolean;
 }
 
 /** @throws CommandError usage if the command could only fail */
 export function commandOrder(argv: readonly string[], env: EnvFlags, flags: CommandFlags): Omit<Order, 'stdin'> {
+  return { command: commandOf(argv, env, flags, remark), environment: commandEnvironment(env) };
+}
+
+/** This shell's variables, and those of `--env`. */
+export function commandEnvironment(env: EnvFlags, warn = remark): Order['environment'] {
+  for (const name of undecodedVariables()) warn(`warning: ${name} is not UTF-8, so the job gets it changed`);
+  return { ...env, inherited: outsideJob(defined(process.env)) };
+}
+
+/** @throws CommandError usage if the command could only fail */
+export function commandOf(
+  argv: readonly string[],
+  env: EnvFlags,
+  flags: CommandFlags,
+  warn: (warning: string) => void,
+): OrderedCommand {
   const [program = ''] = argv;
   const cwd = process.cwd();
   if (/^\w+=/.test(program) && !existsSync(program))
@@ -37,16 +54,20 @@ export function commandOrder(argv: readonly string[], env: EnvFlags, flags: Comm
   const problem = whyNoProgram(program, env);
   // A dependency may build it.
   const mayAppear = flags.after !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
-  if (problem !== null && mayAppear) remark(`warning: for now, ${problem}`);
+  if (problem !== null && mayAppear) warn(`warning: for now, ${problem}`);
   else if (problem !== null) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
   refuseDescriptors([...argv, ...Object.values(env.templates)]);
-  for (const name of undecodedVariables()) remark(`warning: ${name} is not UTF-8, so the job gets it changed`);
   for (const name of jobPlaceholdersOf(argv))
-    remark(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
+    warn(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
   const outputs = outputsOf(flags, cwd);
+  const inherited = { cwd, umask: process.umask(), oomScore: ownOomScore() };
   return {
-    command: { schema: 'reelhost.command/1', argv, cwd, umask: process.umask(), oomScore: ownOomScore(), outputs },
-    environment: { ...env, inherited: outsideJob(defined(process.env)) },
+    schema: 'reelhost.command/1',
+    argv,
+    ...inherited,
+    outputs,
+    mergeOutput: flags.mergeOutput,
+    retries: flags.retries,
   };
 }
 

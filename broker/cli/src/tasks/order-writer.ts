@@ -22,7 +22,7 @@ import {
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { requireStateDir } from '../client/connection.js';
+import { requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
@@ -32,6 +32,12 @@ export interface Order {
   readonly environment: Omit<OrderedEnvironment, 'schema' | 'hasStdin'>;
   readonly stdin: AsyncIterable<Buffer> | undefined;
 }
+
+/** What one job of a batch has in place of the shared files. */
+export type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
+
+/** A value such as `{uses.gpu}`, which cannot hold a secret. */
+const PLACEHOLDER_ONLY = /^\{(?:uses|after)\.[\w.-]+\}$/;
 
 /** After these the job may exist. */
 const UNSURE = /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
@@ -51,7 +57,7 @@ export function openOrders(stateDir: string): void {
 }
 
 /** Enqueues one job, under the id that it is given if the job has an order. A schedule brings its own `orderId`. */
-type Submit = <T>(enqueue: (id?: string) => Promise<T>, orderId?: string) => Promise<T>;
+type Submit = <T>(enqueue: (id?: string) => Promise<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
 
 /** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
 export async function withOrder<T>(
@@ -60,14 +66,17 @@ export async function withOrder<T>(
   use: (submit: Submit) => Promise<T>,
 ): Promise<T> {
   if (order === undefined) return use((enqueue) => enqueue());
-  const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes);
+  if (order.command?.mergeOutput === true) requireCurrentRelease(client, '--merge-output');
+  const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes, order);
   try {
-    await writer.write(order);
-    return await use((enqueue, orderId) => writer.submit(enqueue, orderId));
+    await writer.write();
+    return await use((enqueue, orderId, own) => writer.submit(enqueue, orderId, own));
   } finally {
     writer.close();
   }
 }
+
+type Chunks = Iterable<Buffer> | AsyncIterable<Buffer>;
 
 class OrderWriter {
   readonly #kinds: OrderFile[] = [];
@@ -78,25 +87,30 @@ class OrderWriter {
   constructor(
     private readonly stateDir: string,
     private readonly reserveBytes: number,
+    private readonly order: Order,
   ) {
     openOrders(stateDir);
     this.#source = this.#claim();
   }
 
   /** @throws CommandError */
-  async write({ command, environment, stdin }: Order): Promise<void> {
-    const env: OrderedEnvironment = { schema: 'reelhost.environment/1', ...environment, hasStdin: stdin !== undefined };
-    if (stdin !== undefined) await this.#store('stdin', this.#bounded(stdin));
-    if (command !== undefined) await this.#store('command', [Buffer.from(JSON.stringify(command))]);
-    await this.#store('env', [Buffer.from(JSON.stringify(env))]);
+  async write(): Promise<void> {
+    const { stdin } = this.order;
+    const files = new Map<OrderFile, Chunks>(stdin === undefined ? [] : [['stdin', this.#bounded(stdin)]]);
+    for (const [kind, chunks] of [...files, ...this.#texts(this.order)]) {
+      await this.#store(this.#source.jobId, kind, chunks);
+      this.#kinds.push(kind);
+    }
   }
 
   /** Calls `enqueue` with a new id, once the order of that id is on the disk. */
-  async submit<T>(enqueue: (id: string) => Promise<T>, orderId?: string): Promise<T> {
+  async submit<T>(enqueue: (id: string) => Promise<T>, orderId?: string, own?: OwnOrder): Promise<T> {
     const claim = this.#claim(orderId);
     let isSent = false;
     try {
-      await Promise.all(this.#kinds.map((kind) => this.#share(kind, claim.jobId)));
+      const texts = this.#texts(own ?? {});
+      for (const [kind, chunks] of texts) await this.#store(claim.jobId, kind, chunks);
+      await Promise.all(this.#kinds.filter((kind) => !texts.has(kind)).map((kind) => this.#share(kind, claim.jobId)));
       await this.#flushNames();
       isSent = true;
       const job = await enqueue(claim.jobId);
@@ -122,15 +136,34 @@ class OrderWriter {
     claim.release();
   }
 
-  async #store(kind: OrderFile, chunks: Iterable<Buffer> | AsyncIterable<Buffer>): Promise<void> {
-    const file = await open(orderFile(this.stateDir, this.#source.jobId, kind), 'wx', 0o400);
+  #texts({ command, environment }: Partial<Order>): Map<OrderFile, Chunks> {
+    const hasStdin = this.order.stdin !== undefined;
+    const texts = new Map<OrderFile, Chunks>();
+    const add = (kind: OrderFile, content: OrderedCommand | OrderedEnvironment): unknown =>
+      texts.set(kind, [Buffer.from(JSON.stringify(content))]);
+    if (command !== undefined) {
+      const { named, templates } = environment ?? this.order.environment;
+      const kept = Object.entries(templates).map(([name, value]) => [
+        name,
+        PLACEHOLDER_ONLY.test(value) ? value : null,
+      ]);
+      add('command', {
+        ...command,
+        given: { named: Object.keys(named), templates: Object.fromEntries(kept), hasStdin },
+      });
+    }
+    if (environment !== undefined) add('env', { schema: 'reelhost.environment/1', ...environment, hasStdin });
+    return texts;
+  }
+
+  async #store(id: string, kind: OrderFile, chunks: Chunks): Promise<void> {
+    const file = await open(orderFile(this.stateDir, id, kind), 'wx', 0o400);
     try {
       for await (const chunk of chunks) await file.writeFile(chunk);
       await file.sync();
     } finally {
       await file.close();
     }
-    this.#kinds.push(kind);
   }
 
   async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

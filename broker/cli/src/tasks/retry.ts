@@ -1,4 +1,5 @@
 /** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
+import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
@@ -83,8 +84,8 @@ function tellEncode(id: string, outcome: JobOutcome, kind: Telling['kind']): voi
     tell(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
 }
 
-/** @returns the dependents that came back with each retried job, and why others were refused */
-async function retryAll(
+/** Prints nothing. @returns the dependents that came back with each retried job, and why others were refused */
+export async function retryAll(
   client: BrokerClient,
   jobs: readonly JobEntry[],
 ): Promise<{ retried: Map<string, readonly string[]>; refusals: Map<string, string> }> {
@@ -106,7 +107,8 @@ async function retryAll(
       // It came back with its dependency. A broker of 0.2.0 lists only 1,024 of those.
       if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
       if (error.details.reason === 'dependency_failed') blocked.push(job);
-      refusals.set(job.id, error.message);
+      const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';
+      refusals.set(job.id, error.message + hint);
     }
   };
   // A dependency is older than its dependents, and the broker takes requests in order.

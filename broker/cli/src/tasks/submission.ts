@@ -1,11 +1,12 @@
 /** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
-import { inspect, requireStateDir } from '../client/connection.js';
+import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
+import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom } from './job-stdin.js';
@@ -18,12 +19,13 @@ import {
   warnOfOtherValues,
 } from './job-variables.js';
 import { readOperands } from './operands.js';
-import { type Order, openOrders, ownsHost } from './order-writer.js';
+import { type Order, type OwnOrder, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, withCommandHint } from './task-or-command.js';
 
 export interface SubmissionFlags extends CommandFlags {
   readonly jsonl?: string;
+  readonly batch?: string;
   readonly env?: readonly string[];
   readonly stdin?: string;
 }
@@ -32,6 +34,7 @@ export interface SubmissionFlags extends CommandFlags {
 export interface Input {
   readonly args: RawJson;
   readonly line?: number;
+  readonly own?: OwnOrder;
 }
 
 export interface Submission {
@@ -59,22 +62,32 @@ export async function readSubmission(
   if (hasUndecodedArgument()) throw usage('an argument is not UTF-8, which all arguments of a job must be');
   const env = readEnvFlags(flags.env);
   const stdin = flags.stdin === undefined ? undefined : stdinFrom(flags.stdin);
+  if (flags.batch !== undefined) {
+    if (words.length > 0 && !isAfterSeparator)
+      throw usage('--batch queues commands, which go after "--"; for the jobs of a task, use --jsonl');
+    if (flags.batch === '-' && flags.stdin === '-') throw usage('standard input can hold --batch or --stdin, not both');
+    const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
+    if (inputs.length === 0) return undefined;
+    if (flags.mergeOutput === true) requireCurrentRelease(await openHost(), '--merge-output');
+    return { task: await serveCommands(await openHost(), flags), inputs, order: { environment, stdin } };
+  }
   const isBatch = flags.jsonl !== undefined;
   if (isAfterSeparator && !(await meansTask(words, env, flags, openHost))) {
     if (isBatch)
-      throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; submit it in a loop');
+      throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
     const order = { ...commandOrder(words, env, flags), stdin };
     const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
     if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
     return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
   }
   refuseOutputs(flags);
+  if (flags.mergeOutput === true) throw usage('--merge-output is only for a command, which goes after "--"');
   const [task = '', ...operands] = words;
   if (/^\{|^$/.test(task)) throw usage('name the task first: reelhost submit TASK [JSON]');
   if (flags.stdin === '-' && (flags.jsonl ?? operands[0]) === '-')
     throw usage('standard input can hold the arguments or --stdin, not both');
   if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
-  const batch = flags.jsonl === undefined ? undefined : await readBatch(flags.jsonl, openHost);
+  const batch = flags.jsonl === undefined ? undefined : parseArgumentLines(await readBatch(flags.jsonl, openHost));
   if (batch?.length === 0) return undefined;
   const argsFor = await readOperands(task, operands);
   const client = await openHost();
@@ -95,7 +108,7 @@ export async function readSubmission(
   };
 }
 
-async function readBatch(file: string, openHost: OpenHost): Promise<readonly Input[]> {
+async function readBatch(file: string, openHost: OpenHost): Promise<string> {
   const text = await readInput(file);
   const jobs = countJobs(text);
   if (jobs > USUAL_LIVE_JOBS) {
@@ -103,7 +116,7 @@ async function readBatch(file: string, openHost: OpenHost): Promise<readonly Inp
     if (jobs > limit)
       throw usage(`the input has ${jobs} lines, but at most ${limit} jobs can wait; split it. No job was submitted.`);
   }
-  return parseArgumentLines(text);
+  return text;
 }
 
 /** Undefined if the task's jobs bring nothing along. */

@@ -1,5 +1,7 @@
 /** `reelhost submit`: jobs of any task, or a command. All input is validated before the first job is submitted. */
-import type { JobHandle, RawJson } from '@reelhost/sdk';
+
+import { isCommandTask } from '@reelhost/daemon/internal';
+import type { JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { jobOptions, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
@@ -33,7 +35,7 @@ export function submitTask(
   isAfterSeparator: boolean,
   options: SubmitOptions,
 ): Promise<number> {
-  const { jsonl, json = false, wait = false } = options;
+  const { jsonl, batch, json = false, wait = false } = options;
   return withTaskHostOnDemand(options, async (openHost) => {
     const submission = await readSubmission(words, isAfterSeparator, options, openHost);
     if (submission === undefined) {
@@ -43,13 +45,17 @@ export function submitTask(
     const { task, inputs, order, warning, demands } = submission;
     const client = await openHost();
     // The folder and umask of a command are in its order.
-    const request = { ...(await jobOptions(client, options)), ...(!order?.command && submitter(client)), task };
+    const request = {
+      ...(await jobOptions(client, options)),
+      ...(!(order && isCommandTask(task)) && submitter(client)),
+      task,
+    };
     await requireDemands(client, request, demands, order?.environment.templates);
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();
-      const enqueue = (args: RawJson): Promise<JobHandle> =>
-        submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }));
+      const enqueue = ({ args, own }: Input): Promise<JobHandle> =>
+        submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }), undefined, own);
       return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
     });
     if (jobs.length === 0) throw failure;
@@ -58,7 +64,7 @@ export function submitTask(
     if (options.follow === true && jobs[0] !== undefined)
       return followSubmitted(client, jobs[0].handle, task, interrupt);
     if (wait && failure === undefined)
-      return follow(client, jobs, { asRecords: json || jsonl !== undefined, interrupt, cancels: true });
+      return follow(client, jobs, { asRecords: json || (jsonl ?? batch) !== undefined, interrupt, cancels: true });
     // Only now: a reader that leaves early, such as `head`, ends this process.
     for (const { handle, line } of jobs) {
       if (json) printJson({ schema: 'reelhost.submit/1', id: handle.jobId, task, line }, true);
@@ -71,14 +77,16 @@ export function submitTask(
 
 /** Stops at the first refusal, or at an interrupt. */
 async function enqueueAll(
-  enqueue: (args: RawJson) => Promise<JobHandle>,
+  enqueue: (input: Input) => Promise<JobHandle>,
   inputs: readonly Input[],
   interrupt: AbortSignal,
 ): Promise<{ readonly jobs: FollowedJob[]; readonly failure: unknown }> {
   const jobs: FollowedJob[] = [];
   let failure: unknown;
   for (let at = 0; at < inputs.length && failure === undefined && !interrupt.aborted; at += AT_ONCE) {
-    const sent = inputs.slice(at, at + AT_ONCE).map(async ({ args, line }) => ({ handle: await enqueue(args), line }));
+    const sent = inputs
+      .slice(at, at + AT_ONCE)
+      .map(async (input) => ({ handle: await enqueue(input), line: input.line }));
     for (const reply of await Promise.allSettled(sent)) {
       if (reply.status === 'fulfilled') jobs.push(reply.value);
       else failure ??= asCommandError(reply.reason);

@@ -148,6 +148,11 @@ class Watcher {
       this.#running.set(name, followed);
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof BrokerError)) throw error;
+      if (error instanceof BrokerError && error.code === 'job_expired') {
+        const message = 'its job was removed before this watch saw the result';
+        const removed = { type: error.code, message, retryable: false };
+        return this.#backlog.record(memo, id, { state: 'discarded', error: removed });
+      }
       const mistake = asCommandError(error) as CommandError;
       if (mistake.code === ExitCode.usage && options.attached !== true) {
         await this.#leaveHost();

@@ -28,6 +28,18 @@ export interface OrderedCommand {
   readonly oomScore?: number | undefined;
   /** Absolute paths of the files to flush. Absent: whole file systems. */
   readonly outputs?: readonly string[] | undefined;
+  /** Standard error goes to the pipe of standard output. */
+  readonly mergeOutput?: boolean | undefined;
+  /** Its `--retries`, for `rerun`. The broker's number also counts the attempts before a `retry`. */
+  readonly retries?: number | undefined;
+  /** What `rerun` must know once the other files are gone. Absent before 0.4.0. */
+  readonly given?: {
+    /** The names of `--env NAME`. */
+    readonly named: readonly string[];
+    /** From `--env NAME=VALUE`. Null unless the value is a placeholder, because any other may be a secret. */
+    readonly templates: Readonly<Record<string, string | null>>;
+    readonly hasStdin: boolean;
+  };
 }
 
 /** The file `env`. Every order has one, and no job with an order runs without it. */

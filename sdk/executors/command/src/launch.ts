@@ -33,6 +33,8 @@ export interface Launch {
   readonly oomScore?: number | null;
   /** The path of the standard input, or its bytes. Default: empty. */
   readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
+  /** Standard error goes to the pipe of standard output. */
+  readonly mergeOutput?: boolean | undefined;
   /** The arguments and the values in them. Any may be a path. */
   readonly words: readonly string[];
   /** Absolute paths. Undefined if none are declared. */
@@ -88,6 +90,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
 }
 
 /** Nothing is filled in. */
-function asOrdered({ argv: [program = '', ...argv], cwd, umask, oomScore, outputs }: OrderedCommand): Program {
-  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs };
+function asOrdered({ argv: [program = '', ...argv], ...command }: OrderedCommand): Program {
+  const { cwd, umask, oomScore, outputs, mergeOutput } = command;
+  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs, mergeOutput };
 }

@@ -45,12 +45,14 @@ export async function runProgram(
   let firstWords = '';
   const onStderr = (chunk: Buffer): void => {
     if (firstWords.length < 1_000) firstWords += chunk.toString('utf8', 0, 1_000);
-    readers.onStderr(chunk);
+    (launch.mergeOutput === true ? readers.onStdout : readers.onStderr)(chunk);
   };
   let release: (() => void) | undefined;
   let isHeld = false;
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
-  const [stdout, stderr] = await host.pipes.open([readers.onStdout, onStderr], job.log.warn);
+  // Only one pipe keeps the order in which the program wrote to its two streams.
+  const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
+  const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
     onStderr,
@@ -60,7 +62,7 @@ export async function runProgram(
     env,
     umask,
     marker: host.nextMarker(),
-    stdio: { stdin: stdin?.fd, outputs: stdout && stderr && [stdout.descriptor, stderr.descriptor] },
+    stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;

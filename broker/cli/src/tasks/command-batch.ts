@@ -1,0 +1,42 @@
+/** `submit --batch`: one command for each line of a file. All are validated before the first is submitted. */
+import { raw } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { type CommandFlags, commandEnvironment, commandOf } from './command-job.js';
+import { LINE_PLACEHOLDER, mapLines, splitWords } from './command-list.js';
+import type { EnvFlags } from './job-variables.js';
+import type { Order } from './order-writer.js';
+import type { Input } from './submission.js';
+
+/** @param words the command after `--`, or none @returns the jobs, and what they share @throws CommandError usage */
+export function commandBatch(
+  text: string,
+  words: readonly string[],
+  env: EnvFlags,
+  flags: CommandFlags,
+): { readonly inputs: readonly Input[]; readonly environment: Order['environment'] } {
+  const hasPlaceholder = (texts: readonly string[]): boolean => texts.some((each) => each.includes(LINE_PLACEHOLDER));
+  const isInEnv = hasPlaceholder(Object.values(env.templates));
+  const isTemplate = isInEnv || hasPlaceholder(words);
+  if (!isTemplate && hasPlaceholder(flags.outputs ?? []))
+    throw new CommandError(ExitCode.usage, '--outputs can have {} only if the command or --env has it too');
+  const environment = commandEnvironment(env);
+  const warnings = new Set<string>();
+  const args = raw('{}');
+  const inputs = mapLines(text, (content, line): Input | undefined => {
+    const fill = (each: string): string => each.split(LINE_PLACEHOLDER).join(content);
+    const added = isTemplate ? [] : splitWords(content);
+    if (!isTemplate && added.length === 0) return undefined;
+    if (words.length === 0 && /^\w+=/.test(added[0] ?? ''))
+      throw new CommandError(ExitCode.usage, 'to set a variable, begin the line with: env NAME=VALUE');
+    // The executor would take them for its own placeholders.
+    if (isInEnv && /[{}]/.test(content)) throw new CommandError(ExitCode.usage, 'a value for --env cannot have braces');
+    const templates = Object.fromEntries(Object.entries(env.templates).map(([name, value]) => [name, fill(value)]));
+    const outputs = flags.outputs && { outputs: flags.outputs.map(fill) };
+    const argv = [...words.map(fill), ...added];
+    const command = commandOf(argv, { ...env, templates }, { ...flags, ...outputs }, (text) => warnings.add(text));
+    return { args, line, own: { command, ...(isInEnv && { environment: { ...environment, templates } }) } };
+  });
+  for (const warning of warnings) remark(warning);
+  return { inputs, environment };
+}

@@ -1,0 +1,104 @@
+/** `[notify]`, `submit --batch`, `--merge-output`, `follow --lines`, `rerun` and `remove`, on one real host. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually, Owner } from '../../tests/owner.js';
+
+const notify = (script, keys = '') =>
+  `[notify]\ncommand = ${JSON.stringify(['sh', '-c', script, 'sh', '{id}', '{state}', '{what}'])}\n${keys}`;
+
+let owner: Owner;
+const read = (name) => readFileSync(join(owner.dir, name), { encoding: 'utf8', flag: 'a+' });
+const notices = () => read('notices').split('\n').filter(Boolean);
+const submit = (...words) => owner.ok('submit', '--no-outputs', ...words);
+const records = (text) => text.split('\n').map((line) => JSON.parse(line));
+
+beforeAll(() => {
+  owner = new Owner();
+  owner.env.DBUS_SESSION_BUS_ADDRESS = 'unix:path=/none';
+});
+afterAll(() => owner.leave(), 90_000);
+
+describe('queued commands, day to day', { timeout: 240_000 }, () => {
+  it('announces the first job of a host, sums up a sweep, and repeats nothing after a restart', async () => {
+    const log = `echo "$1|$2|$3|$DBUS_SESSION_BUS_ADDRESS" >> ${owner.dir}/notices`;
+    owner.configure(notify(log, 'burst = 1\ninterval_sec = 3600'));
+    const id = await submit('--', 'echo', 'hunter2');
+    await eventually(() => expect(notices()).toEqual([`${id}|done|echo|unix:path=/none`]));
+    owner.write('values', '1\n2\n\n3\n');
+    const sweep = await owner.run(
+      'submit',
+      '--no-outputs',
+      '--batch',
+      'values',
+      '--wait',
+      '--',
+      'test',
+      '{}',
+      '!=',
+      '2',
+    );
+    const ends = records(sweep.out.trim());
+    expect([sweep.code, ...ends.map(({ line, state }) => `${line} ${state}`)]).toEqual([
+      1,
+      '1 done',
+      '2 failed',
+      '4 done',
+    ]);
+    await owner.ok('stop', '--wait');
+    expect(notices().slice(1)).toEqual([`${ends[1].id}|failed|3 jobs: 2 done, 1 failed|unix:path=/none`]);
+    const next = await submit('--', 'true');
+    await eventually(() => expect(notices().slice(2)).toEqual([`${next}|done|true|unix:path=/none`]));
+  });
+
+  it('follows a reload, and kills a notification that hangs', async () => {
+    owner.configure(notify('sleep 600', 'timeout_sec = 1\ninterval_sec = 1\nburst = 30'));
+    expect(await owner.ok('reload')).toContain('notify');
+    await submit('--wait', '--', 'true');
+    await eventually(async () => expect(await owner.ok('logs')).toContain('ran longer than timeout_sec'));
+    owner.configure('');
+  });
+
+  it('keeps both streams in order, and shows the last lines of the latest job', async () => {
+    const id = await submit(
+      '--merge-output',
+      '--',
+      'sh',
+      '-c',
+      'for i in 1 2 3; do echo step $i; echo warn $i >&2; done',
+    );
+    await owner.ok('wait', id);
+    const { out, err } = await owner.run('follow', '--lines', '3');
+    expect(out).toBe('warn 2\nstep 3\nwarn 3\n');
+    expect(err).toContain(`following ${id.slice(0, 8)}, the latest job`);
+  });
+
+  it('runs a command again with a corrected variable, and asks for what a success has removed', async () => {
+    owner.write('input', 'text ');
+    const flags = ['--env', 'A=wrong', '--env', 'B=b', '--stdin', 'input'];
+    const failed = await submit(...flags, '--', 'sh', '-c', 'cat; echo $A $B; test $A = right');
+    await owner.run('wait', failed);
+    const [done] = records(await owner.ok('rerun', failed, '--env', 'A=right', '--wait', '--json'));
+    expect(done.result.stdout).toBe('text right b\n');
+    const refused = await owner.run('rerun', done.id, '--env', 'A=right');
+    expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('add: --env B=VALUE --stdin FILE')]);
+    expect(await owner.ok('rerun', done.id, ...flags, '--env', 'A=right', '--follow')).toBe('text right b');
+  });
+
+  it("removes finished jobs with their files, but no dependency and no program's job", async () => {
+    const parent = await submit('--', 'echo', 'parent');
+    const child = await submit('--after', parent, '--delay', '1h', '--', 'true');
+    const programs = await owner.enqueue('unserved', {});
+    await owner.ask((client) => client.cancel(programs));
+    await owner.ok('wait', parent);
+    expect(await owner.run('remove', parent)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(child.slice(0, 8)),
+    });
+    await owner.ok('cancel', child);
+    await owner.ok('clean');
+    expect(JSON.parse(await owner.ok('jobs', '--json')).jobs.map(({ id }) => id)).toEqual([programs]);
+    expect(readdirSync(join(owner.places.stateDir, 'commands'))).toEqual(['claims']);
+    expect(existsSync(join(owner.places.stateDir, 'output', parent))).toBe(false);
+  });
+});

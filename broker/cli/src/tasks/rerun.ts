@@ -1,0 +1,193 @@
+/**
+ * `reelhost rerun`: submits a finished command again as a new one, whatever its outcome. A success has removed the job's
+ * environment and input, so this shell supplies them. What it cannot supply is an error, never an empty value.
+ */
+import { existsSync } from 'node:fs';
+import {
+  isCommandTask,
+  type OrderedCommand,
+  orderFile,
+  readOrderedCommand,
+  readOrderedEnvironment,
+} from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
+import { withBroker } from '../client/broker-access.js';
+import { inspect, requireStateDir } from '../client/connection.js';
+import { inBatches, type JobEntry } from '../client/history.js';
+import { isLocal } from '../client/job-filter.js';
+import { findJobs, shortId } from '../client/job-ids.js';
+import { interruptSignal } from '../client/job-wait.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+import { commandEnvironment, serveCommands, whyNoProgram } from './command-job.js';
+import { refuseDescriptors } from './descriptor-paths.js';
+import { follow } from './follow.js';
+import { followSubmitted } from './follow-output.js';
+import { requireDemands } from './job-demands.js';
+import { stdinFrom } from './job-stdin.js';
+import { type EnvFlags, namesOf, readEnvFlags } from './job-variables.js';
+import { type Order, openOrders, withOrder } from './order-writer.js';
+import { withTaskHost } from './task-host.js';
+
+/** What the new job gets in place of the old one's. */
+export interface RerunFlags {
+  readonly env?: readonly string[];
+  readonly stdin?: string;
+}
+
+/** The options of `rerun`. */
+export interface RerunOptions extends PathOptions, RerunFlags {
+  readonly wait?: boolean;
+  readonly follow?: boolean;
+  readonly json?: boolean;
+}
+
+interface Rerun {
+  readonly request: EnqueueRequest;
+  readonly order: Order;
+  /** What differs from the first run. */
+  readonly notes: readonly string[];
+}
+
+/** All jobs are validated before the first is submitted. @returns 0, or with `--wait` what `wait` returns */
+export async function rerun(words: readonly string[], options: RerunOptions): Promise<number> {
+  const { wait = false, json = false } = options;
+  const jobs = await withBroker(options, (client) => findJobs(client, words));
+  if (jobs.length > 1 && (options.follow === true || options.stdin !== undefined))
+    throw new CommandError(ExitCode.usage, '--follow and --stdin take one job');
+  return withTaskHost(options, async (client) => {
+    const plans = await inBatches(jobs, (job) => planRerun(client, job, options));
+    for (const note of new Set(plans.flatMap(({ notes }) => notes))) remark(note);
+    const handles: JobHandle[] = [];
+    const printIds = (): void => {
+      for (const [at, { jobId: id }] of handles.entries()) {
+        if (json) printJson({ schema: 'reelhost.submit/1', id, task: jobs[at]?.task, rerunOf: jobs[at]?.id }, true);
+        else print(id);
+      }
+    };
+    try {
+      for (const plan of plans) handles.push(await submit(client, plan));
+    } catch (error) {
+      printIds();
+      throw error;
+    }
+    if (options.follow === true && handles[0] !== undefined)
+      return followSubmitted(client, handles[0], jobs[0]?.task ?? '', interruptSignal());
+    const followed = handles.map((handle) => ({ handle }));
+    if (wait)
+      return follow(client, followed, {
+        asRecords: json || jobs.length > 1,
+        interrupt: interruptSignal(),
+        cancels: true,
+      });
+    printIds();
+    return ExitCode.done;
+  });
+}
+
+/** The same for one job. It leaves the printing to its caller. @throws CommandError, BrokerError */
+export async function rerunJob(
+  client: BrokerClient,
+  job: JobEntry,
+  flags: RerunFlags = {},
+): Promise<{ readonly id: string; readonly task: string; readonly notes: readonly string[] }> {
+  const plan = await planRerun(client, job, flags);
+  return { id: (await submit(client, plan)).jobId, task: job.task, notes: plan.notes };
+}
+
+function submit(client: BrokerClient, { request, order }: Rerun): Promise<JobHandle> {
+  return withOrder(client, order, (send) => send((id) => client.enqueue({ ...request, ...(id && { id }) })));
+}
+
+async function planRerun(client: BrokerClient, job: JobEntry, flags: RerunFlags): Promise<Rerun> {
+  try {
+    const stateDir = requireStateDir(client);
+    const command = finishedCommand(stateDir, job);
+    const request = { ...(await requestOf(client, job)), retries: command.retries };
+    const { order, notes } = orderOf(stateDir, job.id, command, flags);
+    await requireDemands(client, request, undefined, order.environment.templates);
+    await serveCommands(client, {});
+    return { request, order, notes };
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    throw new CommandError(error.code, `${shortId(job)} cannot run again: ${error.message}`, { cause: error });
+  }
+}
+
+function finishedCommand(stateDir: string, job: JobEntry): OrderedCommand {
+  if (!isLocal(job)) throw usage('only the server or program that sent it can do that');
+  if (!isCommandTask(job.task)) {
+    const again = job.task === LOCAL_RUN_TASK ? 'reelhost run' : `reelhost submit ${job.task}`;
+    throw usage(`it is not a queued command; use "reelhost retry" if it failed, or else "${again}"`);
+  }
+  if (job.endedAt === null) throw usage('it has not finished');
+  openOrders(stateDir);
+  const command = readOrderedCommand(stateDir, job.id);
+  if (command === null) throw usage('its command line is no longer kept');
+  if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
+  return command;
+}
+
+async function requestOf(client: BrokerClient, { id, task }: JobEntry): Promise<EnqueueRequest> {
+  const { data: view } = await inspect(client, 'job', { id });
+  const { queue, priority, uses, exclusive, timeout_ms: timeoutMs, after = [] } = view;
+  const isKept = async (parent: string): Promise<boolean> =>
+    (await inspect(client, 'jobs', { id: parent, limit: 1 })).data.length > 0;
+  // Dependencies are forgotten only after this job has succeeded. Leaving out some would renumber the others.
+  const hasAfter = after.length > 0 && !(await Promise.all(after.map(isKept))).includes(false);
+  return {
+    ...{ task, args: {}, queue, priority, uses: uses as EnqueueRequest['uses'], exclusive, timeoutMs },
+    ...(hasAfter && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
+  };
+}
+
+function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {
+  const changes = readEnvFlags(flags.env);
+  refuseDescriptors(Object.values(changes.templates));
+  const kept = readOrderedEnvironment(stateDir, id);
+  const input = flags.stdin ?? (kept?.hasStdin === true ? orderFile(stateDir, id, 'stdin') : undefined);
+  const stdin = input === undefined ? undefined : stdinFrom(input);
+  if (kept !== null)
+    return {
+      order: { command, environment: { inherited: kept.inherited, ...changed(kept, changes) }, stdin },
+      notes: [],
+    };
+  const notes = command.given === undefined ? ['warning: if the job had --env or --stdin, they are not kept'] : [];
+  const env = changed(restoredFlags(command, namesOf(changes), stdin !== undefined), changes);
+  const [program = ''] = command.argv;
+  const problem = program.includes('/') ? null : whyNoProgram(program, env);
+  if (problem !== null) throw usage(`it gets this shell's environment, and ${problem}`);
+  return { order: { command, environment: commandEnvironment(env, (text) => void notes.push(text)), stdin }, notes };
+}
+
+/** The `--env` of a command that has succeeded, without the `replaced` names. */
+function restoredFlags({ given }: OrderedCommand, replaced: readonly string[], hasStdin: boolean): EnvFlags {
+  const named = (given?.named ?? []).filter((name) => !replaced.includes(name));
+  const templates = Object.entries(given?.templates ?? {}).filter(([name]) => !replaced.includes(name));
+  const lost = [
+    ...named.filter((name) => process.env[name] === undefined),
+    ...templates.filter(([, value]) => value === null).map(([name]) => name),
+  ];
+  const needed = [
+    ...lost.map((name) => `--env ${name}=VALUE`),
+    ...(given?.hasStdin && !hasStdin ? ['--stdin FILE'] : []),
+  ];
+  if (needed.length > 0) throw usage(`variables and input are not kept after a success; add: ${needed.join(' ')}`);
+  return readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]);
+}
+
+function changed(before: EnvFlags, changes: EnvFlags): EnvFlags {
+  const names = namesOf(changes);
+  const others = (values: EnvFlags['named']): EnvFlags['named'] =>
+    Object.fromEntries(Object.entries(values).filter(([name]) => !names.includes(name)));
+  return {
+    named: { ...others(before.named), ...changes.named },
+    templates: { ...others(before.templates), ...changes.templates },
+  };
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}
