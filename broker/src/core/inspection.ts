@@ -14,6 +14,7 @@ import {
   nestedErrorText,
   rawJobMember,
 } from './jobs/job-view.js';
+import { nextJobs } from './jobs/start-order.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
@@ -38,11 +39,13 @@ const MAX_AWAITED_TASKS = 100;
 
 /** Also a filter for jobs: those with a `failure`, whatever their state. */
 const FAILED = 'failed';
+/** Also a filter for jobs: the next to start, in one page. */
+const WAITING = 'waiting';
 
 /** Describes an invalid filter or cursor. An empty page, or the first page again, would look like a valid reply. */
 function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | undefined {
   if (what !== 'jobs' && what !== 'sessions') return undefined;
-  const states: readonly string[] = what === 'jobs' ? [...JOB_STATES, FAILED] : SESSION_STATES;
+  const states: readonly string[] = what === 'jobs' ? [...JOB_STATES, FAILED, WAITING] : SESSION_STATES;
   if (state !== undefined && !states.includes(state)) return `state must be one of ${states.join(', ')}`;
   if (what === 'jobs' && cursor !== undefined && !/^\d{1,15}$/.test(cursor))
     return 'cursor must be next_cursor of the page before';
@@ -83,13 +86,14 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
 }
 
 function isLive(state: string | undefined): boolean {
-  return JOB_STATES.some((each) => each === state && !isFinal(each));
+  return state === WAITING || JOB_STATES.some((each) => each === state && !isFinal(each));
 }
 
 /** Unfinished jobs are all in memory, so a long history is not searched. Newest first, like the journal's pages. */
 function liveJobs(core: Core, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
   const { state, tasks } = request;
+  if (state === WAITING) return { jobs: nextJobs(core, request.limit, tasks), nextCursor: null };
   const found: Job[] = [];
   for (const job of core.jobs.values()) {
     if (job.seq < before && job.state === state && tasks?.includes(job.definition.task) !== false) found.push(job);
@@ -108,7 +112,8 @@ function jobsPage(core: Core, request: Inspect): [string, string | null] {
   for (const job of page.jobs) {
     const current = core.jobs.get(job.id) ?? job;
     const text = jobSummary(core, current, sessionOf(core, job) + sharingOf(core, current));
-    if (texts.length > 0 && text.length > room) return [`[${texts.join(',')}]`, last];
+    if (texts.length > 0 && text.length > room)
+      return [`[${texts.join(',')}]`, request.state === WAITING ? null : last];
     room -= text.length;
     texts.push(text);
     last = String(job.seq);

@@ -1,0 +1,23 @@
+/** Lists waiting jobs in the order in which they can be expected to start. */
+import { isFinal, type Job, runsBefore } from '../model/job.js';
+import type { Core } from '../state.js';
+
+/** Those that are due come first, then those behind a dependency, then those that wait for a time. */
+export function nextJobs(core: Core, limit: number, tasks: readonly string[] | undefined): Job[] {
+  const found: Job[] = [];
+  for (const job of core.jobs.values()) {
+    if (job.state !== 'executing' && !isFinal(job.state) && tasks?.includes(job.definition.task) !== false)
+      found.push(job);
+  }
+  return found.sort(byStart).slice(0, limit);
+}
+
+function byStart(a: Job, b: Job): number {
+  const later = rankOf(a) - rankOf(b) || (rankOf(a) === 2 ? (a.dueAt ?? 0) - (b.dueAt ?? 0) : 0);
+  return later || (runsBefore(a, b) ? -1 : 1);
+}
+
+function rankOf({ blockers, state }: Job): 0 | 1 | 2 {
+  if (blockers > 0) return 1;
+  return state === 'available' ? 0 : 2;
+}
