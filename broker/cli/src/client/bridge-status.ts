@@ -42,6 +42,8 @@ export interface BridgeStatus {
   readonly pauseCode: string | null;
   readonly pauseNote: string | null;
   readonly pausedUntil: string | null;
+  /** The gateway's operator has paused this host. `paused` is only the host's own pause. */
+  readonly pausedByGateway: boolean;
   readonly jobTypes: readonly string[];
   readonly notOffered: BridgeStatusFile['notOffered'];
   readonly jobs: readonly BridgeJob[];
@@ -96,6 +98,7 @@ export async function readBridgeStatus(
     pauseCode: textOf(file.pauseCode) ?? (file.paused === true ? 'owner' : null),
     pauseNote: textOf(file.pauseNote),
     pausedUntil: textOf(file.pausedUntil),
+    pausedByGateway: alive && file.pausedByGateway === true,
     jobTypes: listOf(file.jobTypes).filter((type): type is string => typeof type === 'string'),
     notOffered: listOf(file.notOffered)
       .filter(isFields)

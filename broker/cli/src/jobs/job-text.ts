@@ -3,15 +3,13 @@
 import type { JobEntry, JobState, OpEntry } from '../client/history.js';
 import { ID_SHOWN } from '../client/job-ids.js';
 import { type Waiting, waitText } from '../client/waiting.js';
-import { formatDuration } from '../terminal/amounts.js';
+import { count, formatDuration } from '../terminal/amounts.js';
 import { progressText } from '../terminal/progress-text.js';
 import { cut } from '../terminal/table.js';
-import type { Colors } from '../terminal/terminal.js';
+import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
 export const NO_HOST = 'No host runs now. What waits goes on with your next "run" or "submit", or with: reelhost up';
-/** Where a terminal does not tell its width. */
-const COLUMNS = 80;
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
 
 /** Without a host nothing runs, although the journal says so. */
@@ -33,15 +31,19 @@ export function stateText({ state, reason, errorType = '', progress, waiting, sk
   return reason === null ? state : `${state}: ${kind}${withShortIds(reason)}`;
 }
 
-/** Without the time that it waited for others. */
-export function tookText({ state, createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
-  if (endedAt === null || (startedAt === null && state !== 'done')) return '';
-  return formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
+/** The same for a job, which may have many ops. */
+export function resultText({ state, reason, ops, failedOps }: JobEntry): string {
+  const last = ops.at(-1);
+  if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);
+  const failures = failedOps === 0 ? '' : `, ${failedOps} of ${count(ops.length, 'op')} failed: ${reason ?? ''}`;
+  return `${state === 'failed' ? 'ended' : state}${failures}`;
 }
 
-/** Infinite off a terminal. */
-export function lineWidth(): number {
-  return process.stdout.isTTY ? process.stdout.columns || COLUMNS : Number.POSITIVE_INFINITY;
+/** Without the time that it waited for others. For a running job, the time so far. */
+export function tookText({ state, createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
+  if (state === 'running' && startedAt !== null) return formatDuration(Date.now() - Date.parse(startedAt));
+  if (endedAt === null || (startedAt === null && state !== 'done')) return '';
+  return formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
 }
 
 /** The result takes what is left of the line. Without a terminal it is whole. */
@@ -51,7 +53,7 @@ export function withResult(
   result: string,
   colors: Colors,
 ): string {
-  const room = lineWidth() - line.length;
+  const room = lineWidth() - widthOf(line);
   return `${line}${paint(state, colors)(cut(result.replace(/\s+/g, ' '), Math.max(room, ID_SHOWN)))}`;
 }
 

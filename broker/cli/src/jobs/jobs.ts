@@ -4,12 +4,13 @@ import { withBroker } from '../client/broker-access.js';
 import type { JobEntry, JobState } from '../client/history.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
+import { envNamesOf, markedName } from '../client/job-names.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
-import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson } from '../terminal/terminal.js';
 import { jobTable } from './job-table.js';
-import { lineWidth, NO_HOST, stateText, tookText, withoutHost, withResult } from './job-text.js';
+import { NO_HOST, resultText, tookText, withoutHost, withResult } from './job-text.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
@@ -32,9 +33,9 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const filter = filterOf(options);
   const usual = since === undefined ? SHOWN : SHOWN_SINCE;
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
-  const { found, isCut, hostRuns } = await withBroker(options, async (client, { runs }) => {
+  const { found, isCut, hostRuns, stateDir } = await withBroker(options, async (client, { runs, stateDir }) => {
     const { jobs, isCut } = await listJobs(client, filter, runs, limit);
-    return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs };
+    return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir };
   });
   if (json === true) {
     printJson({ schema: 'reelhost.jobs/1', jobs: found, more: isCut });
@@ -52,7 +53,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const rows = found.map((job) => ({
     when: formatMoment(new Date(job.createdAt)),
     job: shortId(job),
-    what: job.what,
+    what: plain(markedName(job, envNamesOf(stateDir, job.id))),
     took: tookText(job),
     result: resultText(job),
   }));
@@ -65,13 +66,6 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   print('', `${summary(found)}.  ${colors.dim(next)}`);
   if (found.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;
-}
-
-function resultText({ state, reason, ops, failedOps }: JobEntry): string {
-  const last = ops.at(-1);
-  if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);
-  const failures = failedOps === 0 ? '' : `, ${failedOps} of ${count(ops.length, 'op')} failed: ${reason ?? ''}`;
-  return `${state === 'failed' ? 'ended' : state}${failures}`;
 }
 
 function summary(found: readonly JobEntry[]): string {

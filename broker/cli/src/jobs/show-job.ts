@@ -3,6 +3,7 @@ import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
+import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
@@ -57,7 +58,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   const colors = colorsFor(process.stdout, options.color);
   printHead(job, colors);
   for (const { message } of notices) print(`note: ${message}`);
-  if (details !== undefined) print('', ...factLines(details, isWhole, colors));
+  if (details !== undefined) print('', ...factLines(details, envNamesOf(host.stateDir, job.id), isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);
   if (job.state === 'waiting' && !host.runs) print('', NO_HOST);
 
@@ -116,15 +117,17 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
 
 function printHead(job: JobEntry, colors: Colors): void {
   const took = tookText(job);
-  const began = job.startedAt && `, began ${formatMoment(new Date(job.startedAt))}${took && `, took ${took}`}`;
+  const began =
+    job.startedAt &&
+    `, began ${formatMoment(new Date(job.startedAt))}${took && `, ${job.state === 'running' ? 'running for' : 'took'} ${took}`}`;
   const last = job.ops.at(-1);
   const state = last?.state === job.state ? stateText(last) : [job.state, job.reason].filter(Boolean).join(': ');
-  print(`${colors.bold(cut(job.what, TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
+  print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);
 }
 
-function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] {
+function factLines(job: JobDetails, envNames: readonly string[], isWhole: boolean, colors: Colors): string[] {
   const { error, attempt, maxAttempts, interruptions } = job;
   const uses = Object.entries(job.uses).map(([name, amount]) => (amount === 1 ? name : `${name}=${amount}`));
   const interrupted = interruptions === 0 ? '' : `, interrupted ${count(interruptions, 'time')}`;
@@ -135,6 +138,7 @@ function factLines(job: JobDetails, isWhole: boolean, colors: Colors): string[] 
     command: job.command,
     arguments: job.command === undefined && JSON.stringify(job.args),
     folder: job.cwd,
+    env: envNames.join(' '),
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),
     after: job.after.map((id) => shortId({ id })).join(' '),

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { readActivity } from '../client/history.js';
+import { colorsFor } from '../terminal/terminal.js';
 import { jobLines } from './job-lines.js';
 
 it.each([
@@ -10,4 +11,31 @@ it.each([
   const inspect = async (_, { state }) => ({ data: state === 'failed' ? failed : [], nextCursor: null });
   const activity = await readActivity({ inspect }, 1, { awaited_tasks: [] });
   expect(jobLines({ broker: { activity }, bridge: {}, bencher: {} }, {}).at(-1)).toContain(` ${text}`);
+});
+
+const colors = colorsFor({}, false);
+const LONG = `python3 train.py ${'--flag '.repeat(20)}--last`;
+const entry = (id, more) => ({ id, from: 'local', what: LONG, ops: [], createdAt: '2026-01-01T00:00:00Z', ...more });
+const host = {
+  broker: {
+    activity: {
+      running: [entry('a1'), entry('b2', { from: 'gateway', what: 'video.compile', name: 'Podcast 12', org: 'acme' })],
+      failedToday: 1,
+    },
+    stats: { journal: { jobs: { available: 2_000 } }, space: { free_bytes: 2 ** 36 } },
+  },
+  bridge: { alive: true, freeSlots: 0, slots: 2, jobs: [{ jobId: 'c3', jobType: 'video.compile', name: 'Trailer' }] },
+  bencher: {},
+};
+
+it('marks and names remote jobs, and cuts nothing in a pipe', () => {
+  const [, local, remote, held, facts] = jobLines(host, colors, Number.POSITIVE_INFINITY);
+  expect(local).toContain(`a1  ${LONG}  began`);
+  expect(remote).toMatch(/b2 {2}\[gateway\] Podcast 12 \(acme\) +began/);
+  expect(held).toMatch(/c3 {2}\[gateway\] Trailer +between two ops/);
+  expect(facts).toContain('(reelhost jobs --failed)');
+});
+
+it.each([80, 120])('fills %i columns, and no more', (columns) => {
+  expect(Math.max(...jobLines(host, colors, columns).map((line) => line.length))).toBe(columns);
 });

@@ -1,65 +1,79 @@
-/** The work of a host in a few lines of 80 columns: how far, how long still, what next, is there room. */
+/** The work of a host in a few lines: whose it is, how far, how long still, what next, is there room. */
 
-import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { type JobEntry, MOST_COUNTED } from '../client/history.js';
+import type { BrokerStatus } from '../client/broker-status.js';
+import { MOST_COUNTED } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
+import { envNamesOf, markedName } from '../client/job-names.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
+import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
-import type { Colors } from '../terminal/terminal.js';
+import { shorten } from '../terminal/table.js';
+import { type Colors, lineWidth, plain, widthOf } from '../terminal/terminal.js';
+import { type ActiveJob, activeJobs } from './active-jobs.js';
 import type { HostStatus } from './host-status.js';
 
-const HEAD_WIDTH = 36;
+export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
+
 const BAR = 12;
+const GAP = '  ';
+/** On a narrow terminal, the state wraps before a name gets shorter than this. */
+const MIN_NAME_WIDTH = 26;
+/** A longer name does not widen the other rows. */
+const MAX_PADDED_WIDTH = 100;
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
 const WAITING = ['available', 'retryable', 'scheduled'];
 
-/** Nothing without a broker. */
-export function jobLines({ broker, bridge, bencher }: HostStatus, colors: Colors): string[] {
+/** Nothing without a broker. `columns` is infinite off a terminal, where nothing is cut. */
+export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()): string[] {
+  const { broker, bridge } = host;
   if (broker.activity === null) return [];
-  const { running, failedToday } = broker.activity;
-  const remote = bridge.alive ? bridge.jobs : [];
-  const lines = running.flatMap((job) => [
-    runningLine(job, colors),
-    ...ownerLines(remote.find(({ jobId }) => jobId === job.id)),
-  ]);
-  const known = new Set(running.map(({ id }) => id));
-  for (const job of remote) {
-    if (job.ending || known.has(job.jobId)) continue;
-    lines.push(`${head({ id: job.jobId }, job.jobType)}between two ops`, ...ownerLines(job));
-  }
-  for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
-    if (!ending && op !== 'running') lines.push(`${head({ id: jobId, from: 'bencher' }, jobType)}${op ?? 'waiting'}`);
-  }
-  const waiting = WAITING.reduce((sum, state) => sum + (broker.stats?.journal.jobs[state] ?? 0), 0);
+  const { failedToday } = broker.activity;
+  const lines = runningLines(host, colors, columns);
+  const waiting = waitingCount(broker);
   const free = broker.stats?.space?.free_bytes ?? null;
   const facts = [
     ...(lines.length === 0 ? ['nothing runs'] : []),
     ...(waiting === 0 ? [] : [`${count(waiting, 'job')} waiting`]),
     ...(bridge.alive ? [`${bridge.freeSlots} of ${bridge.slots} slots free`] : []),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),
-    ...(failedToday === 0
-      ? []
-      : [`${failedToday}${failedToday < MOST_COUNTED ? '' : '+'} failed today (reelhost jobs --failed)`]),
-  ];
-  return ['', ...lines, `  ${facts.join(' · ')}`];
+    ...(failedToday === 0 ? [] : [failedText(failedToday)]),
+  ].join(' · ');
+  const withHint = `  ${facts} (reelhost jobs --failed)`;
+  return ['', ...lines, failedToday > 0 && withHint.length <= columns ? withHint : `  ${facts}`];
 }
 
-/** The project and workflow of a remote job, if its gateway named them. */
-function ownerLines(job: BridgeJob | undefined): string[] {
-  const names = [job?.display?.projectName, job?.display?.workflowName].filter(Boolean);
-  return names.length === 0 ? [] : [`    ${names.join(' · ')}`];
+export function waitingCount({ stats }: BrokerStatus): number {
+  return WAITING.reduce((sum, state) => sum + (stats?.journal.jobs[state] ?? 0), 0);
 }
 
-function runningLine({ id, from, what, ops, startedAt, createdAt }: JobEntry, colors: Colors): string {
-  const { op = null, progress = null } = ops.at(-1) ?? {};
-  const name = op === null ? what : `${what} ${op}`;
-  if (progress === null) return `${head({ id, from }, name)}began ${formatMoment(new Date(startedAt ?? createdAt))}`;
+export function failedText(failedToday: number): string {
+  return `${failedToday}${failedToday < MOST_COUNTED ? '' : '+'} failed today`;
+}
+
+function runningLines(host: HostStatus, colors: Colors, columns: number): string[] {
+  const rows = activeJobs(host).map((job) => {
+    const op = job.name === undefined ? job.entry?.ops.at(-1)?.op : undefined;
+    const name = markedName({ ...job, what: op ? `${job.what} ${op}` : job.what }, envNamesOf(host.stateDir, job.id));
+    return { id: shortId(job), name: plain(name), state: stateOf(job, colors) };
+  });
+  const widest = (widths: readonly number[]): number => widths.reduce((most, width) => Math.max(most, width), 0);
+  const idWidth = widest(rows.map(({ id }) => id.length));
+  const room = columns - idWidth - widest(rows.map(({ state }) => widthOf(state))) - 3 * GAP.length;
+  const most = Math.max(MIN_NAME_WIDTH, room);
+  const names = rows.map(({ name }) => name);
+  const short = shorten(names, most);
+  const width = Math.min(widest(names.map(cellsOf)), Number.isFinite(most) ? most : MAX_PADDED_WIDTH);
+  return rows.map(({ id, name, state }) =>
+    ['', id.padEnd(idWidth), padCells(short.get(name) ?? name, width), state].join(GAP),
+  );
+}
+
+function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors): string {
+  if (entry === undefined) return phase;
+  const progress = entry.ops.at(-1)?.progress ?? null;
+  if ('suspended' in entry && entry.suspended === true) return colors.yellow('suspended');
+  if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
   const facts = progressText(progress);
-  if (progress.stage === 'paused') return `${head({ id, from }, name)}${colors.yellow(facts)}`;
-  return `${head({ id, from }, name)}${colors.green(progressBar(progress.percent, BAR))}  ${facts}`;
-}
-
-function head(job: Parameters<typeof shortId>[0], name: string): string {
-  const text = `${shortId(job)}  ${name}`;
-  return `  ${text.length <= HEAD_WIDTH ? text.padEnd(HEAD_WIDTH) : `${text.slice(0, HEAD_WIDTH - 1)}…`}  `;
+  if (progress.stage === 'paused') return colors.yellow(facts);
+  return `${colors.green(progressBar(progress.percent, BAR))}  ${facts}`;
 }

@@ -12,7 +12,7 @@ import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
-import { jobLines } from './job-lines.js';
+import { GATEWAY_PAUSE, jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
 import { sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
@@ -34,7 +34,10 @@ export async function status(
   const interrupted = new AbortController();
   const quit = (): void => interrupted.abort();
   process.once('SIGINT', quit).once('SIGTERM', quit);
-  const screen = canRedraw(process.stdout) && options.json !== true ? new LiveScreen(quit) : null;
+  const input = (keys: string): void => {
+    if (/q/i.test(keys)) quit();
+  };
+  const screen = canRedraw(process.stdout) && options.json !== true ? new LiveScreen({ quit, input }) : null;
   while (!interrupted.signal.aborted) {
     const found = await readHostStatus(options);
     if (options.json === true) printJson(found, true);
@@ -79,6 +82,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   const lines = [
     `reelhost is ${word[found.state]}${up?.alive === true && up.stopping === true ? ', and is stopping' : rests}`,
   ];
+  if (found.bridge.pausedByGateway) lines.push(`  ${colors.yellow('!')} ${GATEWAY_PAUSE}`);
   for (const { message, fix } of [...found.troubles, ...found.warnings]) {
     lines.push(`  ${colors.yellow('!')} ${message}`);
     if (fix !== null) lines.push(`    ${colors.dim(fix)}`);
@@ -89,8 +93,9 @@ function describe(found: HostStatus, colors: Colors): string[] {
   lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
   lines.push(...modelLines(found.bridge, colors));
   if (broker.stats !== null) {
-    const { uptime_ms, sessions_open, in_flight } = broker.stats;
+    const { version, uptime_ms, sessions_open, in_flight } = broker.stats;
     const facts = [
+      `version ${version}`,
       `running for ${formatDuration(uptime_ms)}`,
       count(sessions_open, 'session'),
       count(in_flight, 'execution'),
@@ -100,7 +105,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   for (const executor of broker.executors) {
     const tasks = Object.keys(executor.tasks).join(', ');
     lines.push(
-      `${colors.bold('executor')}  ${executor.name ?? executor.software ?? executor.runtimeId}, ${executor.inFlight} of ${executor.maxConcurrency} busy`,
+      `${colors.bold('executor')}  ${executor.name ?? executor.software ?? executor.runtimeId}, ${loadOf(executor)}`,
     );
     lines.push(`          ${colors.dim(tasks)}`);
     // Most computers have no such encoder, and nobody has asked for one here.
@@ -116,6 +121,11 @@ function describe(found: HostStatus, colors: Colors): string[] {
   }
   lines.push('', colors.dim(`state ${found.stateDir}, socket ${found.socket}`));
   return lines;
+}
+
+function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {
+  if (standby === undefined) return `${inFlight} of ${maxConcurrency} busy`;
+  return standby === 'starting' ? 'starting' : 'standby, starts with its next job';
 }
 
 function bridgeLines(name: BridgeName, bridge: BridgeStatus, colors: Colors): string[] {

@@ -1,52 +1,113 @@
 /**
- * A screen that is drawn again and again, and ends with q or Ctrl-C. It leaves the terminal and its history as they
- * were, whatever ends the process. Only a kill -9 cannot be helped.
+ * A full screen that is redrawn. It leaves the terminal and its scrollback as they were, whatever ends or stops the
+ * process, except SIGKILL and SIGSTOP.
  */
-import { printable } from './terminal.js';
+import { printable, widthOf } from './terminal.js';
 
-/** The other screen, without cursor; a line that is too wide is cut. */
-const BEGIN = '\u001b[?1049h\u001b[?25l\u001b[?7l';
-const END = '\u001b[?7h\u001b[?25h\u001b[?1049l';
-const QUIT = /[qQ\u0003\u0004]/;
+/** The alternate screen, no cursor, no line wrap, bracketed paste. */
+const BEGIN = '\u001b[?1049h\u001b[?25l\u001b[?7l\u001b[?2004h';
+const END = '\u001b[?2004l\u001b[?7h\u001b[?25h\u001b[?1049l';
+const [CTRL_C, CTRL_D, CTRL_Z] = ['\u0003', '\u0004', '\u001a'];
+const FATAL_SIGNALS = ['SIGHUP', 'SIGQUIT'] as const;
+
+export interface ScreenEvents {
+  /** Ctrl-C, Ctrl-D, or the end of the input. */
+  readonly quit: () => void;
+  /** Any other input, as the terminal sends it. */
+  readonly input: (text: string) => void;
+  /** Default: draws the last lines again. */
+  readonly resize?: () => void;
+}
+
+export function screenSize(): { readonly columns: number; readonly rows: number } {
+  return { columns: process.stdout.columns || 80, rows: process.stdout.rows || 24 };
+}
 
 export class LiveScreen {
-  readonly #onQuit: () => void;
   #lines: readonly string[] = [];
+  #isShown = false;
 
-  /** @param onQuit the person wants to leave */
-  constructor(onQuit: () => void) {
-    this.#onQuit = onQuit;
-    process.stdout.write(BEGIN);
-    process.once('exit', this.#restore);
-    process.stdout.on('resize', this.#draw);
-    if (process.stdin.isTTY === true) process.stdin.setRawMode(true).setEncoding('utf8').on('data', this.#onKey);
+  constructor(private readonly events: ScreenEvents) {
+    this.#listen('on');
+    this.#show();
   }
 
   /** Overwrites the screen with as many of these lines as fit, the first ones first. */
   draw(lines: readonly string[]): void {
     this.#lines = lines;
-    this.#draw();
+    if (!this.#isShown) return;
+    const { rows, columns } = screenSize();
+    // After a full line the cursor stays on the last cell, which an erase would clear.
+    const shown = lines
+      .slice(0, rows)
+      .map((line) => `${printable(line, columns)}${widthOf(line) < columns ? '\u001b[K' : ''}`);
+    const rest = shown.length < rows ? `\u001b[${shown.length + 1}H\u001b[J` : '';
+    process.stdout.write(`\u001b[H${shown.join('\r\n')}${rest}`);
   }
 
   close(): void {
-    process.off('exit', this.#restore);
-    process.stdout.off('resize', this.#draw);
-    process.stdin.off('data', this.#onKey).pause();
     this.#restore();
+    this.#listen('off');
+    process.stdin.pause();
   }
 
-  readonly #draw = (): void => {
-    const { rows = 24, columns = 80 } = process.stdout;
-    const shown = this.#lines.slice(0, rows).map((line) => `${printable(line, columns)}\u001b[K`);
-    process.stdout.write(`\u001b[H${shown.join('\r\n')}\u001b[J`);
-  };
+  #listen(how: 'on' | 'off'): void {
+    process[how]('exit', this.#restore)[how]('SIGTSTP', this.#onStop)[how]('SIGCONT', this.#onContinue);
+    for (const signal of FATAL_SIGNALS) process[how](signal, this.#onFatal);
+    process.stdout[how]('resize', this.#onResize);
+    if (process.stdin.isTTY !== true) return;
+    process.stdin.setEncoding('utf8')[how]('data', this.#onInput);
+    for (const event of ['end', 'error']) process.stdin[how](event, this.events.quit);
+  }
 
-  readonly #onKey = (keys: string): void => {
-    if (QUIT.test(keys)) this.#onQuit();
-  };
+  #show(): void {
+    // First, because it stops a process in the background before that draws.
+    setRawMode(true);
+    this.#isShown = true;
+    process.stdout.write(BEGIN);
+  }
 
   readonly #restore = (): void => {
-    if (process.stdin.isTTY === true) process.stdin.setRawMode(false);
+    if (!this.#isShown) return;
+    this.#isShown = false;
+    setRawMode(false);
     process.stdout.write(END);
   };
+
+  readonly #onInput = (text: string): void => {
+    if (text.includes(CTRL_C) || text.includes(CTRL_D)) this.events.quit();
+    // The terminal would stop the whole process group, with wrappers such as npx.
+    else if (text.includes(CTRL_Z)) this.#stop(0);
+    else this.events.input(text);
+  };
+
+  readonly #onResize = (): void => (this.events.resize ? this.events.resize() : this.draw(this.#lines));
+
+  readonly #onStop = (): void => this.#stop(process.pid);
+
+  #stop(pid: number): void {
+    this.#restore();
+    process.off('SIGTSTP', this.#onStop).kill(pid, 'SIGTSTP');
+    // Continued, or never stopped: without job control the signal is discarded.
+    process.on('SIGTSTP', this.#onStop);
+    this.#onContinue();
+  }
+
+  /** The shell has reset the terminal's mode meanwhile, and the window may have another size. */
+  readonly #onContinue = (): void => {
+    setRawMode(false);
+    if (this.#isShown) setRawMode(true);
+    else this.#show();
+    this.draw(this.#lines);
+    process.kill(process.pid, 'SIGWINCH');
+  };
+
+  readonly #onFatal = (signal: NodeJS.Signals): void => {
+    this.close();
+    process.kill(process.pid, signal);
+  };
+}
+
+function setRawMode(isRaw: boolean): void {
+  if (process.stdin.isTTY === true && !process.stdin.destroyed) process.stdin.setRawMode(isRaw);
 }

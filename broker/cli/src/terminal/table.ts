@@ -1,6 +1,9 @@
 /** Tables for a terminal. */
+import { cellsOf, firstCells, lastCells, padCells } from './cells.js';
 
 const MOST_WIDE = 30;
+/** What a slice inside a surrogate pair leaves. */
+const HALF_PAIR = /^\p{Surrogate}/u;
 /** Of a job's title in a heading or a sentence. A command line can be far longer. */
 export const TITLE_CHARS = 200;
 
@@ -10,15 +13,45 @@ export function table(heads: readonly string[], rows: readonly (readonly string[
   const widths = heads.map((_, at) =>
     Math.min(
       mostWide,
-      lines.reduce((most, line) => Math.max(most, line[at]?.length ?? 0), 0),
+      lines.reduce((most, line) => Math.max(most, cellsOf(line[at] ?? '')), 0),
     ),
   );
   return lines.map((line) =>
-    line.map((cell, at) => `${cut(cell, widths[at] ?? 0).padEnd(widths[at] ?? 0)}  `).join(''),
+    line.map((cell, at) => `${padCells(cut(cell, widths[at] ?? 0), widths[at] ?? 0)}  `).join(''),
   );
 }
 
 /** Cuts a text that is too long, and shows that. */
 export function cut(text: string, width: number): string {
-  return text.length <= width ? text : `${text.slice(0, width - 1)}…`;
+  return cellsOf(text) <= width ? text : `${firstCells(text, width - 1)}…`;
+}
+
+/** Maps each text to a short form. Texts that would look the same show the place where they start to differ. */
+export function shorten(texts: readonly string[], width: number): Map<string, string> {
+  const alike = new Map<string, string[]>();
+  for (const text of new Set(texts)) {
+    const short = cutMiddle(text, width);
+    alike.set(short, [...(alike.get(short) ?? []), text]);
+  }
+  return new Map(
+    [...alike].flatMap(([short, group]): [string, string][] => {
+      const [first = ''] = group;
+      if (group.length === 1) return [[first, short]];
+      let same = 0;
+      while (group.every((text) => text[same] === first[same])) same++;
+      const head = Math.floor(width / 4);
+      const from = Math.max(first.lastIndexOf(' ', same - head) + 1, same - head * 2, head);
+      return group.map((text) => [
+        text,
+        cut(`${firstCells(text, head)}…${text.slice(from).replace(HALF_PAIR, '')}`, width),
+      ]);
+    }),
+  );
+}
+
+/** Similar commands tend to differ in their last arguments. */
+function cutMiddle(text: string, width: number): string {
+  if (cellsOf(text) <= width) return text;
+  const head = Math.floor(width / 2);
+  return `${firstCells(text, head)}…${lastCells(text, width - head - 1)}`;
 }

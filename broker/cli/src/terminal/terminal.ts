@@ -4,6 +4,7 @@
  * alone.
  */
 import { escapeCharacter } from '@reelhost/daemon/log-output';
+import { cellsOf, firstCells } from './cells.js';
 
 /** Control characters, and the marks that turn the direction of text or break a line. */
 const OBEYED = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
@@ -13,7 +14,7 @@ const STYLE = `\u0000${Math.random()}`;
 type Paint = (text: string) => string;
 
 /** The colour functions; each returns its text unchanged where there is no colour. They cannot be nested. */
-export type Colors = Readonly<Record<'bold' | 'dim' | 'red' | 'green' | 'yellow', Paint>>;
+export type Colors = Readonly<Record<'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'inverse', Paint>>;
 
 /** The value of `--color` and `--no-color`; undefined when neither was given. */
 export type ColorFlag = boolean | undefined;
@@ -33,7 +34,10 @@ export function colorsFor(stream: { isTTY?: boolean }, flag: ColorFlag): Colors 
   const paint = (begin: number, end: number): Paint => {
     return (text) => (isOn ? `${STYLE}${begin}m${text}${STYLE}${end}m` : text);
   };
-  return { bold: paint(1, 22), dim: paint(2, 22), red: paint(31, 39), green: paint(32, 39), yellow: paint(33, 39) };
+  return {
+    ...{ bold: paint(1, 22), dim: paint(2, 22), inverse: paint(7, 27) },
+    ...{ red: paint(31, 39), green: paint(32, 39), yellow: paint(33, 39), cyan: paint(36, 39) },
+  };
 }
 
 /** Whether lines may be redrawn: a terminal that can move its cursor, and no CI log. */
@@ -50,15 +54,28 @@ export function printable(line: string, columns = Number.POSITIVE_INFINITY): str
       .slice(codeLength)
       .replace(/\r?\n|[\t\r]/g, ' ')
       .replace(OBEYED, '');
-    const cut = shown.length <= left ? shown : [...shown].slice(0, left).join('');
-    left -= cut.length;
+    const cut = firstCells(shown, left);
+    if (Number.isFinite(left)) left = cut === shown ? left - cellsOf(cut) : 0;
     return part.slice(0, codeLength) + cut;
   });
   return parts.join('\u001b[');
 }
 
+/** Terminals disagree on the width of emoji that are joined, tinted or selected by these. */
+const EMOJI_PARTS = /\p{Cf}|\p{Variation_Selector}|\p{Emoji_Modifier}/gu;
+
+/** Text from outside for a column: one line, without control characters, and of a known width. */
+export function plain(text: string): string {
+  return printable(text).replace(EMOJI_PARTS, '');
+}
+
 /** The width of a terminal that does not tell it. */
 const COLUMNS = 80;
+
+/** Infinite off a terminal. */
+export function lineWidth(): number {
+  return process.stdout.isTTY ? process.stdout.columns || COLUMNS : Number.POSITIVE_INFINITY;
+}
 
 /** What decides how wide a line may be. */
 interface Width {
@@ -81,8 +98,9 @@ export function folded(text: string, indent: number, stream: Width = process.std
   return lines;
 }
 
-function widthOf(text: string): number {
-  const parts = text.split(STYLE).map((part, at) => part.length - (at === 0 ? 0 : part.indexOf('m') + 1));
+/** The cells of a line, without its colours. */
+export function widthOf(text: string): number {
+  const parts = text.split(STYLE).map((part, at) => cellsOf(part.slice(at === 0 ? 0 : part.indexOf('m') + 1)));
   return parts.reduce((sum, width) => sum + width, 0);
 }
 

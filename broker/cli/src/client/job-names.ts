@@ -1,0 +1,24 @@
+/** How a job is named in `jobs`, `status` and `top`. */
+import { hasCommandOrder, readOrderedEnvironment } from '@reelhost/daemon/internal';
+import type { JobEntry } from './history.js';
+
+type Named = Pick<JobEntry, 'from' | 'what' | 'name' | 'org'>;
+
+/** What our gateway sends for a job that names no organisation. */
+const NO_ORG = 'default';
+
+/** "Podcast 12 (acme)", or "SEED=… python3 train.py". */
+export function jobName({ what, name, org }: Omit<Named, 'from'>, envNames: readonly string[] = []): string {
+  return `${envNames.map((each) => `${each}=… `).join('')}${name ?? what}${org === undefined || org === NO_ORG ? '' : ` (${org})`}`;
+}
+
+/** The name, after "[gateway]" or "[bencher]" for a remote job. */
+export function markedName(job: Named, envNames?: readonly string[]): string {
+  return `${job.from === 'local' ? '' : `[${job.from}] `}${jobName(job, envNames)}`;
+}
+
+/** The variables that a job got with `--env`. Their values may be secrets, and are never shown. */
+export function envNamesOf(stateDir: string, id: string): string[] {
+  const order = hasCommandOrder(id) ? readOrderedEnvironment(stateDir, id) : null;
+  return order === null ? [] : Object.keys({ ...order.named, ...order.templates });
+}

@@ -1,0 +1,37 @@
+/** The jobs that occupy a host: those that the broker runs, and remote ones that a bridge holds between two ops. */
+import type { BridgeJob } from '@reelhost/daemon/host-files';
+import type { JobEntry } from '../client/history.js';
+import type { HostStatus } from './host-status.js';
+
+export interface ActiveJob extends Pick<JobEntry, 'id' | 'from' | 'what' | 'name' | 'org'> {
+  /** The broker's view, while an op runs. */
+  readonly entry?: JobEntry;
+  /** What it does while none runs. */
+  readonly phase?: string;
+}
+
+/** The broker's come first, the oldest first. */
+export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[] {
+  const running = broker.activity?.running ?? [];
+  const held = bridge.alive ? bridge.jobs : [];
+  const jobs: ActiveJob[] = running.map((entry) => ({
+    ...namesOf(held.find(({ jobId }) => jobId === entry.id)),
+    ...entry,
+    entry,
+  }));
+  for (const job of held) {
+    if (job.ending || running.some(({ id }) => id === job.jobId)) continue;
+    jobs.push({ id: job.jobId, from: 'gateway', what: job.jobType, ...namesOf(job), phase: 'between two ops' });
+  }
+  for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
+    if (!ending && op !== 'running') jobs.push({ id: jobId, from: 'bencher', what: jobType, phase: op ?? 'waiting' });
+  }
+  return jobs;
+}
+
+/** A bridge before 0.4.0 reports only `display`. */
+function namesOf(job: BridgeJob | undefined): Pick<JobEntry, 'name' | 'org'> {
+  const name = job?.name ?? [job?.display?.projectName, job?.display?.workflowName].filter(Boolean).join(' · ');
+  const org = job?.org ?? job?.display?.workspaceName;
+  return { ...(name && { name }), ...(org && { org }) };
+}
