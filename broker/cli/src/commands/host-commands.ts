@@ -49,8 +49,8 @@ export function declareHostCommands(maker: CommandMaker): void {
 
   declareStatus(maker);
 
-  maker.hostCommand('top', 'The same as "status --watch".').action(async (options: Places) => {
-    maker.end(await (await import('../status/status.js')).status({ ...options, watch: true, color: maker.color }));
+  maker.hostCommand('top', 'Watch and control jobs in a full-screen panel.').action(async (options: Places) => {
+    maker.end(await (await import('../top/top.js')).top({ ...options, color: maker.color }));
   });
 
   maker

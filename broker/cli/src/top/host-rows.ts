@@ -1,0 +1,71 @@
+/** What `top` shows of the host itself. Executors, the broker and the bridges appear only through their troubles. */
+import { describeGate } from '../client/work-gate.js';
+import { failedText, GATEWAY_PAUSE } from '../status/job-lines.js';
+import { formatBytes } from '../terminal/amounts.js';
+import { cellsOf, padCells } from '../terminal/cells.js';
+import { progressBar } from '../terminal/progress-text.js';
+import { cut } from '../terminal/table.js';
+import { type Colors, plain } from '../terminal/terminal.js';
+import type { Snapshot } from './snapshot.js';
+
+const BAR = 10;
+const MAX_NAME_WIDTH = 24;
+
+export function titleLine({ host, running, waiting, unlisted }: Snapshot, colors: Colors): string {
+  const { state, work, bridge, broker, up } = host;
+  let word = state === 'healthy' ? colors.green('healthy') : colors.yellow('unhealthy');
+  if (state === 'healthy' && (!work.isOpen || bridge.pausedByGateway)) word = colors.yellow('paused');
+  if (up?.alive === true && up.stopping === true) word = colors.yellow('stopping');
+  if (state === 'not_running') word = colors.red('not running');
+  const failed = broker.activity?.failedToday ?? 0;
+  const free = broker.stats?.space?.free_bytes ?? null;
+  const facts = [
+    ...(broker.answers ? [`${running.length} running`, `${waiting.length + unlisted} waiting`] : []),
+    ...(failed === 0 ? [] : [failedText(failed)]),
+    ...(free === null ? [] : [`${formatBytes(free)} free`]),
+  ];
+  return `${colors.bold('reelhost')}  ${word}  ${facts.join(' · ')}`;
+}
+
+/** Pauses, troubles and warnings, each with its remedy. */
+export function notices({ host }: Snapshot): string[] {
+  const { state, work, bridge, troubles, warnings } = host;
+  const pause = work.isOpen ? [] : [describeGate(work).replace('"reelhost resume" ends it', 'press u to resume')];
+  if (state === 'not_running') {
+    const fix = troubles[0]?.fix ? ` (${troubles[0].fix})` : '';
+    return [...pause, `no host is running; its jobs appear here when it starts${fix}`].map(plain);
+  }
+  const problems = [...troubles, ...warnings].map(({ message, fix }) => (fix ? `${message}; ${fix}` : message));
+  return [...pause, ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(plain);
+}
+
+/** Counted resources, and the slots that the host offers to others. */
+export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
+  const { resources, bridge, bencher } = host;
+  const all = resources.map(({ name, used, capacity, waiting }) => {
+    return { name: plain(name), used, capacity, note: waiting === 0 ? '' : `${waiting} waiting` };
+  });
+  for (const [name, { alive, slots, jobs, gateway }] of Object.entries({ gateway: bridge, bencher })) {
+    if (!alive) continue;
+    const used = jobs.filter(({ ending }) => !ending).length;
+    all.push({ name: `${name} slots`, used, capacity: slots ?? 0, note: hostOf(gateway) });
+  }
+  if (bridge.alive && bridge.model !== undefined && bridge.model.isUnused !== true) {
+    const { active, concurrency, waiting } = bridge.model;
+    all.push({
+      name: 'model requests',
+      used: active,
+      capacity: concurrency,
+      note: waiting ? `${waiting} waiting` : '',
+    });
+  }
+  const width = Math.min(MAX_NAME_WIDTH, Math.max(0, ...all.map(({ name }) => cellsOf(name))));
+  return all.map(({ name, used, capacity, note }) => {
+    const bar = colors.cyan(progressBar(Math.min(100, (100 * used) / Math.max(1, capacity)), BAR));
+    return `  ${padCells(cut(name, width), width)}  ${bar} ${used} of ${capacity} in use${note && ` · ${note}`}`;
+  });
+}
+
+function hostOf(url: string | null): string {
+  return url !== null && URL.canParse(url) ? new URL(url).host : '';
+}

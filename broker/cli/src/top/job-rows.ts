@@ -1,0 +1,139 @@
+/** The table of jobs in `top`. All lists share its columns. */
+import { cellsOf, padCells } from '../terminal/cells.js';
+import { progressBar, progressText } from '../terminal/progress-text.js';
+import { cut, shorten } from '../terminal/table.js';
+import type { Colors } from '../terminal/terminal.js';
+import type { JobRow } from './snapshot.js';
+
+const GAP = '  ';
+const OWNER_WIDTH = 'gateway'.length;
+const TIME_WIDTH = '59m ago'.length;
+const MIN_NAME_WIDTH = 12;
+/** Of the room that name and status share. */
+const NAME_SHARE = 0.5;
+/** Room beyond this goes to a name that needs it. */
+const ENOUGH_STATUS = 48;
+/** A narrower window has no column for the id and the time. */
+const MIN_FULL_COLUMNS = 70;
+const BAR_SHARE = 1 / 4;
+const [MIN_BAR, MAX_BAR] = [6, 20];
+
+export class JobTable {
+  readonly #isNarrow: boolean;
+  readonly #id: number;
+  readonly #name: number;
+  readonly #status: number;
+  readonly #names: ReadonlyMap<string, string>;
+
+  /** @param now Unix ms */
+  constructor(
+    jobs: readonly JobRow[],
+    columns: number,
+    private readonly now: number,
+    private readonly colors: Colors,
+  ) {
+    this.#id = Math.max('JOB'.length, ...jobs.map(({ shortId }) => shortId.length));
+    this.#isNarrow = columns < MIN_FULL_COLUMNS;
+    const room = columns - this.#row(' '.repeat(this.#id), ' '.repeat(OWNER_WIDTH), '', '', '').length - GAP.length;
+    const widest = Math.max(0, ...jobs.map(({ name }) => cellsOf(name)));
+    this.#name = Math.max(
+      MIN_NAME_WIDTH,
+      Math.min(widest, Math.max(Math.floor(room * NAME_SHARE), room - ENOUGH_STATUS)),
+    );
+    this.#status = Math.max(1, room - this.#name);
+    this.#names = shorten(
+      jobs.map(({ name }) => name),
+      this.#name,
+    );
+  }
+
+  heading(): string {
+    const row = this.#row(
+      'JOB'.padEnd(this.#id),
+      'OWNER'.padEnd(OWNER_WIDTH),
+      'NAME'.padEnd(this.#name),
+      'TIME',
+      'STATUS',
+    );
+    return this.colors.dim(GAP + row);
+  }
+
+  /** The mark shows the selection where there are no colours. */
+  line(job: JobRow, isSelected: boolean): string {
+    const { colors } = this;
+    const id = padCells(job.shortId, this.#id);
+    const owner = padCells(job.from, OWNER_WIDTH);
+    const name = padCells(this.#names.get(job.name) ?? '', this.#name);
+    const time = timeText(job, this.now);
+    const status = statusCell(job, this.#status);
+    if (isSelected) return colors.inverse(`> ${this.#row(id, owner, name, time, padCells(status, this.#status))}`);
+    const paintOwner = job.from === 'local' ? colors.dim : colors.cyan;
+    return GAP + this.#row(colors.dim(id), paintOwner(owner), name, time, paintOf(job, colors)(status));
+  }
+
+  #row(id: string, owner: string, name: string, time: string, status: string): string {
+    return (this.#isNarrow ? [owner, name, status] : [id, owner, name, time.padStart(TIME_WIDTH), status]).join(GAP);
+  }
+}
+
+/** Everything about the job's state, uncut. */
+export function statusText(job: JobRow): string {
+  const facts = [activityText(job), holdsText(job), job.priority === 0 ? '' : `priority ${job.priority}`];
+  return facts.filter(Boolean).join(' · ');
+}
+
+function statusCell(job: JobRow, width: number): string {
+  const { state, progress, priority } = job;
+  if (state !== 'running') {
+    // The list's title says the state.
+    const text = job.status.replace(/^(?:waiting|failed:) (?:for )?/, '').replace(/^\S+ exited with code /, 'exit ');
+    return cut(`${priority === 0 ? '' : `[${priority > 0 ? '+' : ''}${priority}] `}${text}`, width);
+  }
+  const holds = job.holds === '' ? '' : ` · ${cut(holdsText(job), Math.floor(width / 2))}`;
+  const room = Math.max(1, width - cellsOf(holds));
+  const text = activityText(job);
+  const barWidth = Math.min(MAX_BAR, Math.floor(width * BAR_SHARE));
+  const hasBar = progress?.percent != null && !isHeld(job) && barWidth >= MIN_BAR && room > 2 * barWidth;
+  if (!hasBar) return cut(text, room) + holds;
+  // An encode's speed matters least.
+  const facts = cellsOf(text) + barWidth < room ? text : text.replace(/ {2}[\d.]+x\b/, '');
+  return cut(`${progressBar(progress.percent, barWidth)} ${facts}`, room) + holds;
+}
+
+function activityText({ state, status, progress, isSuspended }: JobRow): string {
+  if (isSuspended) return progress?.percent == null ? 'suspended' : `suspended at ${Math.floor(progress.percent)} %`;
+  return state === 'running' && progress !== null ? progressText(progress).replaceAll('   ', GAP) : status;
+}
+
+function holdsText({ holds }: JobRow): string {
+  return holds && `holds ${holds}`;
+}
+
+function isHeld({ isSuspended, progress }: JobRow): boolean {
+  return isSuspended || progress?.stage === 'paused';
+}
+
+function paintOf(job: JobRow, colors: Colors): (text: string) => string {
+  if (job.state === 'running') return isHeld(job) ? colors.yellow : colors.green;
+  return job.state === 'failed' ? colors.red : (text) => text;
+}
+
+/** How long it has run or waited, or how long ago it ended. */
+function timeText({ since, endedAt }: JobRow, now: number): string {
+  if (endedAt !== null) return `${units(now - endedAt)[0]} ago`;
+  return since === null ? '' : units(now - since).join('');
+}
+
+/** The two largest, such as `3m` and `07s`. */
+function units(ms: number): string[] {
+  const seconds = Math.max(0, Math.floor(ms / 1_000));
+  const [minutes, hours, days] = [seconds / 60, seconds / 3_600, seconds / 86_400].map(Math.floor) as [
+    number,
+    number,
+    number,
+  ];
+  const two = (value: number): string => String(value).padStart(2, '0');
+  if (days > 0) return [`${days}d`, `${two(hours % 24)}h`];
+  if (hours > 0) return [`${hours}h`, `${two(minutes % 60)}m`];
+  return minutes > 0 ? [`${minutes}m`, `${two(seconds % 60)}s`] : [`${seconds}s`];
+}

@@ -1,0 +1,72 @@
+/** Follows the end of a job's output, in bounded memory and with bounded work per poll. */
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { type OutputPart, OutputReader, outputDirOf } from '@reelhost/daemon/internal';
+import { jobFile } from '@reelhost/daemon/local-run';
+import { isJobId } from '@reelhost/protocol';
+import { gapText } from '../logs/job-output.js';
+
+const TAIL_BYTES = 262_144;
+/** Keys are handled between polls, even if a job writes faster than this reads. */
+const MAX_POLL_MS = 50;
+
+export class OutputTail {
+  readonly #reader: OutputReader | undefined;
+  #parts: Iterator<OutputPart> | undefined;
+  #chunks: Buffer[] = [];
+  #bytes = 0;
+  #text = '';
+
+  constructor(
+    private readonly stateDir: string,
+    readonly id: string,
+  ) {
+    if (isJobId(id)) this.#reader = new OutputReader(outputDirOf(stateDir), id, 0);
+  }
+
+  /** Both streams in the order written, or ffmpeg's log for an encode. Empty if nothing is kept. */
+  read(): string {
+    if (this.#reader === undefined) return '';
+    let isChanged = false;
+    this.#parts ??= this.#reader.read();
+    for (const until = performance.now() + MAX_POLL_MS; this.#parts !== undefined && performance.now() < until; ) {
+      const next = this.#parts.next();
+      if (next.done === true) this.#parts = undefined;
+      else this.#add(next.value);
+      isChanged ||= next.done !== true;
+    }
+    if (isChanged) this.#text = this.#tail().toString();
+    return this.#text || fileTail(jobFile(this.stateDir, this.id, 'log'));
+  }
+
+  close(): void {
+    this.#reader?.close();
+  }
+
+  #add(part: OutputPart): void {
+    if (part.kind === 'run' && this.#bytes === 0) return;
+    const note = part.kind === 'gap' ? gapText(part) : 'the job runs again';
+    // A copy, because a slice would keep the whole block that was read.
+    const bytes = part.kind === 'bytes' ? Buffer.from(part.bytes.subarray(-TAIL_BYTES)) : Buffer.from(`\n[${note}]\n`);
+    this.#chunks.push(bytes);
+    this.#bytes += bytes.length;
+    if (this.#bytes > 2 * TAIL_BYTES) this.#tail();
+  }
+
+  #tail(): Buffer {
+    const tail = Buffer.concat(this.#chunks).subarray(-TAIL_BYTES);
+    [this.#chunks, this.#bytes] = [[tail], tail.length];
+    return tail;
+  }
+}
+
+function fileTail(path: string): string {
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  if (size === 0) return '';
+  const fd = openSync(path, 'r');
+  try {
+    const tail = Buffer.allocUnsafe(Math.min(size, TAIL_BYTES));
+    return tail.toString('utf8', 0, readSync(fd, tail, 0, tail.length, size - tail.length));
+  } finally {
+    closeSync(fd);
+  }
+}

@@ -1,0 +1,45 @@
+/** Turns the end of a job's output into rows of inert text. */
+import { firstCells } from '../terminal/cells.js';
+import { plain } from '../terminal/terminal.js';
+
+const ESC = '\u001b';
+/** What follows ESC: a CSI sequence, a string such as a title or a link, or a short sequence. */
+const SEQUENCE = /^(?:\[[ -?]{0,256}[@-~]?|[\]PX^_]\P{Cc}{0,4096}|[ -/]{0,4}[0-~])/u;
+const TAB_STOP = 8;
+
+/** The last `count` rows, or fewer. Long lines are wrapped. */
+export function outputRows(text: string, columns: number, count: number): string[] {
+  const reversed: string[] = [];
+  let end = text.endsWith('\n') ? text.length - 1 : text.length;
+  while (text !== '' && end >= 0 && reversed.length < count) {
+    const start = end === 0 ? 0 : text.lastIndexOf('\n', end - 1) + 1;
+    for (const row of wrap(visible(text.slice(start, end)), columns).reverse()) reversed.push(row);
+    end = start - 1;
+  }
+  return reversed.slice(0, count).reverse();
+}
+
+/** Of a line that was redrawn after carriage returns, such as a progress bar, the last version stays. */
+function visible(line: string): string {
+  const bare = line
+    .split(ESC)
+    .map((piece, at) => (at === 0 ? piece : piece.replace(SEQUENCE, '')))
+    .join('');
+  const last = bare.split('\r').findLast((version) => version !== '') ?? '';
+  return last
+    .split('\t')
+    .map(plain)
+    .reduce((before, cell) => before + ' '.repeat(TAB_STOP - (before.length % TAB_STOP)) + cell);
+}
+
+function wrap(line: string, columns: number): string[] {
+  const rows: string[] = [];
+  let rest = line;
+  do {
+    // Two cells fit any character.
+    const row = firstCells(rest, Math.max(2, columns));
+    rows.push(row);
+    rest = rest.slice(row.length);
+  } while (rest !== '');
+  return rows;
+}

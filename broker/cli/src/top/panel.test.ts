@@ -1,0 +1,150 @@
+import { describe, expect, it } from 'vitest';
+import { cellsOf } from '../terminal/cells.js';
+import { colorsFor, printable } from '../terminal/terminal.js';
+import { openPanel, step } from './panel.js';
+import { render } from './view.js';
+
+const NOW = 1_800_000_000_000;
+const HOST = {
+  ...{ state: 'healthy', troubles: [], warnings: [], resources: [], up: null, bridge: {}, bencher: {} },
+  work: { isOpen: true, code: null },
+  broker: { answers: true },
+};
+const job = (id, state, more = {}) => ({
+  ...{ id, shortId: id.padEnd(8, '0'), from: 'local', name: `job ${id}`, state, status: state, since: NOW - 75_000 },
+  ...{ endedAt: null, progress: null, isSuspended: false, holds: '', priority: 0, ...more },
+});
+const snapshot = (more) => ({ at: NOW, host: HOST, running: [], waiting: [], failed: [], unlisted: 0, ...more });
+const [a, b, c] = ['a', 'b', 'c'].map((id) => job(id, 'waiting'));
+
+/** Inputs are keys, snapshots or whole inputs. */
+function play(first, inputs, size = { columns: 80, rows: 24 }) {
+  let panel = openPanel(snapshot(first), size);
+  const commands = [];
+  for (const each of inputs) {
+    const other = each.type ? each : { type: 'hostRead', snapshot: snapshot(each) };
+    const next = step(panel, typeof each === 'string' ? { type: 'keyPressed', key: each } : other);
+    panel = next.panel;
+    if (next.effect) commands.push(next.effect === 'quit' ? 'quit' : [next.effect.name, ...next.effect.args].join(' '));
+  }
+  const lines = render(panel, colorsFor({}, false)).map((line) => printable(line));
+  return { commands, lines, screen: lines.join('\n') };
+}
+
+describe('keys', () => {
+  it.each([
+    [['c', 'y'], []],
+    [['down', 'c'], []],
+    [['down', 'c', 'enter', 'y'], []],
+    [['down', 'c', 'y'], ['cancel a']],
+    [['down', 'r', 'y'], []],
+    [['end', 'r', 'y'], ['retry f']],
+    [['end', 'c', 'y'], []],
+    [['down', '+', 'enter'], ['priority -- 8 a']],
+    [['down', '-', 'enter'], ['priority -- -1 a']],
+    [['down', '+', '-', 'enter', '2', 'x', '5', '0', 'backspace', 'enter'], ['priority -- -25 a']],
+    [['down', '+', 'escape', 'enter'], []],
+    [['P', 'n'], []],
+    [
+      ['p', 'P', 'y', 'u', 'q'],
+      ['pause', 'pause --now', 'resume', 'quit'],
+    ],
+    [['down', 'o', 'q'], []],
+  ])('%j run %j', (keys, commands) => {
+    const lists = { waiting: [a, { ...b, priority: 7 }], failed: [job('f', 'failed')] };
+    expect(play(lists, keys).commands).toEqual(commands);
+  });
+
+  it('act on the selected job after the rows have moved', () => {
+    const moved = { running: [job('b', 'running')], waiting: [c, a] };
+    expect(play({ waiting: [a, b, c] }, ['j', 'j', moved, 'c', { waiting: [c] }, 'y']).commands).toEqual(['cancel b']);
+  });
+
+  it('act on no other job when the selected one is gone', () => {
+    const { commands, screen } = play({ waiting: [a, b] }, ['j', { waiting: [b] }, 'c']);
+    expect([commands, screen]).toEqual([[], expect.stringContaining('Select a job first')]);
+  });
+
+  it('keep a job that has ended in its place, until the selection moves on', () => {
+    const ended = { waiting: [a, c], selected: job('b', 'cancelled', { endedAt: NOW }) };
+    expect(play({ waiting: [a, b, c] }, ['j', 'j', ended]).screen).toMatch(/job a.*\n> b0.*cancelled.*\n.*job c/);
+    expect(play({ waiting: [a, b, c] }, ['j', 'j', ended, 'j', ended]).screen).toMatch(/job a.*\n> c0/);
+  });
+
+  it('hold the output still while it is scrolled', () => {
+    const read = (last) => ({
+      type: 'outputRead',
+      id: 'a',
+      text: Array.from({ length: last }, (_, at) => `L${at + 1}\n`).join(''),
+    });
+    expect(play({ waiting: [a] }, ['j', 'o', read(50), 'k', read(60)]).lines[21]).toBe('L49');
+    expect(play({ waiting: [a] }, ['j', 'o', read(50), 'home']).lines[2]).toBe('L1');
+    expect(play({ waiting: [a] }, ['j', 'o', read(50), 'k', 'end', read(60)]).lines[21]).toBe('L60');
+  });
+});
+
+describe('the screen', () => {
+  const progress = { stage: null, percent: 54.2, detail: 'speed 7.2x eta 0:12' };
+  const busy = {
+    host: { ...HOST, resources: [{ name: 'gpu', used: 1, capacity: 2, waiting: 4_000 }] },
+    running: [
+      job('r', 'running', { from: 'gateway', name: 'ポッドキャスト 12 (acme)', progress }),
+      job('s', 'running', { holds: 'gpu 0' }),
+    ],
+    waiting: Array.from({ length: 40 }, (_, at) =>
+      job(`w${at}-`, 'waiting', {
+        name: `python3 train.py --config base.yaml --seed ${at} --epochs 200 --out results`,
+        status: 'waiting for resource gpu',
+      }),
+    ),
+    unlisted: 3_960,
+    failed: [job('f', 'failed', { status: 'failed: cp exited with code 1: no room', endedAt: NOW - 120_000 })],
+  };
+
+  it('shows every section on 80x24, in aligned columns', () => {
+    const { lines, screen } = play(busy, []);
+    expect(lines.slice(2, 8).map((line) => line.replace(/─+$/, ''))).toEqual([
+      '  JOB       OWNER    NAME                         TIME  STATUS',
+      '─ Running ',
+      '  r0000000  gateway  ポッドキャスト 12 (acme)    1m15s  ███░░░ 54 %  0:12 left',
+      '  s0000000  local    job s                       1m15s  running · holds gpu 0',
+      '─ Waiting 1-9 of 4000 ',
+      expect.stringMatching(/--seed 0 .* resource gpu$/),
+    ]);
+    expect(screen).toMatch(/1 of 2 in use · 4000 waiting\n.*Recent failures.*\n.*2m ago {2}exit 1: no room/);
+    expect(lines.at(-1)).toBe('↑↓ move  o output  c cancel  r retry  +- priority  p pause  P pause now  q quit');
+    expect(Math.max(...lines.map(cellsOf))).toBe(80);
+  });
+
+  it('uses a larger window', () => {
+    const { screen } = play(busy, [], { columns: 160, rows: 50 });
+    expect(screen).toContain('Waiting 1-34 of 4000');
+    expect(screen).toContain(busy.waiting[33].name);
+  });
+
+  it('keeps the selection and a prompt visible at any size', () => {
+    for (const columns of [1, 20, 41, 69, 80])
+      for (const rows of [1, 2, 3, 5, 11, 12, 13, 30]) {
+        const { lines, screen } = play(busy, ['j', 'pageDown', 'j', 'j'], { columns, rows });
+        expect(lines).toHaveLength(rows);
+        if (rows >= 3 && columns >= 20) expect(screen, `${columns}x${rows}`).toMatch(/^> /m);
+        expect(play(busy, ['j', 'c'], { columns, rows }).screen).toContain('[y/N]');
+        expect(play(busy, ['j', 'o', 'k'], { columns, rows }).lines).toHaveLength(rows);
+      }
+  });
+
+  it('names troubles and both kinds of pause, and offers to resume', () => {
+    const troubles = [{ message: 'task stt is given up', fix: 'reelhost restart stt' }];
+    const work = { isOpen: false, code: 'owner', note: 'mine\x1b[2J', until: null };
+    const { lines } = play(
+      { host: { ...HOST, state: 'unhealthy', troubles, work, bridge: { pausedByGateway: true } } },
+      [],
+    );
+    expect(lines.slice(1, 4)).toEqual([
+      '! paused: mine[2J',
+      expect.stringContaining("paused by the gateway's operator"),
+      '! task stt is given up; reelhost restart stt',
+    ]);
+    expect(lines.at(-1)).toContain('u resume');
+  });
+});

@@ -1,0 +1,208 @@
+/** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
+import { isCommandTask } from '@reelhost/daemon/internal';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
+import { inspect } from '../client/connection.js';
+import {
+  entryOf,
+  findEntries,
+  type JobEntry,
+  type JobState,
+  type Progress,
+  readHistory,
+  wholeOf,
+} from '../client/history.js';
+import { shortId, withoutDashes } from '../client/job-ids.js';
+import { envNamesOf, jobName } from '../client/job-names.js';
+import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
+import { withCommandTitles } from '../client/queued-command.js';
+import type { PathOptions } from '../config/paths.js';
+import { resultText } from '../jobs/job-text.js';
+import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
+import { type HostStatus, readHostStatus } from '../status/host-status.js';
+import { waitingCount } from '../status/job-lines.js';
+import { cut, TITLE_CHARS } from '../terminal/table.js';
+import { plain } from '../terminal/terminal.js';
+
+/** A job on the screen. Its texts are inert, and its times are Unix ms. */
+export interface JobRow {
+  readonly id: string;
+  readonly shortId: string;
+  readonly from: JobEntry['from'];
+  readonly name: string;
+  readonly state: JobState;
+  /** What it does, waits for, or failed with. */
+  readonly status: string;
+  /** When it started; for a waiting job, when it was submitted. */
+  readonly since: number | null;
+  readonly endedAt: number | null;
+  readonly progress: Progress | null;
+  readonly isSuspended: boolean;
+  /** Such as "gpu 0". */
+  readonly holds: string;
+  readonly priority: number;
+}
+
+export interface Snapshot {
+  /** Unix ms. */
+  readonly at: number;
+  readonly stateDir: string;
+  readonly host: HostStatus;
+  readonly running: readonly JobRow[];
+  /** The next to start come first. */
+  readonly waiting: readonly JobRow[];
+  /** Waiting jobs beyond those. */
+  readonly unlisted: number;
+  /** Of the last 24 hours, the newest first. */
+  readonly failed: readonly JobRow[];
+  /** The selected job, if it is in no list. */
+  readonly selected?: JobRow | undefined;
+}
+
+export interface SnapshotQuery {
+  /** How many waiting jobs to read. */
+  readonly waiting: number;
+  readonly selected?: string | undefined;
+}
+
+type Lists = Pick<Snapshot, 'running' | 'waiting' | 'unlisted' | 'failed' | 'selected'>;
+
+/** The broker's largest page. */
+const MAX_WAITING = 500;
+const MAX_FAILURES = 20;
+const FAILURES_WITHIN_MS = 86_400_000;
+const FAILURES_FRESH_MS = 30_000;
+const MAX_TEXT_CELLS = 5 * TITLE_CHARS;
+const NO_LISTS: Lists = { running: [], waiting: [], unlisted: 0, failed: [] };
+
+export class SnapshotReader {
+  #lists = NO_LISTS;
+  #failures = { version: '', jobs: [] as readonly JobRow[] };
+
+  constructor(private readonly options: PathOptions) {}
+
+  /** A host that is down, or goes down meanwhile, does not throw. */
+  async read(query: SnapshotQuery): Promise<Snapshot> {
+    const host = await readHostStatus(this.options);
+    if (host.broker.answers) {
+      const read = (client: BrokerClient): Promise<Lists> => this.#readLists(client, host, query);
+      this.#lists = await askBroker(host.socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
+        if (error instanceof BrokerError) return this.#lists;
+        throw error;
+      });
+    }
+    // The jobs of a busy broker stay on the screen, below the trouble that says so.
+    else if (host.broker.code !== 'broker_stuck') this.#lists = NO_LISTS;
+    return { at: Date.now(), stateDir: host.stateDir, host, ...this.#lists };
+  }
+
+  async #readLists(client: BrokerClient, host: HostStatus, query: SnapshotQuery): Promise<Lists> {
+    const active = activeJobs(host);
+    const [queue, opened, failures] = await Promise.all([
+      readQueue(client, host, Math.min(MAX_WAITING, query.waiting)),
+      active.some(({ from }) => from === 'gateway') ? readSessionStarts(client) : undefined,
+      this.#readFailures(client, host),
+    ]);
+    // A job with several ops, or one that has moved on between two requests, is listed once.
+    const seen = new Set<string>();
+    const isNew = ({ id }: JobRow): boolean => !seen.has(withoutDashes(id)) && seen.add(withoutDashes(id)).size > 0;
+    const isQueued = ({ id, entry }: ActiveJob): boolean => !entry && queue.rows.some((row) => row.id === id);
+    const running = active
+      .filter((job) => !isQueued(job))
+      .map((job) => runningRow(job, host, opened?.get(job.id)))
+      .filter(isNew);
+    const [waiting, failed] = [queue.rows.filter(isNew), failures.filter(isNew)];
+    const id = query.selected;
+    const [selected] = id === undefined || seen.has(withoutDashes(id)) ? [] : await findEntries(client, id);
+    return { running, waiting, unlisted: queue.unlisted, failed, selected: selected && rowOf(selected, host) };
+  }
+
+  /** Failures come from the journal on disk, so they are read again only after a change. */
+  async #readFailures(client: BrokerClient, host: HostStatus): Promise<readonly JobRow[]> {
+    const { generation, counters, journal } = host.broker.stats ?? {};
+    const version = JSON.stringify([generation, counters, journal?.jobs, Math.floor(Date.now() / FAILURES_FRESH_MS)]);
+    if (version !== this.#failures.version) {
+      const since = Date.now() - FAILURES_WITHIN_MS;
+      const { jobs } = await readHistory(client, { limit: MAX_FAILURES, since, failed: true });
+      const rows = jobs.filter(({ state }) => state === 'failed').map((job) => rowOf(job, host));
+      this.#failures = { version, jobs: rows.sort((a, b) => (b.endedAt ?? 0) - (a.endedAt ?? 0)) };
+    }
+    return this.#failures.jobs;
+  }
+}
+
+async function readQueue(
+  client: BrokerClient,
+  host: HostStatus,
+  limit: number,
+): Promise<{ readonly rows: readonly JobRow[]; readonly unlisted: number }> {
+  const total = waitingCount(host.broker);
+  if (total === 0) return { rows: [], unlisted: 0 };
+  const { data } = await inspect(client, 'jobs', { state: 'waiting', limit }).catch(async (error: unknown) => {
+    if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
+    // A broker before 0.4.0 lists only the newest.
+    return { data: (await inspect(client, 'jobs', { state: 'available', limit })).data.toReversed() };
+  });
+  const rows = withCommandTitles(client, data)
+    .filter((job) => wholeOf(job) === undefined)
+    .map((job) => ({ ...rowOf(entryOf([job]), host), priority: job.priority ?? 0 }));
+  return { rows, unlisted: Math.max(0, total - data.length) };
+}
+
+/** By the gateway's job id. The running op tells only its own start. */
+async function readSessionStarts(client: BrokerClient): Promise<Map<string | null, number | null>> {
+  const { data } = await inspect(client, 'sessions', { state: 'open' });
+  return new Map(
+    data.map(fieldsOf).map(({ labels, opened_at }) => [textOf(fieldsOf(labels)['jobId']), numberOf(opened_at)]),
+  );
+}
+
+function runningRow(job: ActiveJob, host: HostStatus, openedAt: number | null | undefined): JobRow {
+  const row = job.entry ? rowOf({ ...job.entry, ...job }, host) : { ...baseRow(job, host), status: job.phase ?? '' };
+  return { ...row, since: openedAt ?? row.since, holds: job.entry ? holdsOf(job.entry, host) : '' };
+}
+
+function rowOf(job: JobEntry, host: HostStatus): JobRow {
+  const { state, createdAt, startedAt, endedAt, ops } = job;
+  const { op = null, progress: report = null } = ops.at(-1) ?? {};
+  // A command reports its program as a stage, which the name shows already.
+  const progress = isCommandTask(job.task) && report?.percent === null && report.detail === null ? null : report;
+  const since = state === 'waiting' ? createdAt : startedAt;
+  return {
+    ...baseRow(job, host),
+    state,
+    status: inert(state === 'running' ? `running${op === null ? '' : ` ${op}`}` : resultText(job)),
+    since: since === null ? null : Date.parse(since),
+    endedAt: endedAt === null ? null : Date.parse(endedAt),
+    progress: progress && { ...progress, stage: inertOrNull(progress.stage), detail: inertOrNull(progress.detail) },
+    isSuspended: 'suspended' in job && job.suspended === true,
+  };
+}
+
+function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {
+  return {
+    ...{ id: job.id, shortId: plain(shortId(job)), from: job.from },
+    name: inert(jobName(job, envNamesOf(stateDir, job.id))),
+    ...{ state: 'running', status: '', since: null, endedAt: null, progress: null },
+    ...{ isSuspended: false, holds: '', priority: 0 },
+  };
+}
+
+function holdsOf({ ops }: JobEntry, { resources, wholeHost }: HostStatus): string {
+  const isHolder = ({ job_id }: { job_id: string }): boolean => ops.some(({ id }) => id === job_id);
+  const held = resources.flatMap(({ name, holders }) =>
+    holders.filter(isHolder).map(({ units = [], count }) => {
+      if (units.length > 0) return `${name} ${units.join(',')}`;
+      return count === 1 ? name : `${name}=${count}`;
+    }),
+  );
+  return inert([...(wholeHost.holders.some(isHolder) ? ['the whole host'] : []), ...held].join(', '));
+}
+
+function inert(text: string): string {
+  return cut(plain(text.slice(0, 4 * MAX_TEXT_CELLS)), MAX_TEXT_CELLS);
+}
+
+function inertOrNull(text: string | null): string | null {
+  return text === null ? null : inert(text);
+}

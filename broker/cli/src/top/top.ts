@@ -1,0 +1,151 @@
+/** `reelhost top`: connects the panel to the terminal, the host and the commands. */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { PathOptions } from '../config/paths.js';
+import { ExitCode } from '../exit-codes.js';
+import { status } from '../status/status.js';
+import { LiveScreen, screenSize } from '../terminal/live-screen.js';
+import { type ColorFlag, type Colors, canRedraw, colorsFor, remark } from '../terminal/terminal.js';
+import { NO_INPUT, readKeys } from './keys.js';
+import { OutputTail } from './output-tail.js';
+import { type Command, type Input, openPanel, type Panel, selectedJob, step } from './panel.js';
+import { runCommand } from './run-command.js';
+import { SnapshotReader } from './snapshot.js';
+import { render } from './view.js';
+
+const REFRESH_MS = 1_000;
+const OUTPUT_POLL_MS = 250;
+
+/** Without a terminal that can be redrawn, it is `status --watch`. */
+export async function top(options: PathOptions & { color: ColorFlag }): Promise<number> {
+  if (!canRedraw(process.stdout)) return status({ ...options, watch: true });
+  const reader = new SnapshotReader(options);
+  const panel = openPanel(await reader.read({ waiting: screenSize().rows }), screenSize());
+  await new Driver(panel, reader, options, colorsFor(process.stdout, options.color)).run();
+  return ExitCode.done;
+}
+
+class Driver {
+  readonly #ended = new AbortController();
+  readonly #screen: LiveScreen;
+  /** The last command of each subject, while it runs. */
+  readonly #commands = new Map<string, Promise<void>>();
+  #pause = new AbortController();
+  #keys = NO_INPUT;
+  #drawn = '';
+  #output: { readonly tail: OutputTail; state?: string | undefined; details: string } | undefined;
+
+  constructor(
+    private panel: Panel,
+    private readonly reader: SnapshotReader,
+    private readonly options: PathOptions,
+    private readonly colors: Colors,
+  ) {
+    this.#screen = new LiveScreen({
+      quit: this.#quit,
+      input: (text) => {
+        const { reader, keys } = readKeys(this.#keys, text);
+        this.#keys = reader;
+        this.#apply(keys.map((key) => ({ type: 'keyPressed', key })));
+        this.#pollOutput();
+      },
+      resize: () => {
+        this.#drawn = '';
+        this.#apply([{ type: 'resized', size: screenSize() }]);
+      },
+    });
+  }
+
+  async run(): Promise<void> {
+    process.once('SIGINT', this.#quit).once('SIGTERM', this.#quit);
+    try {
+      this.#apply([]);
+      await Promise.all([this.#refresh(), this.#followOutput()]);
+    } finally {
+      this.#quit();
+    }
+    if (this.#commands.size > 0) remark('waiting for the last command to finish');
+    await Promise.all(this.#commands.values());
+  }
+
+  readonly #quit = (): void => {
+    process.off('SIGINT', this.#quit).off('SIGTERM', this.#quit);
+    this.#ended.abort();
+    this.#pause.abort();
+    this.#screen.close();
+    this.#output?.tail.close();
+  };
+
+  async #refresh(): Promise<void> {
+    for (;;) {
+      await wait(REFRESH_MS, undefined, { signal: this.#pause.signal }).catch(() => undefined);
+      if (this.#ended.signal.aborted) return;
+      this.#pause = new AbortController();
+      const { selection, size } = this.panel;
+      const waiting = size.rows + (selection?.list === 'waiting' ? selection.index : 0);
+      this.#apply([{ type: 'hostRead', snapshot: await this.reader.read({ waiting, selected: selection?.id }) }]);
+    }
+  }
+
+  async #followOutput(): Promise<void> {
+    const { signal } = this.#ended;
+    while (!signal.aborted) {
+      this.#pollOutput();
+      await wait(OUTPUT_POLL_MS, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  #pollOutput(): void {
+    const id = this.panel.output === null || this.#ended.signal.aborted ? undefined : this.panel.selection?.id;
+    if (this.#output?.tail.id !== id) {
+      this.#output?.tail.close();
+      this.#output = undefined;
+    }
+    if (id === undefined) return;
+    let text: string;
+    try {
+      this.#output ??= { tail: new OutputTail(this.panel.snapshot.stateDir, id), details: '' };
+      text = this.#output.tail.read() || this.#details(this.#output);
+    } catch (error) {
+      text = `cannot read the output: ${(error as Error).message}`;
+    }
+    if (text !== this.panel.output?.text) this.#apply([{ type: 'outputRead', id, text }]);
+  }
+
+  /** A job without output shows what `jobs ID` prints, which is read again when its state changes. */
+  #details(output: { readonly tail: OutputTail; state?: string | undefined; details: string }): string {
+    const state = selectedJob(this.panel)?.state;
+    if (state !== undefined && state !== output.state) {
+      output.state = state;
+      void runCommand('jobs', [output.tail.id], this.options).then(({ text }) => {
+        if (output.state === state) output.details = `[no output; the job's details follow]\n\n${text}`;
+      });
+    }
+    return output.details;
+  }
+
+  #apply(inputs: readonly Input[]): void {
+    for (const input of inputs) {
+      if (this.#ended.signal.aborted) return;
+      const { panel, effect } = step(this.panel, input);
+      this.panel = panel;
+      if (effect === 'quit') this.#quit();
+      else if (effect !== undefined) this.#start(effect);
+    }
+    const lines = render(this.panel, this.colors);
+    const frame = lines.join('\n');
+    if (frame !== this.#drawn) this.#screen.draw(lines);
+    this.#drawn = frame;
+  }
+
+  #start({ name, args, subject }: Command): void {
+    const before = this.#commands.get(subject) ?? Promise.resolve();
+    const ended = before.then(async () => {
+      const message = await runCommand(name, args, this.options);
+      if (this.#commands.get(subject) === ended) this.#commands.delete(subject);
+      if (this.#ended.signal.aborted) return remark(message.text);
+      this.#apply([{ type: 'commandEnded', message }]);
+      this.#pause.abort();
+    });
+    this.#commands.set(subject, ended);
+  }
+}
