@@ -9,6 +9,8 @@ import { type Colors, plain } from '../terminal/terminal.js';
 import type { Snapshot } from './snapshot.js';
 
 const BAR = 10;
+/** A longer trouble would crowd out its remedy. `status` has all of it. */
+const MAX_MESSAGE_CELLS = 160;
 const MAX_NAME_WIDTH = 24;
 
 export function titleLine({ host, running, waiting, unlisted }: Snapshot, colors: Colors): string {
@@ -35,7 +37,9 @@ export function notices({ host }: Snapshot): string[] {
     const fix = troubles[0]?.fix ? ` (${troubles[0].fix})` : '';
     return [...pause, `no host is running; its jobs appear here when it starts${fix}`].map(plain);
   }
-  const problems = [...troubles, ...warnings].map(({ message, fix }) => (fix ? `${message}; ${fix}` : message));
+  const problems = [...troubles, ...warnings].map(
+    ({ message, fix }) => `${cut(message, MAX_MESSAGE_CELLS)}${fix ? `; ${fix}` : ''}`,
+  );
   return [...pause, ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(plain);
 }
 

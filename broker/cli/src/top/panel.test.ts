@@ -71,6 +71,15 @@ describe('keys', () => {
     expect(play({ waiting: [a, b, c] }, ['j', 'j', ended, 'j', ended]).screen).toMatch(/job a.*\n> c0/);
   });
 
+  it.each([
+    ['result', false],
+    ['error', true],
+  ])('show their %s, which stays for a minute: %s', (kind, stays) => {
+    const ended = { type: 'commandEnded', message: { text: 'its text', kind } };
+    expect(play({}, ['p', ended, { at: NOW + 1_000 }]).screen).toContain('its text');
+    expect(play({}, ['p', ended, { at: NOW + 60_000 }]).screen.includes('its text')).toBe(stays);
+  });
+
   it('hold the output still while it is scrolled', () => {
     const read = (last) => ({
       type: 'outputRead',

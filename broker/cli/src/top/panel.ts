@@ -39,7 +39,8 @@ export interface Panel {
   readonly lists: Lists;
   readonly selection: { readonly id: string; readonly list: ListName; readonly index: number } | null;
   readonly prompt: Prompt | null;
-  readonly message: Message | null;
+  /** A result has the time of its snapshot, and expires. An error stays until the next key. */
+  readonly message: (Message & { readonly at?: number }) | null;
   /** The selected job's output, while it is open. `scroll`: rows above its end. */
   readonly output: { readonly text: string; readonly scroll: number } | null;
 }
@@ -57,6 +58,7 @@ export interface Step {
 }
 
 const MAX_PRIORITY_CHARS = 8;
+const RESULT_SHOWN_MS = 20_000;
 const HOST = 'host';
 
 export function openPanel(snapshot: Snapshot, size: Size): Panel {
@@ -88,13 +90,14 @@ export function step(panel: Panel, input: Input): Step {
       return { panel: follows ? { ...panel, output: { text: input.text, scroll: 0 } } : panel };
     }
     case 'commandEnded':
-      return { panel: { ...panel, message: input.message } };
+      return { panel: { ...panel, message: { ...input.message, at: panel.snapshot.at } } };
   }
 }
 
 function withSnapshot(panel: Panel, snapshot: Snapshot): Panel {
-  const { selection } = panel;
-  const next = { ...panel, snapshot, lists: snapshot };
+  const { selection, message } = panel;
+  const isStale = message?.kind === 'result' && snapshot.at - (message.at ?? 0) > RESULT_SHOWN_MS;
+  const next = { ...panel, snapshot, lists: snapshot, message: isStale ? null : message };
   if (selection === null) return next;
   const found = locate(snapshot, selection.id);
   if (found !== null) return { ...next, selection: found };

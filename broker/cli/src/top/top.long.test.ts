@@ -83,7 +83,7 @@ describe.skipIf(!requires('program:tmux'))('`top` in a terminal', () => {
     await owner.ask((client) => Promise.all(Array.from({ length: 600 }, (_, at) => enqueue(client, at))));
     await tmux.shows(/Waiting 1-\d+ of 601.*\n.*later\.300 .*\n.*TOKEN.*\n.*later\.0 /);
     await tmux.run('resize-window', '-x', '160', '-y', '50');
-    await tmux.shows(/later\.30 [\s\S]*^─{160}$/m);
+    await tmux.shows(/later\.20 [\s\S]*^─{160}$/m);
   });
 
   it('gives the terminal back at Ctrl-Z, and takes it again after fg', async () => {
