@@ -3,7 +3,7 @@
  * argv and the files it names, so judging them may take long; the executor's event loop, a cancel and a stop signal
  * must not wait for it.
  *
- * One idle thread is kept warm. An op that finds it busy starts another one, so no session waits for a slow argv of
+ * One idle thread is kept for a while. An op that finds it busy starts another one, so no session waits for a slow argv of
  * another session.
  */
 import { once } from 'node:events';
@@ -40,7 +40,11 @@ export type ArgvOrder = {
 /** What the thread answers: functions cannot be sent. */
 export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;
 
+/** An unused thread ends after this time, to free its heap. */
+const IDLE_THREAD_MS = 60_000;
+
 let idle: Worker | undefined;
+let idleTimer: NodeJS.Timeout | undefined;
 
 /** Judges an argv as `checkArgv` does. @throws TaskError the reason of `signal` when it is aborted. */
 export async function judgeArgv(
@@ -50,6 +54,7 @@ export async function judgeArgv(
 ): Promise<ArgvVerdict> {
   const thread = idle ?? startThread();
   idle = undefined;
+  clearTimeout(idleTimer);
   thread.ref();
   const deadline = AbortSignal.timeout(maxMs);
   try {
@@ -92,9 +97,15 @@ function startThread(): Worker {
   return thread;
 }
 
+function endIdleThread(): void {
+  void idle?.terminate();
+  idle = undefined;
+}
+
 function keep(thread: Worker): void {
   if (idle === undefined) {
     idle = thread;
     thread.unref();
+    idleTimer = setTimeout(endIdleThread, IDLE_THREAD_MS).unref();
   } else void thread.terminate();
 }
