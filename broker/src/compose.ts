@@ -20,7 +20,7 @@ import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
 import { now, SystemEntropy } from './entropy.js';
 import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
-import { Degradation, keepHouse } from './guards/housekeeping.js';
+import { Degradation, Housekeeping } from './guards/housekeeping.js';
 import { JournalGuard, retention, walGuard } from './guards/journal-guard.js';
 import { lockGuard, socketGuard } from './guards/socket-guard.js';
 import { hostProcesses } from './host-processes.js';
@@ -106,8 +106,10 @@ export async function serveLocked(
     isNeeded: (id: string) => journal.dependentsOf(id).length > 0,
   };
   const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);
+  const housekeeping = new Housekeeping(() => engine.view.executions.size > 0 || degradation.isDegraded);
   const driver = new Driver({
     engine,
+    housekeeping,
     settings,
     journal,
     directories,
@@ -164,7 +166,6 @@ export async function serveLocked(
     // A borrowed journal comes without the host's limits.
     ...(options.borrow ? [] : [output]),
   ];
-  let endChores = (): void => undefined;
   let endGateWatch = (): void => undefined;
   try {
     if (reserve.missingBytes() > 0) degradation.report('disk', lackOfSpace(reserve));
@@ -188,7 +189,7 @@ export async function serveLocked(
     if (!options.borrow) noteAddress(stateDirectory, place.path, log);
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
-    endChores = keepHouse(chores);
+    housekeeping.start(chores);
     endGateWatch = watchGateFiles(
       () => stateDirectory,
       () => {
@@ -219,7 +220,7 @@ export async function serveLocked(
     log.info({ event: 'broker.stopped' });
     return 0;
   } finally {
-    endChores();
+    housekeeping.stop();
     endGateWatch();
     output.close();
     server.close();

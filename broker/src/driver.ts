@@ -23,6 +23,7 @@ import { type Effect, type Engine, type Input, isNothing, type Settings } from '
 import { CrashPoint } from './crash-point.js';
 import { Effects } from './effects.js';
 import { now } from './entropy.js';
+import type { Housekeeping } from './guards/housekeeping.js';
 import { Intake } from './intake.js';
 import type { Journal } from './journal/journal.js';
 import { type Disk, DiskQueue } from './journal/log-sync.js';
@@ -70,6 +71,7 @@ export interface DriverParts {
   readonly directories: SessionDirectories;
   readonly orders?: CommandOrders;
   readonly output?: OutputStore;
+  readonly housekeeping?: Pick<Housekeeping, 'catchUp' | 'noteWrite'>;
   readonly log: Logger;
   /** Called when a turn could not be committed; true when another attempt makes sense at once. */
   readonly onCommitFailed: (error: unknown) => boolean;
@@ -166,6 +168,7 @@ export class Driver {
 
   #received(connection: Connection, chunk: Buffer): void {
     connection.heardAt = performance.now();
+    this.parts.housekeeping?.catchUp();
     connection.reader.push(chunk);
     this.#read(connection);
     this.#unread.received(chunk.length);
@@ -227,6 +230,7 @@ export class Driver {
       return;
     }
     this.#engine.committed();
+    if (written) this.parts.housekeeping?.noteWrite();
     this.#enter('idle');
     this.#turns++;
     const since = this.#waitingSince;
@@ -297,6 +301,7 @@ export class Driver {
   #wake(): void {
     const lateMs = Math.round(now().mono - this.#wakeAt);
     this.#wakeAt = Number.POSITIVE_INFINITY;
+    this.#guard(() => this.parts.housekeeping?.catchUp());
     if (lateMs <= STALL_MS) return this.take({ kind: 'time' });
     this.parts.log.warn({ event: 'broker.stalled', lateMs });
     this.#sleep(STALL_GRACE_MS);

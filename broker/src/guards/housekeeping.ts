@@ -8,27 +8,78 @@ import type { Degraded, Input } from '../core/index.js';
 export interface Chore {
   /** How soon it runs again. It may change with each run. */
   readonly everyMs: number;
+  /** It has more to do, so its interval holds in an idle broker too. */
+  readonly hasBacklog?: boolean;
   /** Handles its own errors. */
   run(): void;
 }
 
 /** The first round waits until the clients that waited for the broker are served. */
 const FIRST_ROUND_MS = 200;
+/** Between two rounds of an idle broker. */
+const IDLE_ROUND_MS = 5000;
+/** The broker counts as busy for this long after a commit, so that the chores follow up on it. */
+const BUSY_AFTER_WRITE_MS = 2000;
+/** A chore that is due this soon joins the present round. */
+const SLACK_MS = 20;
 
-/** Runs the chores, each after its own pause. Returns a function that ends this. */
-export function keepHouse(chores: readonly Chore[]): () => void {
-  const timers = new Map<Chore, NodeJS.Timeout>();
-  const plan = (chore: Chore, ms: number): void => {
-    const run = (): void => {
-      plan(chore, chore.everyMs);
+/**
+ * Runs all chores from one timer. A busy broker keeps the interval of each. An idle one runs them rarely, and
+ * {@link catchUp} runs those that are overdue before the next input. So no decision uses older facts than a busy broker has.
+ */
+export class Housekeeping {
+  /** Monotonic ms at which each chore is due. */
+  readonly #due = new Map<Chore, number>();
+  #timer: NodeJS.Timeout | undefined;
+  #busyUntil = 0;
+  #isIdle = false;
+
+  constructor(
+    private readonly hasWork: () => boolean,
+    private readonly clock: () => number = () => performance.now(),
+  ) {}
+
+  start(chores: readonly Chore[]): void {
+    for (const chore of chores) this.#due.set(chore, this.clock() + FIRST_ROUND_MS);
+    this.noteWrite();
+    this.#schedule();
+  }
+
+  /** Call it before an input. */
+  catchUp(): void {
+    if (this.#isIdle) this.#runDue();
+  }
+
+  noteWrite(): void {
+    this.#busyUntil = this.clock() + BUSY_AFTER_WRITE_MS;
+    if (this.#isIdle) this.#schedule();
+  }
+
+  stop(): void {
+    this.#due.clear();
+    this.#isIdle = false;
+    clearTimeout(this.#timer);
+  }
+
+  #runDue(): void {
+    const now = this.clock();
+    for (const [chore, dueAt] of this.#due) {
+      if (dueAt > now + SLACK_MS) continue;
       chore.run();
-    };
-    timers.set(chore, setTimeout(run, ms));
-  };
-  for (const chore of chores) plan(chore, FIRST_ROUND_MS);
-  return () => {
-    for (const timer of timers.values()) clearTimeout(timer);
-  };
+      this.#due.set(chore, now + chore.everyMs);
+    }
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer);
+    if (this.#due.size === 0) return;
+    const now = this.clock();
+    const hasBacklog = [...this.#due.keys()].some((chore) => chore.hasBacklog === true);
+    this.#isIdle = now >= this.#busyUntil && !hasBacklog && !this.hasWork();
+    const waitMs = this.#isIdle ? IDLE_ROUND_MS : Math.min(...this.#due.values()) - now;
+    this.#timer = setTimeout(() => this.#runDue(), Math.max(0, waitMs));
+  }
 }
 
 export type Trouble = Pick<Degraded, 'code' | 'message'>;
@@ -42,6 +93,10 @@ export class Degradation {
     private readonly take: (input: Input) => void,
     private readonly log: Logger,
   ) {}
+
+  get isDegraded(): boolean {
+    return this.#troubles.size > 0;
+  }
 
   has(guard: 'disk' | 'journal' | 'wal'): boolean {
     return this.#troubles.has(guard);

@@ -93,6 +93,9 @@ const PAUSE_MS = 1000;
 export function retention(maintenance: Maintenance, degradation: Degradation, log: Logger): Chore {
   const chore = {
     everyMs: PAUSE_MS,
+    get hasBacklog(): boolean {
+      return this.everyMs < PAUSE_MS;
+    },
     run: () => {
       chore.everyMs = PAUSE_MS;
       // Forgetting writes as well: not while the WAL must not grow.
