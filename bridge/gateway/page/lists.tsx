@@ -77,7 +77,7 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
       title="Runners"
       part={part}
       empty="No runner has connected yet."
-      heads={{ Name: '14%', Organisation: '10%', State: '30%', Jobs: '7%', Activity: '13%', Version: '11%', '': '15%' }}
+      heads={{ Name: '14%', Organisation: '10%', State: '27%', Jobs: '7%', Activity: '13%', Version: '14%', '': '15%' }}
       row={(machine) => {
         const { key, name, kind, orgId, isPaused, slots, jobs, doing: first, version, ffmpegVersion } = machine;
         return (
@@ -150,7 +150,19 @@ function State({ machine, now }: { machine: Machine; now: number }): JSX.Element
 }
 
 function Since({ at, now }: { at: string | null; now: number }): JSX.Element | null {
-  return at === null ? null : <small title={`since ${new Date(at).toLocaleString()}`}>for {age(at, now)}</small>;
+  if (at === null) return null;
+  const date = new Date(at);
+  const isToday = date.toDateString() === new Date(now).toDateString();
+  const text = date.toLocaleString([], {
+    hourCycle: 'h23',
+    timeStyle: 'short',
+    ...(!isToday && { dateStyle: 'medium' }),
+  });
+  return (
+    <small class="since" title={`${age(at, now)} ago`}>
+      since {text}
+    </small>
+  );
 }
 
 function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Element {
