@@ -20,7 +20,7 @@ import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
 import { spaceView } from './new-work.js';
-import { runtimesText } from './peers/registry.js';
+import { listedExecutors, runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
 import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
@@ -167,11 +167,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
 
 function statsText(core: Core): string {
   let inFlight = 0;
-  let runtimes = 0;
-  for (const peer of core.peers.values()) {
-    inFlight += takenSlots(core, peer);
-    if (peer.mode === 'worker' || peer.mode === 'embedded') runtimes++;
-  }
+  for (const peer of core.peers.values()) inFlight += takenSlots(core, peer);
   const { durability, finished, ...journal } = core.world.facts();
   // The unfinished jobs are all in memory, the others were counted by the journal.
   const jobs: Record<string, number> = { ...finished };
@@ -188,7 +184,7 @@ function statsText(core: Core): string {
     journal: { ...journal, jobs, degraded: core.degraded },
     space: spaceView(core),
     connections: core.peers.size,
-    runtimes,
+    runtimes: listedExecutors(core).length,
     in_flight: inFlight,
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
