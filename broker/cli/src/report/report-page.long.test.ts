@@ -45,6 +45,11 @@ it('turns no name into markup, and asks for nothing outside the file', () => {
   expect(pageOf([])).toContain('No job ran on this day.');
 });
 
+it('leaves out the time in which an op was suspended', () => {
+  const ops = job('a', 0).ops.map((op) => ({ ...op, suspendedMs: 15 * 60_000 }));
+  expect(summaryOf([job('a', 0, { ops })]).busyMs).toBe(5 * 60_000);
+});
+
 it('counts only the time in which an op ran', () => {
   const [first, second] = [job('a', 0), job('a', 50)].flatMap(({ ops }) => ops);
   const never = job('never-ran', 0, { state: 'cancelled', ops: [{ ...first, startedAt: null, state: 'cancelled' }] });

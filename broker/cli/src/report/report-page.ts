@@ -26,11 +26,14 @@ export function runsOf({ ops }: JobEntry): Stretch[] {
   return ops.flatMap((op) => runOf(op) ?? []);
 }
 
-/** One that still runs ends now. One that waits for a retry keeps its old start, but has no end. */
-function runOf({ state, startedAt, endedAt }: OpEntry): Stretch | undefined {
+/**
+ * One that still runs ends now. One that waits for a retry keeps its old start, but has no end. The journal has only the
+ * sum of its suspended time, so that comes off its end.
+ */
+function runOf({ state, startedAt, endedAt, suspendedMs = 0 }: OpEntry): Stretch | undefined {
   if (startedAt === null || state === 'waiting') return undefined;
   const from = Date.parse(startedAt);
-  return { from, to: Math.max(from, endedAt === null ? Date.now() : Date.parse(endedAt)) };
+  return { from, to: Math.max(from, (endedAt === null ? Date.now() : Date.parse(endedAt)) - suspendedMs) };
 }
 
 /** The whole page. */
