@@ -1,5 +1,6 @@
 /** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -14,6 +15,7 @@ import { runningUp } from './running-up.js';
 const LOOK_EVERY_MS = 100;
 /** Longest time until `up` shows that it stops, and until the broker answers. */
 const HEARD_WITHIN_MS = 5_000;
+const CONTINUES = 'suspended jobs continue for this; "reelhost stop --now" ends them at once';
 
 /** The options of `stop`. */
 export interface StopOptions extends PathOptions, PatienceFlags {
@@ -28,6 +30,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const patience = patienceOf(options);
   const [remote, { awaited, limited }] = await Promise.all([readRemoteJobs(stateDir), localJobs(socket, up, patience)]);
   const jobs = remote.length + awaited;
+  const continues = awaited + limited > 0 && isPausedNow(readGate(stateDir));
   // A second signal would not wait for the jobs.
   const wasStopping = isUpStopping(readUpStatus(stateDir));
   if (!wasStopping && patience === 'all') await askUp(stateDir, up, { type: 'drain' });
@@ -38,7 +41,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.json !== true) {
     if (patience === 'none') print('reelhost stops');
     else if (wasStopping) print('reelhost is stopping already; "reelhost stop --now" waits for no job');
-    else print(...announcement(jobs, limited));
+    else print(...announcement(jobs, limited), ...(continues ? [CONTINUES] : []));
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
   if (options.json === true) printJson({ schema: 'reelhost.stop/1', pid: up.pid, stopped: !isUpAlive(up), jobs });
