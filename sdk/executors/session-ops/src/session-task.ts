@@ -10,6 +10,7 @@ import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import type { OpRun, OpTable, Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
+import { holdAware } from './process/work-hold.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
 import { folderFiles, takeOverFolder } from './session/folder-files.js';
 import { listPins, releaseUnusedPins } from './session/pins.js';
@@ -75,7 +76,7 @@ export async function runSessionOp<S extends Services>(
       hostReserveBytes: reserve,
       signal: context.signal,
       timeLimitMs: context.timeoutMs,
-      progress: (report) => context.progress(report),
+      progress: holdAware((report) => context.progress(report)),
       services,
     };
     // Another executor, or this one with another sandbox, may have pinned sources here.

@@ -77,6 +77,8 @@ export type ChildOutcome =
       treeGone: boolean;
       /** The names of the processes that outlasted the grace of `leftovers`. */
       killed?: readonly string[];
+      /** It got SIGKILL, because it still ran so many ms after SIGTERM. */
+      killedAfterMs?: number;
       /** A process outside the tree still had the output open. */
       isOutputCut?: boolean;
     }
@@ -116,13 +118,17 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   let stopped: StopReason | null = null;
   let exited = false;
   let killTimer: NodeJS.Timeout | undefined;
+  let killedAfterMs: number | undefined;
   const stop = (reason: StopReason): void => {
     if (stopped !== null || exited) return;
     stopped = reason;
     // What broke a bound gets no time to go on.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
     terminate(tree);
-    killTimer = setTimeout(() => signalTree(tree, 'SIGKILL'), request.killAfterMs ?? KILL_AFTER_MS);
+    const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
+    killTimer = setTimeout(() => {
+      if (signalTree(tree, 'SIGKILL')) killedAfterMs = graceMs;
+    }, graceMs);
   };
   const onAbort = (): void => stop('aborted');
   request.signal?.addEventListener('abort', onAbort, { once: true });
@@ -151,7 +157,11 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const isDrained = await withDeadline(drained, DRAIN_MS);
   for (const pipe of pipes) pipe.destroy();
   const exitCode = code ?? 128 + (constants.signals[signal as NodeJS.Signals] ?? 0);
-  const losses = { ...(killed.length > 0 && { killed }), ...(!isDrained && { isOutputCut: true }) };
+  const losses = {
+    ...(killed.length > 0 && { killed }),
+    ...(killedAfterMs !== undefined && { killedAfterMs }),
+    ...(!isDrained && { isOutputCut: true }),
+  };
   return { kind: 'ended', exitCode, signal, stopped, durationMs, treeGone, ...losses };
 }
 
