@@ -122,16 +122,17 @@ export function declareHostCommands(maker: CommandMaker): void {
       'Take no new work, until resumed. Survives a restart.',
       '  $ reelhost pause --note "rendering my own video" --for 2h',
     )
+    .option('--now', 'also suspend running local jobs, and hand gateway jobs back')
     .option('--note <text>', 'why; shown in status')
     .option('--for <duration>', 'resume by itself after this (90s, 5m, 1h, 2d)', parseDurationMs)
     .option('--wait', 'return when nothing runs any more')
     .option('--json', 'one JSON document')
-    .action(async (options: Places & { note?: string; for?: number; wait?: boolean; json?: boolean }) => {
+    .action(async (options: Places & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
       maker.end(await (await import('../host/pause.js')).pause(options));
     });
 
   maker
-    .hostCommand('resume', 'Take work again.')
+    .hostCommand('resume', 'Take work again, and continue suspended jobs.')
     .option('--json', 'one JSON document')
     .action(async (options: Places & { json?: boolean }) => {
       maker.end(await (await import('../host/pause.js')).resume(options));
