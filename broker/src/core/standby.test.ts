@@ -68,6 +68,14 @@ describe('an idle executor', () => {
     ['an open session', (h) => h.ask('open_session', { session_id: 's', task: 't' })],
     ['a subscriber of the registry', (h) => h.ask('watch_registry')],
     ['a fault', (h, executor) => h.request(executor, 'register_tasks', { tasks: [EXECUTOR_FAULT_TASK] })],
+    [
+      'a missing container engine',
+      (h, executor) =>
+        h.request(executor, 'register_tasks', {
+          tasks: ['t'],
+          declarations: { t: { attributes: { containerReason: 'none' } } },
+        }),
+    ],
     ['a policy without the limit', (h) => h.reload({ executors: { t: {} } })],
   ])('keeps running for %s', (_, arrange) => {
     const h = new Host();

@@ -76,7 +76,7 @@ export function metricsOf({
     ]),
     gauge('slots', 'Jobs of the gateway that fit here at once.', [bridge.alive ? bridge.slots : 0]),
     gauge('slots_free', 'Further jobs that the gateway may assign now.', [bridge.alive ? bridge.freeSlots : 0]),
-    gauge('executors', 'Connected executors.', [broker.executors.length]),
+    gauge('executors', 'Executors that are connected or on standby.', [broker.executors.length]),
     gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? 0]),
     gauge(
       'jobs',

@@ -43,11 +43,17 @@ function mayStop(core: Core, peer: Peer): boolean {
   const { tasks, inFlight, isForeign, rules, silentSince } = peer;
   if (inFlight > 0 || isForeign || rules.draining === true || silentSince !== null) return false;
   // One that cannot work has to notice when it can again.
-  if (tasks.size === 0 || tasks.has(EXECUTOR_FAULT_TASK)) return false;
+  if (hasFault(peer)) return false;
   // The supervisor stops it by its name.
   if ([...core.peers.values()].some((other) => other !== peer && other.name === peer.name)) return false;
   if ([...core.sessions.values()].some(({ state, task }) => state === 'open' && tasks.has(task))) return false;
   return ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
+}
+
+/** The Remotion executor keeps its task without a container engine, and gives the reason as an attribute. */
+function hasFault({ tasks }: Peer): boolean {
+  if (tasks.size === 0 || tasks.has(EXECUTOR_FAULT_TASK)) return true;
+  return [...tasks.values()].some(({ attributes }) => 'containerReason' in (JSON.parse(attributes.text) as object));
 }
 
 /** A subscriber such as a bridge passes on what executors can do, so they must run to notice a fault. */
