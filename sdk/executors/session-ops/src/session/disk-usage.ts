@@ -41,6 +41,9 @@ export interface DiskUsage {
 export { MAX_DEPTH };
 /** How often a session is looked at while a program runs. */
 export const WATCH_MS = 500;
+/** Far from every bound, the next check may wait as long as a program at these rates needs to reach one. */
+const FASTEST = { bytesPerMs: 4 * 2 ** 20, entriesPerMs: 50 };
+const MAX_WATCH_MS = 2_000;
 /** Btrfs needs two commits to free a file that was being written. */
 const MAX_SETTLES = 2;
 /** XFS preallocates up to twice the length of a growing file, and frees the rest when the file is closed. */
@@ -104,13 +107,16 @@ export async function findBreach(
   return breachOf(await measure(root, bounds.entries), bounds, before);
 }
 
-/** Like {@link findBreach} while a program writes, and for the host's reserve too. Preallocated blocks count as free. */
-async function findRunningBreach(
+/**
+ * Like {@link findBreach} while a program writes, and for the host's reserve too. Preallocated blocks count as free.
+ * @returns the breach, or the milliseconds until the next check
+ */
+export async function checkRunning(
   root: string,
   bounds: SessionBounds,
   before: ReadonlyMap<string, number>,
-): Promise<TaskError | undefined> {
-  const { isXfs } = await diskSpace(root);
+): Promise<TaskError | number> {
+  const { isXfs, freeBytes } = await diskSpace(root);
   const usage = await measure(root, bounds.entries);
   const spareBytes = isXfs ? usage.preallocatedBytes : 0;
   const breach = breachOf({ ...usage, bytes: usage.bytes - spareBytes }, bounds, before);
@@ -118,7 +124,12 @@ async function findRunningBreach(
   let roomBytes = await hostRoom(root, bounds.hostReserveBytes - spareBytes, bounds.cache);
   // XFS may have preallocated more since the walk.
   if (roomBytes < 0 && isXfs) roomBytes += (await measure(root, bounds.entries)).preallocatedBytes - spareBytes;
-  return roomBytes < 0 ? hostDiskFull(bounds.hostReserveBytes) : undefined;
+  if (roomBytes < 0) return hostDiskFull(bounds.hostReserveBytes);
+  // Without the source cache, whose eviction takes time.
+  const freeNowBytes = freeBytes - bounds.hostReserveBytes;
+  const bytesLeft = Math.min(freeNowBytes, bounds.totalBytes - usage.bytes, bounds.fileBytes - usage.largestBytes);
+  const safeMs = Math.min(bytesLeft / FASTEST.bytesPerMs, (bounds.entries - usage.files.size) / FASTEST.entriesPerMs);
+  return Math.max(WATCH_MS, Math.min(safeMs, MAX_WATCH_MS));
 }
 
 function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<string, number>): TaskError | undefined {
@@ -178,11 +189,11 @@ export function watchSession(
   let timer: NodeJS.Timeout;
   const look = async (): Promise<void> => {
     const startedAt = performance.now();
-    const breach = await findRunningBreach(root, bounds, before).catch(() => undefined);
+    const found = await checkRunning(root, bounds, before).catch(() => WATCH_MS);
     if (isStopped) return;
-    if (breach) return onBreach(breach);
+    if (typeof found !== 'number') return onBreach(found);
     // A tree of very many files is looked at less often, so that looking never takes more than a fifth of the time.
-    timer = setTimeout(() => void look(), Math.max(WATCH_MS, (performance.now() - startedAt) * 4));
+    timer = setTimeout(() => void look(), Math.max(found, (performance.now() - startedAt) * 4));
   };
   timer = setTimeout(() => void look(), WATCH_MS);
   return {
