@@ -11,6 +11,7 @@ import { link } from './jobs/dependencies.js';
 import { beginExecution } from './jobs/executions.js';
 import { interrupt, jobDue, makeReady } from './jobs/settlement.js';
 import { awaitSecrets } from './jobs/submission.js';
+import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
 import { Hold } from './model/hold.js';
 import { identityOf } from './model/identity.js';
@@ -22,7 +23,7 @@ import type { Session } from './model/session.js';
 import { waitForExecutor } from './peers/absent-executors.js';
 import { forgetEnded, restoreSchedule } from './schedules/schedules.js';
 import { keepLost, watchPinned } from './sessions/sessions.js';
-import { awaitEnd } from './sharing/holds.js';
+import { awaitEnd, markSession } from './sharing/holds.js';
 import { after, type Core, hostTime, log, loggedIds } from './state.js';
 
 /** Everything unfinished in a journal, in the order of the journal. */
@@ -47,6 +48,7 @@ export function restore(core: Core, stored: StoredState): void {
     const hold = new Hold(currentRun(core, run), jobId, task, timeoutMs);
     hold.isLeftover = true;
     core.holds.set(hold.run.executionId, hold);
+    tieToSession(core, hold);
     awaitEnd(core, hold);
   }
   // The graph comes first, because restoring an execution can end its job.
@@ -65,6 +67,12 @@ export function restore(core: Core, stored: StoredState): void {
   for (const job of waiting) restoreWaiting(core, job);
   for (const job of running) restoreExecution(core, job, core.sessions.get(job.definition.sessionId ?? '') ?? null);
   restoreSessions(core);
+}
+
+function tieToSession(core: Core, hold: Hold): void {
+  const job = findJob(core, hold.jobId);
+  hold.sessionId = job === null || job === 'expired' ? null : job.definition.sessionId;
+  markSession(core, hold, false);
 }
 
 /** Replaces an execution that is missing in a damaged journal. */
@@ -151,7 +159,7 @@ function restoreWaiting(core: Core, job: Job): void {
 function restoreSessions(core: Core): void {
   for (const session of [...core.sessions.values()]) {
     if (session.state === 'closing') {
-      session.stopped = session.runningExecution === null;
+      session.stopped &&= session.runningExecution === null;
       core.closing.add(session);
     } else if (session.state === 'open' && session.runtimeId !== null) watchPinned(core, session);
   }

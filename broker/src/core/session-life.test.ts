@@ -234,6 +234,37 @@ test('a session that was closing when the broker died is closed by the next one'
   });
 });
 
+test.each(['closing', 'closed', 'open'])(
+  'after a restart, a %s session has stopped only when its work has',
+  (state) => {
+    for (const end of ['reports', 'dies', 'stays away']) {
+      const bench = new CoreBench();
+      let client = bench.client();
+      const close = () => bench.request(client, 'close_session', { session_id: 's1', grace_ms: 100 })['stopped'];
+      const hello = { runtime_id: 'w', pid: 7 };
+      bench.alive.add(7);
+      open(bench, client);
+      const first = bench.worker([TASK], hello, { [TASK]: { sessions: 'host' } });
+      const { job_id } = enqueueIn(bench, client, 'op1');
+      const ids = bench.execute(first);
+      if (state === 'open') bench.request(client, 'cancel', { job_id });
+      else close();
+      if (state === 'closed') bench.pass(200);
+      bench.crash();
+      client = bench.client();
+      expect(close()).toBe(false);
+      if (end === 'reports') {
+        const back = bench.worker([TASK], { ...hello, resume: [{ ...ids, job_id, state: 'running' }] });
+        expect(bench.take(back, 'cancel_execution')).toMatchObject(ids);
+        expect(close()).toBe(false);
+        bench.request(back, 'failed', { ...ids, error: { type: 'cancelled' } });
+      } else if (end === 'dies') bench.alive.delete(7);
+      bench.pass(end === 'stays away' ? 60_000 : 300);
+      expect([end, close()]).toEqual([end, end !== 'stays away']);
+    }
+  },
+);
+
 test('the log names a job by the id of the gateway, and by its own as `localId`', () => {
   const bench = new CoreBench();
   const client = bench.client();

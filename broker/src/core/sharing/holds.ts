@@ -5,6 +5,7 @@
  * An execution without resources has a hold only as a leftover, because a whole-host job must wait for it too.
  */
 import type { ResumeEntry } from '@reelhost/protocol';
+import { findSession } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { Hold } from '../model/hold.js';
 import { instanceIdOf } from '../model/identity.js';
@@ -39,6 +40,15 @@ export function releaseHold(core: Core, executionId: string): void {
   if (hold.isLeftover) core.records.holds.set(executionId, null);
   core.holds.delete(executionId);
   core.dispatchWanted = true;
+  markSession(core, hold, true);
+}
+
+/** Records in the session of a restored leftover whether its work has stopped. */
+export function markSession(core: Core, { sessionId }: Hold, stopped: boolean): void {
+  const session = sessionId === null ? null : findSession(core, sessionId);
+  if (session === null) return;
+  session.stopped = stopped;
+  core.records.sessions.add(session);
 }
 
 /**
@@ -59,6 +69,8 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
       return;
     }
     if (terms.needs !== null) log(core, 'warn', 'hold.expired', { jobId: hold.jobId, runtimeId, peerPid: pid });
+    // Nothing proves that the work has stopped.
+    hold.sessionId = null;
     releaseHold(core, executionId);
   };
   look();
@@ -79,8 +91,8 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 }
 
 /**
- * An executor is back. It owes a report for each holder of resources that it still runs, because it would not report
- * the end of unwanted work. Other leftovers that still run expire by themselves.
+ * An executor is back. It owes a report for each holder of resources or of a session that it still runs, because it
+ * would not report the end of unwanted work. Other leftovers that still run expire by themselves.
  */
 export function reviewLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {
@@ -89,7 +101,7 @@ export function reviewLeftovers(core: Core, peer: Peer, entries: readonly Resume
     if (entry === undefined && !isExecutorOf(peer, hold.run)) continue;
     if (entry?.state !== 'running') {
       if (entry !== undefined || hold.connection === null) releaseHold(core, id);
-    } else if (hold.run.terms.needs !== null) {
+    } else if (hold.run.terms.needs !== null || hold.sessionId !== null) {
       hold.timer?.cancel();
       if (hold.connection !== null) hold.connection.inFlight--;
       hold.connection = peer;
