@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { eventLog } from '@reelhost/daemon/bounded-log';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
+import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { UpstreamInput } from './core/upstream.js';
 import { Driver } from './driver.js';
 import { openJournal } from './journal.js';
@@ -14,6 +14,7 @@ import { SocketLink } from './link/socket-link.js';
 import { suspendClock } from './link/suspend-clock.js';
 import { ModelServer } from './model/model-server.js';
 import type { BridgeOptions } from './options.js';
+import { pollOwnerCancels } from './owner-cancels.js';
 import { pauseDetails } from './pause-details.js';
 import { openStatusFile } from './status-file.js';
 import { BrokerLink } from './work/broker-link.js';
@@ -35,7 +36,13 @@ export async function serve(options: BridgeOptions): Promise<number> {
   const emit = (input: UpstreamInput): void => driver?.input(input);
   const emitPause = (state: WorkGate): void => {
     const details = pauseDetails(stateDir, state, clock.now());
-    emit({ kind: 'pauseChanged', paused: !state.isOpen, holdsRunning: state.holdsRunning, details });
+    emit({
+      kind: 'pauseChanged',
+      paused: !state.isOpen,
+      holdsRunning: state.holdsRunning,
+      isPausedNow: isPausedNow(state),
+      details,
+    });
   };
   const gate = watchGate(
     () => stateDir,
@@ -71,7 +78,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
   );
   try {
     return await new Promise<number>((onExit) => {
-      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, onExit });
+      const poll = pollOwnerCancels(stateDir);
+      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, onExit });
       driver.input({ kind: 'timePassed' });
       emitPause(gate.current());
       work.start();

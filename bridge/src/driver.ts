@@ -29,6 +29,8 @@ export type DriverParts = {
   readonly link: SocketLink;
   readonly work: BrokerLink;
   readonly model?: ModelServer | undefined;
+  /** Called at each tick, for inputs that no event announces. */
+  readonly poll?: () => readonly UpstreamInput[];
   readonly onExit: (code: number) => void;
 };
 
@@ -38,7 +40,7 @@ const TICK_MS = 250;
 export class Driver {
   readonly #inputs: UpstreamInput[] = [];
   #isStepping = false;
-  readonly #ticks = setInterval(() => this.input({ kind: 'timePassed' }), TICK_MS);
+  readonly #ticks = setInterval(() => this.#tick(), TICK_MS);
   #unlogged: LogOrder[] = [];
   #isOver = false;
   /** A step whose rows must be durable and could not be written. Inputs wait behind it. */
@@ -73,6 +75,11 @@ export class Driver {
     this.#isOver = true;
     clearInterval(this.#ticks);
     this.#logAll();
+  }
+
+  #tick(): void {
+    for (const input of this.parts.poll?.() ?? []) this.input(input);
+    this.input({ kind: 'timePassed' });
   }
 
   #carryOut(step: UpstreamStep): void {

@@ -70,14 +70,16 @@ function Details({ job, closed }: { job: Named; closed: () => void }): JSX.Eleme
             </Fragment>
           ))}
       </dl>
-      {value?.failures.map(({ op, code, runnerName, message, log }) => (
-        <div key={`${op} ${code}`}>
-          <p>
-            {op ?? 'The job'} failed{runnerName !== null && ` on ${runnerName}`}: <b>{code}</b> {message}
-          </p>
-          {log !== null && <pre>{log}</pre>}
-        </div>
-      ))}
+      {value?.failures
+        .filter(({ code }) => code !== 'handed_back')
+        .map(({ op, code, runnerName, message, log }) => (
+          <div key={`${op} ${code}`}>
+            <p>
+              {op ?? 'The job'} failed{runnerName !== null && ` on ${runnerName}`}: <b>{code}</b> {message}
+            </p>
+            {log !== null && <pre>{log}</pre>}
+          </div>
+        ))}
       <button type="button" onClick={() => dialog.current?.close()}>
         Close
       </button>

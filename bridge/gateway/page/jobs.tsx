@@ -38,7 +38,7 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
           <Cell name="Runner">{job.runnerName}</Cell>
           <Cell name="State">{stateOf(job)}</Cell>
           <Cell name="Reason">
-            <span class={job.error === null ? 'soft' : 'bad'}>{reasonOf(job)}</span>
+            <span class={job.error === null || job.error.code === 'handed_back' ? 'soft' : 'bad'}>{reasonOf(job)}</span>
           </Cell>
           <Cell name="Age">{age(job.createdAt, now)}</Cell>
           <Cell name="">{job.finishedAt === null && <CancelJob job={job} disabled={job.cancel !== null} />}</Cell>

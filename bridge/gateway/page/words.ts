@@ -49,13 +49,16 @@ export function pace(detail: string | null): string {
   return `${Number(speed).toPrecision(2)}x${left === undefined ? '' : `, ${left} left`}`;
 }
 
-export function stateOf({ state, cancel, finishedAt }: JobSummary): string {
+export function stateOf({ state, cancel, finishedAt, error }: JobSummary): string {
+  if (error?.code === 'handed_back') return 'handed back';
   if (cancel !== null && finishedAt === null) return 'stopping';
   return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
 }
 
 /** Why a job failed, waits or was cancelled. */
 export function reasonOf({ error, waiting, cancel }: JobSummary): string {
+  if (error?.code === 'handed_back')
+    return `${error.message}. Nothing failed: its engine client can continue the work in a new job.`;
   if (error !== null) return `${error.op ?? ''} ${error.code}: ${error.message}`.trim();
   if (cancel?.why === 'abandoned') return 'abandoned by its engine client';
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));

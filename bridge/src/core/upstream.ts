@@ -23,13 +23,15 @@ export type UpstreamInput =
   | ModelEvent
   /** Comes several times a second. */
   | { readonly kind: 'timePassed' }
-  /** `holdsRunning`: running work must stop too. */
+  /** `holdsRunning`: running work must stop too. `isPausedNow`: the owner asked for that, with `pause --now`. */
   | {
       readonly kind: 'pauseChanged';
       readonly paused: boolean;
+      readonly isPausedNow?: boolean;
       readonly details?: PauseDetails | undefined;
       readonly holdsRunning?: boolean;
     }
+  | { readonly kind: 'ownerCancelled'; readonly jobId: string; readonly epoch: number }
   /** A signal asked the process to end. The second one means: at once. */
   | { readonly kind: 'stopRequested'; readonly reason: string };
 

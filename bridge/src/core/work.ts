@@ -107,6 +107,13 @@ export type WorkEvent =
   | { readonly kind: 'sessionClosed'; readonly localId: string; readonly gone: boolean }
   | { readonly kind: 'opProgressed'; readonly ref: OpRef; readonly progress: Progress }
   /** `conflict`: an op of this id ran before with other arguments, and this is its outcome. */
-  | { readonly kind: 'opSettled'; readonly ref: OpRef; readonly outcome: OpOutcome; readonly conflict: boolean }
+  | {
+      readonly kind: 'opSettled';
+      readonly ref: OpRef;
+      readonly outcome: OpOutcome;
+      readonly conflict: boolean;
+      /** A client of the broker cancelled the op, or closed its session. */
+      readonly isCancelled?: boolean;
+    }
   /** Null: the broker knows no such op, or it has not ended. */
   | { readonly kind: 'opRecalled'; readonly ref: OpRef; readonly outcome: OpOutcome | null };

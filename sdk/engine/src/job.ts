@@ -41,6 +41,9 @@ export class JobLost extends Error {
 /** The gateway has ended the job because this program was silent. */
 export class JobAbandoned extends JobLost {}
 
+/** The owner of the job's host has taken the host back. */
+export class JobHandedBack extends JobLost {}
+
 /** Why a job failed, for the gateway's history. */
 export interface Failure {
   readonly class: 'input' | 'runner';
@@ -92,8 +95,9 @@ export function isOver({ state }: Json): boolean {
 /** Whether the work of an ended job may go on elsewhere (JobLost), or somebody wanted its end (Cancelled). */
 export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const { why, reason } = (cancel ?? {}) as Json;
-  const { message, class: whose } = (error ?? {}) as Json;
+  const { code, message, class: whose } = (error ?? {}) as Json;
   if (state === 'Expired') return new JobLost(String(message ?? 'its lease has ended'));
+  if (state === 'Failed' && code === 'handed_back') return new JobHandedBack(String(message));
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
   // An idle session gives its place to others. Its owner did not ask for that.
   if (why === 'idle_timeout') return new JobLost('it was idle for too long');

@@ -7,7 +7,16 @@ import type { Fault } from '@reelhost/reelbolt-protocol/faults';
 import type { SessionContext } from './context.js';
 import { NoRunner, SessionLost } from './errors.js';
 import { type Patience, sleep } from './gateway-api.js';
-import { cancelJob, createJob, type Failure, failJob, type JobOrder, type OpenJob, oneLine } from './job.js';
+import {
+  cancelJob,
+  createJob,
+  type Failure,
+  failJob,
+  JobHandedBack,
+  type JobOrder,
+  type OpenJob,
+  oneLine,
+} from './job.js';
 import type { Lookahead } from './lookahead.js';
 import { type Need, withNeed } from './needs.js';
 import { QueueWait } from './queue.js';
@@ -15,6 +24,8 @@ import { expectsRunners, findRoute, runnersOf } from './routing.js';
 
 /** Runners that one piece of work may lose. */
 const MAX_LOST = 4;
+/** Hand-backs say nothing about the work, so they have a limit of their own. Further ones count as lost runners. */
+const MAX_HANDED_BACK = 32;
 /** The likelier it is that the input causes a fault, the fewer runners it is tried on. */
 const MAX_MOVES: Readonly<Record<Fault, number>> = { host: 32, suspect: 8, unsuited: 3, input: 0 };
 /** The gateway's limit. */
@@ -39,6 +50,7 @@ export class Placement {
   #endsAt = 0;
   #waitsFor = '';
   readonly #lostOn: (string | undefined)[] = [];
+  #handedBack = 0;
   readonly #moves: Fault[] = [];
 
   constructor(context: SessionContext) {
@@ -113,12 +125,8 @@ export class Placement {
 
   /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */
   async lose(why: string, cause?: Error): Promise<void> {
-    const runnerId = this.open?.runnerId;
-    // A runner that loses the same work twice may share its key with another host.
-    if (runnerId !== undefined && this.#lostOn.includes(runnerId) && (await this.#isServed(this.#elsewhere()))) {
-      this.#order = this.#elsewhere();
-    }
-    this.#lostOn.push(runnerId);
+    if (cause instanceof JobHandedBack && this.#handedBack < MAX_HANDED_BACK) this.#handedBack += 1;
+    else await this.#countLoss();
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
     if (this.#lostOn.length <= MAX_LOST) return;
@@ -211,6 +219,15 @@ export class Placement {
     this.#asked = undefined;
     this.#job = { id, release: abandonAfterSec === undefined ? undefined : keepalive.hold(id, abandonAfterSec) };
     return id;
+  }
+
+  async #countLoss(): Promise<void> {
+    const runnerId = this.open?.runnerId;
+    // A runner that loses the same work twice may share its key with another host.
+    if (runnerId !== undefined && this.#lostOn.includes(runnerId) && (await this.#isServed(this.#elsewhere()))) {
+      this.#order = this.#elsewhere();
+    }
+    this.#lostOn.push(runnerId);
   }
 
   #elsewhere(): JobOrder {

@@ -1,8 +1,8 @@
 /** What has happened at this gateway since its start, as numbers for Prometheus. */
 import type { JobState } from '../core/transitions.js';
 
-/** Why a job ended: `input`, `runner` and `platform` are failures, as the job itself has them. */
-export type EndReason = 'none' | 'input' | 'runner' | 'platform';
+/** Why a job ended: `input`, `runner` and `platform` are failures, as the job itself has them. `owner`: a hand-back. */
+export type EndReason = 'none' | 'input' | 'runner' | 'platform' | 'owner';
 
 /** All ends that there are. Each has its number from the start, so that none is missing while nothing happens. */
 const ENDS: readonly (readonly [JobState, EndReason])[] = [
@@ -11,6 +11,7 @@ const ENDS: readonly (readonly [JobState, EndReason])[] = [
   ['Failed', 'input'],
   ['Failed', 'runner'],
   ['Failed', 'platform'],
+  ['Failed', 'owner'],
   ['Expired', 'platform'],
 ];
 

@@ -13,7 +13,7 @@ import type { Held, Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import type { NewFailure } from '../store/failures.js';
 import type { Listed, Resumed } from '../store/links.js';
-import type { CancelReason, Job, Moved, Offered } from '../store/rows.js';
+import { type CancelReason, isHandedBack, type Job, type Moved, type Offered } from '../store/rows.js';
 import type { Assigner } from './assigner.js';
 import type { JobWatch } from './job-watch.js';
 import type { Ops } from './ops.js';
@@ -217,6 +217,7 @@ export function resumedHold(job: Resumed, link: number, now: number): Held {
 }
 
 function failureClassOf({ failure }: Moved): EndReason | undefined {
+  if (isHandedBack(failure)) return 'owner';
   return failure == null ? undefined : (JSON.parse(failure) as { class: EndReason }).class;
 }
 
@@ -243,7 +244,7 @@ export function assignOf(
       requires: JSON.parse(job.requires),
       spec: new RawJson(job.spec),
       orgId: job.orgId,
-      ...(job.name && { display: { jobName: job.name } }),
+      display: { executionId: job.executionId, ...(job.name && { jobName: job.name }) },
     },
   };
 }

@@ -5,7 +5,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, type Job, laneFromRow } from './rows.js';
+import { fromRow, HELD, isHandedBack, type Job, laneFromRow } from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest`: creation of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -108,7 +108,7 @@ export class FleetTable {
       }),
       machines: machines.map((row) => fromRow(row)),
       held: held.map((row) => fromRow(row)),
-      failed: failed.map((row) => fromRow(row)),
+      failed: failed.map((row) => fromRow<FailedRow>(row)).filter(({ failure }) => !isHandedBack(failure)),
       named: named.map((row) => fromRow(row)),
     };
   }

@@ -67,6 +67,11 @@ export interface DetailedJob extends Job {
   readonly failureCount: number;
 }
 
+/** Whether a job's `failure` says that the owner of its host took the host back. That is nobody's fault. */
+export function isHandedBack(failure: string | null | undefined): boolean {
+  return failure != null && (JSON.parse(failure) as { readonly code?: unknown }).code === 'handed_back';
+}
+
 /** What a runner is told of its new job, and when the offer ends. */
 export type Offered = Pick<
   Job,

@@ -19,6 +19,7 @@ const FAULTS: ReadonlyMap<string, Fault> = new Map([
   ['process_limit', 'unsuited'],
   ['unsupported_op', 'unsuited'],
   ['shutting_down', 'unsuited'],
+  ['handed_back', 'unsuited'],
   ['op_expired', 'unsuited'],
   ['op_in_flight', 'unsuited'],
   ['timeout', 'input'],

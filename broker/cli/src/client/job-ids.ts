@@ -39,9 +39,12 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
 
 /** Each job once, in the given order. A word may list several ids, as `"$(reelhost submit --jsonl …)"` does. */
 export async function findJobs(client: BrokerClient, words: readonly string[]): Promise<JobEntry[]> {
-  const ids = words.flatMap((word) => word.trim().split(/[\s,]+/));
-  const found = await inBatches(ids, (id) => findJob(client, id));
+  const found = await inBatches(splitIds(words), (id) => findJob(client, id));
   return [...new Map(found.map((job) => [job.id, job])).values()];
+}
+
+export function splitIds(words: readonly string[]): string[] {
+  return words.flatMap((word) => word.trim().split(/[\s,]+/));
 }
 
 /** False for a session, which has a job for each op. */

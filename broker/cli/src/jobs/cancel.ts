@@ -1,11 +1,9 @@
 /** `reelhost cancel`: the end of what runs. */
 
-import { setTimeout as wait } from 'node:timers/promises';
 import { stateDirOf } from '@reelhost/daemon/internal';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { inspect } from '../client/connection.js';
@@ -25,15 +23,16 @@ import {
   selectJobs,
   UNFINISHED,
 } from '../client/job-filter.js';
-import { findJobs, shortId } from '../client/job-ids.js';
+import { shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
-/** A bridge lists a session in its status file some time after it has opened it. */
-const STATUS_LAG_MS = 500;
+const HANDED_BACK =
+  'Another host can take it. This host rejects it for 2 minutes, but takes other jobs; to prevent that, run: reelhost pause';
 
 type Cancellation =
   | { readonly id: string; readonly text: string; readonly stopped: boolean }
@@ -55,7 +54,7 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   let jobs: JobEntry[] | undefined;
   const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
     // Kept if the broker changes: a job that is cancelled by then has not "ended already".
-    jobs ??= await findJobs(client, ids);
+    jobs ??= await findJobsOrHeld(client, ids, stateDir);
     // Waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
     const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
@@ -138,9 +137,20 @@ async function cancelJob(
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
   }
   if (job.endedAt !== null) return refused(`it has ended already (${job.state})`);
+  const answer = job.from === 'gateway' ? await handBack(job.id, stateDir) : undefined;
+  if (answer === 'ending') return refused('it has just ended');
+  if (answer === 'handedBack') {
+    // The bridge has closed the session. Closing it again waits for its program.
+    const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job);
+    const text = stopped
+      ? 'is stopped here and handed back to the gateway'
+      : 'is handed back to the gateway once its program has stopped';
+    return { id: job.id, stopped, text: `${shortId(job)} ${text}.\n${HANDED_BACK}` };
+  }
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
-    if (await isHeld(job, stateDir)) return refused('no op of it runs now');
+    if (answer === 'ignored') return refused('the bridge does not answer, and no op runs now; see: reelhost status');
+    if (job.ops.length === 0) return refused('it has just ended');
     const { stopped } = await closeSession(client, job);
     return { id: job.id, stopped, text: `the session of ${shortId(job)} is closed, and its files are removed` };
   }
@@ -150,7 +160,7 @@ async function cancelJob(
     const stopped = replies.every((reply) => reply.stopped !== false);
     if (stopped && job.task === LOCAL_RUN_TASK) await removeChunks(stateDir, job.id);
     if (job.task === LOCAL_RUN_TASK) await clearFleetOf(client, stateDir, job.id);
-    const rest = job.from === 'gateway' ? '; the gateway decides how its job goes on' : '';
+    const rest = consequenceOf(job, answer);
     return {
       id: job.id,
       stopped,
@@ -163,10 +173,9 @@ async function cancelJob(
   }
 }
 
-async function isHeld({ id }: JobEntry, stateDir: string): Promise<boolean> {
-  if ((await readBridgeStatus(stateDir)).alive) await wait(STATUS_LAG_MS);
-  const { alive, jobs } = await readBridgeStatus(stateDir);
-  return alive && jobs.some(({ jobId }) => jobId === id);
+function consequenceOf({ from }: JobEntry, answer: HandBack | undefined): string {
+  if (from === 'bencher') return '; Bencher records it as failed, and its submitter must submit it again';
+  return answer === 'ignored' ? '; the bridge did not confirm a hand-back, so the job may fail at the gateway' : '';
 }
 
 async function closeSession(client: BrokerClient, { ops }: JobEntry): Promise<{ readonly stopped: boolean }> {

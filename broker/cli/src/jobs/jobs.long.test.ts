@@ -105,7 +105,7 @@ it('cancel ends what runs, and says when there is nothing to end', async () => {
   expect(await read(client)).toMatchObject([{ id: 'abcd1234-cccc', endedAt: null }]);
   expect(ask('cancel', 'abcd1234')).toMatchObject({
     code: 0,
-    out: 'abcd1234 is cancelled; the gateway decides how its job goes on\n',
+    out: 'abcd1234 is cancelled\n',
   });
   expect(await job.outcome).toMatchObject({ state: 'cancelled' });
   // No bridge holds this session.

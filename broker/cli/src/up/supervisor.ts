@@ -158,7 +158,8 @@ export class Supervisor {
           break;
         case 'terminate':
           terminate(part, effect.pid);
-          if (part.isHurried === true && part.plan.executor !== undefined) this.#endGrace(part, effect.pid);
+          if (part.isHurried === true && (part.plan.executor !== undefined || part.plan.kind === 'bridge'))
+            this.#endGrace(part, effect.pid);
           else this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
@@ -276,7 +277,10 @@ export class Supervisor {
     part.resolveStopped();
   }
 
-  /** Only a second request makes an executor cancel its jobs, whose programs must get SIGTERM before it is killed. */
+  /**
+   * Only a second request makes a bridge hand its jobs back, and an executor cancel its jobs, whose programs must get
+   * SIGTERM before it is killed.
+   */
   #endGrace(part: Part, pid: number): void {
     clearTimeout(part.timer);
     part.timer = setTimeout(() => {

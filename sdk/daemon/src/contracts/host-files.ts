@@ -117,6 +117,12 @@ export interface BridgeControlFile {
   readonly requestedAt: string;
 }
 
+/** `bridge.cancel.json`: the assignments that the owner has cancelled. The bridge hands them back to the gateway. */
+export interface BridgeCancelFile {
+  readonly schema: 'reelhost.bridge-cancel/1';
+  readonly jobs: readonly Pick<BridgeJob, 'jobId' | 'epoch'>[];
+}
+
 /** `guest.status.json`: what `reelhost up` concludes from its `[guest]` rules. Written at every change. */
 export interface GuestStatusFile {
   readonly schema: 'reelhost.guest-status/1';
@@ -155,6 +161,7 @@ export const HOST_FILES = {
   bencherStatus: 'bencher.status.json',
   bridgeStatus: 'bridge.status.json',
   bridgeControl: 'bridge.control.json',
+  bridgeCancel: 'bridge.cancel.json',
   guestStatus: 'guest.status.json',
   upStatus: 'up.status.json',
   upLock: 'up.lock',

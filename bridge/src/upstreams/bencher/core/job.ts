@@ -14,6 +14,7 @@ import { requestOf, taskIdOf } from './tasks.js';
 /** How long a terminal message waits for the cancelled container to stop. */
 const STOP_MS = 4_000;
 const RESTARTED = 'the runner restarted before the benchmark began; submit the job again';
+const PAUSED = "the runner's owner paused it during the benchmark; submit the job again";
 const FAILURES: ReadonlyMap<string, string> = new Map([
   ['cancelled', 'the job was cancelled on the runner'],
   ['not_found', 'the runner restarted and has no record of the benchmark; submit the job again'],
@@ -78,6 +79,8 @@ export function expire(turn: Turn): void {
   const { job, settings } = turn.state;
   if (job === null) return;
   if (job.stop !== null && turn.now >= job.stop.by) return finish(turn, job.stop.terminal);
+  // The protocol has no hand-back, and a suspended benchmark would report wrong times.
+  if (job.stage === 'running' && turn.state.isPausedNow === true) return stop(turn, failed(job.uuid, PAUSED));
   if (job.stage === 'running' || turn.now < job.startBy) return;
   const why = job.stage === 'pulling' ? 'its image was not pulled' : 'the host was busy or paused';
   stop(

@@ -23,6 +23,17 @@ function expectDelivered(job, between: string[], sec?: number) {
   expect(world.runs).toBe(1);
 }
 
+test('pause --now stops a running benchmark and reports it as failed; a plain pause lets it run', () => {
+  world.runSec = 60;
+  const job = running();
+  world.input({ kind: 'pauseChanged', paused: true });
+  world.pass(5);
+  expect(job.status).toBe('running');
+  world.input({ kind: 'pauseChanged', paused: true, holdsRunning: true, isPausedNow: true });
+  reach(job, 'failed', 1);
+  expect(world.orders.filter(({ kind }) => kind === 'cancelTask')).toHaveLength(1);
+});
+
 describe('a result arrives once', () => {
   test("when a heartbeat's late ack follows a result that the server never read", () => {
     world.replyDelayMs = 1_500;

@@ -81,6 +81,8 @@ export type State = HostState & {
   problem: Problem | null;
   skewMs: number | null;
   hasExecutor: boolean;
+  /** The owner ran `pause --now`. */
+  isPausedNow?: boolean;
   /** The broker's last answer on other work, and when it may be asked again. */
   readonly host: { isBusy: boolean; answeredAt: number; probeAt: number };
   job: Job | null;

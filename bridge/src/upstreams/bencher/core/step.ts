@@ -64,6 +64,9 @@ function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void 
       return job.progressed(turn, input.id, input.progress.stage);
     case 'taskSettled':
       return job.settled(turn, input.id, input.outcome);
+    case 'pauseChanged':
+      state.isPausedNow = input.isPausedNow === true;
+      return;
     case 'stopRequested':
       return stopRequested(turn, input.reason);
   }

@@ -15,7 +15,7 @@ import { isOwnGateway } from './gateway-kind.js';
 import { loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { isTearingDown, phaseOf } from './phase.js';
-import type { AskedOp, Assignment, Ending, OpenLink, Terminal } from './state.js';
+import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
 /** Time between our answer to a cancel and its deadline, for a slow network. */
@@ -131,10 +131,20 @@ export function deliverEndings(turn: Turn): void {
     const due = turn.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
     const link = openLink(turn.state);
     if (!due || link === null) continue;
-    if (ending.terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;
-    for (const asked of ending.cutOff ?? []) expire(turn, job, ending.terminal, asked);
+    const { terminal } = ending;
+    const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
+    // Our gateway releases the op itself, and would record an `op_expired` as a failure.
+    if (!isHandBack || !isOwnGateway(turn.state)) {
+      if (terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;
+      for (const asked of ending.cutOff ?? []) expire(turn, job, terminal, asked);
+    }
     ending.cutOff = undefined;
-    sendTerminal(turn, job, ending.terminal);
+    const mayRun = isHandBack && phase === 'stopping';
+    sendTerminal(
+      turn,
+      job,
+      mayRun ? { ...terminal, message: `${terminal.message}; its work may still run` } : terminal,
+    );
     ending.sent = link.seq;
   }
 }

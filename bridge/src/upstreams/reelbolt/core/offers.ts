@@ -23,6 +23,7 @@ const PROBE_MS = 6_000;
 const SLOT_MS = 8_500;
 /** After this time the gateway has taken our silence for a reject. Nothing is sent any more. */
 const ANSWER_MS = ASSIGN_ANSWER_SEC * 1_000;
+const MAX_WORK_ID_LENGTH = 1_024;
 
 type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 
@@ -44,6 +45,7 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   if (offered !== undefined && payload.leaseEpoch === offered.job.epoch) return;
   if (held !== undefined) loseJob(turn, held, 'replaced');
   state.offers.delete(jobId);
+  if (now < (state.cancelledWork.get(job.workId ?? '') ?? now)) return rejectCancelled(turn, message.id, job);
   const refusal = refusalOf(turn, payload, known !== undefined);
   if (refusal !== null) return reject(turn, message.id, job, refusal);
   const seq = openLink(state)?.seq ?? 0;
@@ -140,9 +142,22 @@ function recountSlots({ state }: Turn, { seq }: Offer): void {
   if (link !== null && link.announcedSeq > seq && link.announced !== 0) link.announced = null;
 }
 
+function rejectCancelled(turn: Turn, assignId: string, job: Assignment): void {
+  reject(turn, assignId, job, { reason: 'busy', message: "the host's owner has just cancelled this work" });
+  // The slot is free for other work. A gateway waits 15 s or more before it offers this job here again.
+  const link = openLink(turn.state);
+  if (link !== null) link.announced = null;
+}
+
 function reject(turn: Turn, assignId: string, job: Assignment, refusal: Refusal): void {
   noise(turn, 'info', 'job.rejected', { jobId: job.jobId, epoch: job.epoch, reason: refusal.reason });
   send(turn, { type: 'reject', id: assignId, jobId: job.jobId, payload: { ...fenceOf(job), ...refusal } });
+}
+
+function workIdOf({ display, spec }: Assign): string | undefined {
+  const { executionId = display?.executionId, stepId } = spec;
+  if (typeof executionId !== 'string') return undefined;
+  return `${executionId}|${typeof stepId === 'string' ? stepId : ''}`.slice(0, MAX_WORK_ID_LENGTH);
 }
 
 function jobOf(message: AssignMessage, now: number): Assignment {
@@ -158,6 +173,7 @@ function jobOf(message: AssignMessage, now: number): Assignment {
     specText: message.specText,
     display: payload.display,
     orgId: payload.orgId,
+    workId: workIdOf(payload),
     acceptedAt: now,
     leaseUntil: now + LEASE_MS,
     lastOpAt: now,

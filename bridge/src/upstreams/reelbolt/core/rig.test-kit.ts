@@ -135,7 +135,13 @@ export class Rig {
 
   welcome(
     resumed: { jobId: string; leaseEpoch: number }[] = [],
-    more: { minAgentVersion?: string; heartbeatSec?: number; deadAfterSec?: number; maxInlineBytes?: number } = {},
+    more: {
+      minAgentVersion?: string;
+      heartbeatSec?: number;
+      deadAfterSec?: number;
+      maxInlineBytes?: number;
+      software?: string;
+    } = {},
   ): this {
     this.input({ kind: 'linkUpgraded', generation: this.state.dials, skewMs: 0 });
     return this.gateway({
@@ -170,6 +176,7 @@ export class Rig {
       jobId?: string;
       leaseEpoch?: number;
       jobType?: string;
+      stepId?: string;
       timeoutSec?: number;
       requires?: object;
       maxOutputBytes?: number;
@@ -190,7 +197,7 @@ export class Rig {
           timeoutSec: over.timeoutSec ?? 3_600,
           limits: { maxOutputBytes: over.maxOutputBytes ?? 1_000, idleTimeoutSec: over.idleTimeoutSec ?? 1_800 },
           requires: { ...over.requires },
-          spec: { executionId: 'e', stepId: 's', mode: 'Reencode' },
+          spec: { executionId: 'e', stepId: over.stepId ?? 's', mode: 'Reencode' },
           orgId: 'org-1',
         },
       },

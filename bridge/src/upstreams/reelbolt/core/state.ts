@@ -46,6 +46,9 @@ export const DEFAULT_SETTINGS = {
   drainIdleMs: 10_000,
 } as const;
 
+/** The code of a `fail` that the host's owner caused. See hand-back.ts. */
+export const HANDED_BACK = 'handed_back';
+
 /** The last message of a job, kept until the gateway has surely read it. */
 export type Terminal =
   | { readonly type: 'complete'; readonly outcome: 'succeeded' | 'cancelled' }
@@ -120,6 +123,8 @@ export type Assignment = {
   readonly specText: string;
   readonly display?: Assign['display'];
   readonly orgId?: string | undefined;
+  /** The execution and step. The job that an engine client creates for a replay has the same. */
+  readonly workId?: string | undefined;
   readonly acceptedAt: number;
   /** End of the lease: time of asking plus 45 s. */
   leaseUntil: number;
@@ -213,6 +218,11 @@ export class BridgeState {
   /** See gateway-kind.ts. */
   assignsNameSessions = false;
   isPausedByGateway = false;
+  /** See hand-back.ts. */
+  isPausedNow = false;
+  isOfflineForPause = false;
+  /** Until when work that the owner cancelled is rejected, by `workId`. */
+  readonly cancelledWork = new Map<string, number>();
   readonly availability: Availability;
   /** Failed dials in a row. */
   attempt = 0;

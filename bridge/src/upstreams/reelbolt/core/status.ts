@@ -24,7 +24,8 @@ type StatusName =
 export function statusOf(state: BridgeState, now: number): StatusView {
   const [name, reason] = nameOf(state);
   const { link, drain, ended } = state;
-  const isWaiting = (link.phase === 'down' || link.phase === 'closing') && drain === null && !ended;
+  const isWaiting =
+    (link.phase === 'down' || link.phase === 'closing') && drain === null && !ended && !state.isOfflineForPause;
   return {
     state: name,
     healthy: name === 'connected' || name === 'paused' || name === 'starting' || name === 'draining',
@@ -59,6 +60,7 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.ended) return ['stopped', null];
   if (state.drain !== null) return ['draining', `ending: ${state.drain.reason}`];
   if (trouble !== null && trouble.code !== 'unreachable') return [trouble.code, trouble.message];
+  if (state.isOfflineForPause) return ['paused', 'offline until the pause ends'];
   if (link.phase !== 'open') {
     if (state.generation === 0) return ['starting', null];
     return trouble === null ? ['connecting', null] : ['reconnecting', trouble.message];

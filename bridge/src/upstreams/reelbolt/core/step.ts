@@ -13,6 +13,7 @@ import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
+import { handBackWhilePaused, ownerCancelled } from './hand-back.js';
 import { handOverWhenDue, successorFailed, successorUpgraded } from './handover.js';
 import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
@@ -95,6 +96,7 @@ function apply(turn: Turn, input: Input): void {
       return sessions.resubmit(turn);
     case 'pauseChanged':
       state.availability.pause = input.details;
+      state.isPausedNow = input.isPausedNow === true;
       return;
     case 'hostChanged':
       state.isHostTaken = input.isHostTaken;
@@ -114,9 +116,12 @@ function apply(turn: Turn, input: Input): void {
     case 'opProgressed':
       return ops.opProgressed(turn, input.ref, input.progress);
     case 'opSettled':
+      if (input.isCancelled === true) ownerCancelled(turn, input.ref.jobId, input.ref.epoch);
       return ops.opSettled(turn, input.ref, input.outcome, input.conflict);
     case 'opRecalled':
       return ops.opRecalled(turn, input.ref, input.outcome);
+    case 'ownerCancelled':
+      return ownerCancelled(turn, input.jobId, input.epoch);
     case 'stopRequested':
       return draining.stopRequested(turn, input.reason, state.settings.drainLimitMs);
   }
@@ -190,6 +195,7 @@ function conclude(turn: Turn): void {
   const link = openLink(turn.state);
   if (link !== null && turn.now >= link.nextBeatAt) leases.beat(turn);
   if (turn.state.relay !== null) relayOn(turn, turn.state.relay);
+  handBackWhilePaused(turn);
   handOverWhenDue(turn);
   draining.drainOn(turn);
   endings.deliverEndings(turn);

@@ -11,7 +11,7 @@ import {
 import { log, type TurnOf } from '../../../core/turn.js';
 import { phaseOf } from './phase.js';
 import { writeAssignment } from './records.js';
-import type { Assignment, BridgeState, OpenLink, Terminal } from './state.js';
+import { type Assignment, type BridgeState, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
 
 export { log };
 
@@ -72,7 +72,10 @@ export function sendTerminal(turn: Turn, job: Assignment, terminal: Terminal): v
   if (terminal.type === 'complete') {
     send(turn, { type: 'complete', ...ids, payload: { ...fence, outcome: terminal.outcome } });
   } else {
-    const { failClass, code, message, retryable } = terminal;
+    const { failClass, message, retryable } = terminal;
+    // Gateways up to 0.3.0 would count an unknown code towards a quarantine.
+    const isUnknown = terminal.code === HANDED_BACK && openLink(turn.state)?.gatewayKind !== 'own';
+    const code = isUnknown ? 'shutting_down' : terminal.code;
     send(turn, { type: 'fail', ...ids, payload: { ...fence, class: failClass, code, message, retryable } });
   }
 }

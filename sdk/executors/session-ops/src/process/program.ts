@@ -28,7 +28,7 @@ import type { ResourceBreach } from './resource-watch.js';
 export const MAX_TIMEOUT_SEC = 86_400;
 /** What a shell calls the end by SIGKILL. */
 const KILLED = 137;
-const KILL_WHEN_PAUSED_MS = 500;
+const KILL_CANCELLED_AFTER_MS = 500;
 
 /** What to run. */
 export interface ProgramRequest extends Command {
@@ -99,7 +99,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       onStarted(pid, stop, tree) {
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
-        if (Number.isFinite(run.timeLimitMs)) ends.push(killIfHandedBack(run, tree));
+        if (Number.isFinite(run.timeLimitMs)) ends.push(killWhenCancelled(run.signal, tree));
         const end = (error: TaskError): void => {
           breach ??= error;
           stop('bound');
@@ -140,11 +140,12 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   return outcome;
 }
 
-/** After SIGTERM an encoder first finishes its buffered frames, which can take longer than `pause --now` may. */
-function killIfHandedBack({ signal, services }: OpRun, tree: ProcessTree): () => void {
+/** After SIGTERM an encoder first finishes its buffered frames. A cancelled op needs none, and a hand-back waits for it. */
+function killWhenCancelled(signal: AbortSignal, tree: ProcessTree): () => void {
   let timer: NodeJS.Timeout | undefined;
   const onAbort = (): void => {
-    timer = setTimeout(() => services.hold.isPausedNow && signalTree(tree, 'SIGKILL'), KILL_WHEN_PAUSED_MS);
+    if (abortReason(signal).code === 'cancelled')
+      timer = setTimeout(signalTree, KILL_CANCELLED_AFTER_MS, tree, 'SIGKILL');
   };
   signal.addEventListener('abort', onAbort, { once: true });
   return () => {

@@ -1,0 +1,23 @@
+/** Reads `bridge.cancel.json`. An epoch is never used twice, so an old entry matches nothing and need not be removed. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type BridgeCancelFile, HOST_FILES, readHostFile } from '@reelhost/daemon/host-files';
+import type { UpstreamInput } from './core/upstream.js';
+
+/** Returns a function that lists the cancels each time the file has changed. An unreadable file has none. */
+export function pollOwnerCancels(stateDir: string): () => UpstreamInput[] {
+  const path = join(stateDir, HOST_FILES.bridgeCancel);
+  let seen = '';
+  return () => {
+    try {
+      const stat = statSync(path, { throwIfNoEntry: false });
+      const version = stat === undefined ? '' : `${stat.ino} ${stat.mtimeMs}`;
+      if (version === seen) return [];
+      seen = version;
+      const { jobs }: BridgeCancelFile = JSON.parse(readHostFile(stateDir, 'bridgeCancel'));
+      return jobs.flatMap(({ jobId, epoch }) => (epoch === null ? [] : { kind: 'ownerCancelled', jobId, epoch }));
+    } catch {
+      return [];
+    }
+  };
+}
