@@ -50,6 +50,13 @@ it('keeps remote work, parts of a job, and a cancelled job that still runs', () 
   expect(ids.map((id) => remove(h, id))).toEqual(['remote', 'remote', 'part', 'still_running']);
 });
 
+it('lets no other user of a shared socket remove a job', () => {
+  const h = host();
+  const job_id = cancelled(h);
+  expect(h.request(h.client({ isForeign: true }), 'remove', { job_id }).error.reason).toBe('owner_only');
+  expect(h.job(job_id).state).toBe('cancelled');
+});
+
 it('counts a batch of ends in one push, without ops, parts and earlier jobs', () => {
   const h = host();
   cancelled(h);

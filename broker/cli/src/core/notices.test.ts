@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { commandName, NoticeQueue, noticeArguments } from './notices.js';
+import { commandName, encodeName, NoticeQueue, noticeArguments } from './notices.js';
 
 const end = (id, state = 'done') => ({ id, state, what: 'make' });
 
@@ -40,6 +40,11 @@ it.each([
   ['Zürich 1.mov', 'Zürich 1.mov'],
 ])('makes %j an inert argument', (what, shown) => {
   expect(noticeArguments(['{what}', '{"a":"{state}"}'], { ...end('a'), what })).toEqual([shown, '{"a":"done"}']);
+});
+
+it('names an encode by its files alone', () => {
+  const titles = ['ffmpeg a b.mov → a.mp4', 'ffmpeg a.mp4?sig=x → live_key', 'ffmpeg me:pw@cam.lan → a.mp4'];
+  expect(titles.map(encodeName)).toEqual(['ffmpeg a b.mov → a.mp4', 'ffmpeg a.mp4', 'ffmpeg → a.mp4']);
 });
 
 it('names a command by its program and script alone', () => {

@@ -104,8 +104,15 @@ function inert(text: string): string {
   const plain = [...text]
     .slice(0, MAX_VALUE_CHARS)
     .join('')
-    .replace(/[^\p{L}\p{M}\p{N} .,:+_/-]/gu, '_');
+    .replace(/[^\p{L}\p{M}\p{N} .,:+_/→-]/gu, '_');
   return plain.replace(/^[^\p{L}\p{N}]+/u, '') || 'job';
+}
+
+/** The title of an encode, without what a URL may have left in it: a query, or a stream key in place of a file name. */
+export function encodeName(title: string): string {
+  const [input = '', output = ''] = title.split(' → ').map((side) => side.split('?')[0]);
+  const isFile = (name: string): boolean => /\.\w{2,4}$/.test(name) && !name.includes('@');
+  return `${isFile(input) ? input : input.split(' ')[0]}${isFile(output) ? ` → ${output}` : ''}`;
 }
 
 /** The program and its script, as in `python3 train.py`. Any other argument may be a secret. */

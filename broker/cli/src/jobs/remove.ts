@@ -1,7 +1,7 @@
 /** `reelhost remove` and `reelhost clean`: remove finished jobs with their output. The broker decides what must stay. */
 import { rmSync } from 'node:fs';
 import { hasCommandOrder } from '@reelhost/daemon/internal';
-import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
@@ -40,7 +40,7 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
     return { refusals: await removeAll(client, own, removed), foreign, ofPrograms: jobs.length - own.length };
   });
   if (options.json === true) for (const id of removed) printJson({ schema: 'reelhost.remove/1', id }, true);
-  else print(`removed ${count(removed.size, 'job')}`);
+  else if (removed.size > 0 || filter !== undefined) print(`removed ${count(removed.size, 'job')}`);
   const refused = [...refusals].map(([id, why]) => `${shortId({ id })} is kept: ${why}`);
   if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
   for (const line of refused.slice(0, REFUSALS_SHOWN)) remark(line);
@@ -75,7 +75,9 @@ async function removeAll(
       await client.remove(job.id);
       removed.add(job.id);
       refusals.delete(job.id);
-      if (job.task === LOCAL_RUN_TASK) rmSync(jobFile(requireStateDir(client), job.id, 'log'), { force: true });
+      if (job.task !== LOCAL_RUN_TASK) return;
+      removeLocalOrder(requireStateDir(client), job.id);
+      rmSync(jobFile(requireStateDir(client), job.id, 'token'), { force: true });
     } catch (error) {
       if (!(error instanceof BrokerError && ['remove_rejected', 'not_found'].includes(error.code))) throw error;
       if (error.details.reason === 'owner_only') throw new CommandError(ExitCode.usage, error.message);

@@ -1,12 +1,13 @@
 /** Turns the broker's `jobs_ended` into notices. A gateway's job is one session, and so one notice. */
 import { PREPARE_TASK } from '@reelhost/daemon/benchmark';
 import { isCommandTask } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import type { EndedJobs } from '@reelhost/protocol/internal';
 import { type BrokerClient, redactLine } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { findEntries, inBatches, type JobEntry, readSession } from '../client/history.js';
 import { queuedCommand } from '../client/queued-command.js';
-import { commandName, type EndCounts, type Notice } from '../core/notices.js';
+import { commandName, type EndCounts, encodeName, type Notice } from '../core/notices.js';
 
 /** Never rejects. Jobs that cannot be looked up are only counted. */
 export async function readNotices(
@@ -33,6 +34,7 @@ export async function readNotices(
 }
 
 function nameOf(client: BrokerClient, { id, task, what }: JobEntry): string {
+  if (task === LOCAL_RUN_TASK) return encodeName(what);
   if (!isCommandTask(task)) return redactLine(what);
   return commandName(queuedCommand(requireStateDir(client), task, id)?.argv ?? ['command']);
 }

@@ -5,8 +5,7 @@ import { remark } from '../terminal/terminal.js';
 import { type CommandFlags, commandEnvironment, commandOf } from './command-job.js';
 import { LINE_PLACEHOLDER, mapLines, splitWords } from './command-list.js';
 import type { EnvFlags } from './job-variables.js';
-import type { Order } from './order-writer.js';
-import type { Input } from './submission.js';
+import type { Input, Order } from './order-writer.js';
 
 /** @param words the command after `--`, or none @returns the jobs, and what they share @throws CommandError usage */
 export function commandBatch(

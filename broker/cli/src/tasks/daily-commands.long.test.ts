@@ -51,6 +51,18 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     await eventually(() => expect(notices().slice(2)).toEqual([`${next}|done|true|unix:path=/none`]));
   });
 
+  it("announces a gateway's job once, however many ops it has", async () => {
+    owner.configure(notify(`echo "$1|$2|$3" >> ${owner.dir}/remote`));
+    await owner.ok('reload');
+    await owner.ask(async (client) => {
+      const session = { sessionId: 'remote', task: 'reelbolt.ffmpeg.v1' };
+      await client.openSession({ ...session, labels: { jobId: '--their-id' } });
+      for (const op of ['readFile', 'writeFile']) await (await client.enqueue({ ...session, args: { op } })).cancel();
+      await client.closeSession(session.sessionId);
+    });
+    await eventually(() => expect(read('remote')).toMatch(/^their-id\|cancelled\|[^\n]*ffmpeg[^\n]*\n$/));
+  });
+
   it('follows a reload, and kills a notification that hangs', async () => {
     owner.configure(notify('sleep 600', 'timeout_sec = 1\ninterval_sec = 1\nburst = 30'));
     expect(await owner.ok('reload')).toContain('notify');
@@ -97,7 +109,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     });
     await owner.ok('cancel', child);
     await owner.ok('clean');
-    expect(JSON.parse(await owner.ok('jobs', '--json')).jobs.map(({ id }) => id)).toEqual([programs]);
+    expect(JSON.parse(await owner.ok('jobs', '--json')).jobs.map(({ id }) => id)).toEqual([programs, '--their-id']);
     expect(readdirSync(join(owner.places.stateDir, 'commands'))).toEqual(['claims']);
     expect(existsSync(join(owner.places.stateDir, 'output', parent))).toBe(false);
   });

@@ -21,7 +21,7 @@ import {
 } from '@reelhost/daemon/internal';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
-import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
 import { requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -34,7 +34,14 @@ export interface Order {
 }
 
 /** What one job of a batch has in place of the shared files. */
-export type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
+type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
+
+/** One job of a `submit`. */
+export interface Input {
+  readonly args: RawJson;
+  readonly line?: number;
+  readonly own?: OwnOrder;
+}
 
 /** A value such as `{uses.gpu}`, which cannot hold a secret. */
 const PLACEHOLDER_ONLY = /^\{(?:uses|after)\.[\w.-]+\}$/;

@@ -1,6 +1,6 @@
 /** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
-import { type BrokerClient, type RawJson, raw } from '@reelhost/sdk';
+import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
@@ -19,7 +19,7 @@ import {
   warnOfOtherValues,
 } from './job-variables.js';
 import { readOperands } from './operands.js';
-import { type Order, type OwnOrder, openOrders, ownsHost } from './order-writer.js';
+import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, withCommandHint } from './task-or-command.js';
 
@@ -28,13 +28,6 @@ export interface SubmissionFlags extends CommandFlags {
   readonly batch?: string;
   readonly env?: readonly string[];
   readonly stdin?: string;
-}
-
-/** One job. */
-export interface Input {
-  readonly args: RawJson;
-  readonly line?: number;
-  readonly own?: OwnOrder;
 }
 
 export interface Submission {

@@ -12,8 +12,8 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { type FollowedJob, follow } from './follow.js';
 import { followSubmitted, requireOutput } from './follow-output.js';
 import { requireDemands } from './job-demands.js';
-import { withOrder } from './order-writer.js';
-import { type Input, readSubmission, type SubmissionFlags } from './submission.js';
+import { type Input, withOrder } from './order-writer.js';
+import { readSubmission, type SubmissionFlags } from './submission.js';
 import { withTaskHostOnDemand } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */
