@@ -97,8 +97,10 @@ export async function runProgram(
 }
 
 function warningsOf(name: string, outcome: Extract<ChildOutcome, { kind: 'ended' }>, isRead: boolean): string[] {
-  const { killed = [], treeGone, isOutputCut } = outcome;
+  const { killed = [], killedAfterMs, treeGone, isOutputCut } = outcome;
   const warnings: string[] = [];
+  if (killedAfterMs !== undefined)
+    warnings.push(`killed ${name} with SIGKILL: it was still running ${killedAfterMs / 1_000} s after SIGTERM`);
   if (killed.length > 0) {
     const when = `still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`;
     warnings.push(`killed ${listed(killed)}, ${when}; if its work matters, make ${name} wait for it`);
