@@ -39,17 +39,30 @@ export interface OutputJob {
   readonly lines?: number | undefined;
 }
 
-/** Shown only on a terminal, and only until the output begins. */
+/** Shown only on a terminal, and only until the output begins. After that it reports only a suspension and its end. */
 class EarlyLine extends ProgressLine {
   #isOver = !canRedraw(process.stderr);
+  #isSuspended = false;
+
+  constructor(
+    name: string,
+    hint: string,
+    private readonly tell: (text: string) => void,
+  ) {
+    super(name, hint);
+  }
 
   end(): void {
     this.clear();
     this.#isOver = true;
   }
 
-  override show(...report: Parameters<ProgressLine['show']>): void {
-    if (!this.#isOver) super.show(...report);
+  override show(percent: number | undefined, detail: string | undefined, stage?: string): void {
+    const wasSuspended = this.#isSuspended;
+    this.#isSuspended = stage === 'paused';
+    if (!this.#isOver) super.show(percent, detail, stage);
+    else if (wasSuspended !== this.#isSuspended)
+      this.tell(wasSuspended ? 'the job continues' : `the job is suspended: ${detail}`);
   }
 
   override note(sentence: string, kind: string): void {
@@ -78,7 +91,7 @@ export class OutputFollower {
     private readonly job: OutputJob,
     hint: string,
   ) {
-    this.line = new EarlyLine(shortId(job), hint);
+    this.line = new EarlyLine(shortId(job), hint, (text) => this.#note(text));
     this.#reader = new OutputReader(outputDirOf(stateDir), job.id, job.attempt);
     if (job.lines !== undefined) this.#reader.skipToLastLines(job.lines);
     if (job.task === LOCAL_RUN_TASK)

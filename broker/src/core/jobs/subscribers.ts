@@ -27,6 +27,7 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
   const found: string[] = [];
   const unknown: string[] = [];
   const settled: Job[] = [];
+  const suspended: Job[] = [];
   for (const id of new Set(request.job_ids)) {
     const job = findJob(core, id);
     if (job === null || job === 'expired') unknown.push(id);
@@ -34,11 +35,18 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
       found.push(id);
       if (isFinal(job.state)) settled.push(job);
       else watchJob(core, peer, id);
+      if (typeof job.suspension?.since === 'number') suspended.push(job);
     }
   }
   const fields = `,"job_ids":${JSON.stringify(found)},"unknown":${JSON.stringify(unknown)}`;
   reply(core, peer, 'watching', request.request_id, fields);
   for (const job of settled) push(core, peer, 'job_settled', settledFields(core, job));
+  // A suspended job makes no progress, so a new watcher would not learn why nothing happens.
+  for (const { id, progress } of suspended) if (progress !== null) pushProgress(core, peer, id, progress.latest);
+}
+
+function pushProgress(core: Core, peer: Peer, id: string, progress: string): void {
+  push(core, peer, 'job_progress', `,"job_id":"${id}","progress":${progress}`);
 }
 
 /** Sends the latest progress to the subscribers, at most once per interval. */
@@ -57,6 +65,5 @@ export function flushProgress(core: Core, { id, progress }: Job): void {
   if (progress?.isWaiting !== true) return;
   progress.sentAt = core.now.mono;
   progress.isWaiting = false;
-  for (const peer of core.subscribers.get(id) ?? [])
-    push(core, peer, 'job_progress', `,"job_id":"${id}","progress":${progress.latest}`);
+  for (const peer of core.subscribers.get(id) ?? []) pushProgress(core, peer, id, progress.latest);
 }

@@ -1,0 +1,127 @@
+/** `pause --now` with real processes, whose states come from /proc. The cases share one host, in order. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { requires, until } from '@reelhost/fixtures/harness';
+import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+
+/** Notes its pid and that of a child in another session, then waits for a file. */
+const SCRIPT = `trap 'echo handler ran; exit' TERM
+setsid sh -c 'until [ -e "$0.end" ]; do sleep 0.1; done' "$1" &
+echo started; echo $$ $! > "$1.new"; mv "$1.new" "$1.pids"; wait`;
+const host = new ChunkHost(`[[executor]]
+name = "ffmpeg"
+[[task]]
+name = "timed"
+command = ["sh", "job.sh", "timed"]
+timeout_sec = 8
+[[task]]
+name = "exempt"
+command = ["sh", "job.sh", "exempt"]
+ignore_pause = true
+`);
+writeFileSync(host.path('job.sh'), SCRIPT);
+writeFileSync(host.path('deaf.sh'), SCRIPT.replace('echo handler ran; exit', ''));
+afterAll(() => host.close());
+
+/** `T` is stopped. A zombie counts as gone. */
+function stateOf(pid: number): string {
+  const path = `/proc/${pid}/stat`;
+  const state = existsSync(path) ? /\) (\w)/.exec(readFileSync(path, 'utf8'))?.[1] : 'Z';
+  return state === 'Z' ? 'gone' : state === 'T' ? 'stopped' : 'running';
+}
+
+async function start(name: string, line = `submit -- sh job.sh ${name}`) {
+  const { out: id } = await host.reelhost(line);
+  await until(() => existsSync(host.path(`${name}.pids`)), PATIENT);
+  const pids = readFileSync(host.path(`${name}.pids`), 'utf8')
+    .trim()
+    .split(' ')
+    .map(Number);
+  const states = () => [...new Set(pids.map(stateOf))].join();
+  const becomes = (state: string) => until(() => states() === state, PATIENT);
+  return { id, states, becomes, end: () => writeFileSync(host.path(`${name}.end`), '') };
+}
+
+const pauseNow = async (more = '') => JSON.parse((await host.reelhost(`pause --now --json${more}`)).out);
+const ids = (jobs) => jobs.map(({ id }) => id).sort();
+
+describe.runIf(requires('linux'))('pause --now', () => {
+  afterEach(() => host.reelhost('resume'));
+
+  it('suspends all processes and stops the timeout, also across a crash of the broker', async () => {
+    const [command, exempt] = [await start('command'), await start('exempt', 'submit exempt')];
+    const timed = await start('timed', 'submit timed');
+    const timeoutPassed = wait(8_000);
+    const answer = await pauseNow();
+    expect(ids(answer.suspended)).toEqual(ids([command, timed]));
+    expect(answer).toMatchObject({ running: 1, notSuspended: [{ id: exempt.id }], exempt: ['exempt'] });
+    expect([command, timed, exempt].map(({ states }) => states())).toEqual(['stopped', 'stopped', 'running']);
+    exempt.end();
+    const followed = host.reelhost(`follow ${timed.id}`);
+
+    await host.reelhost(`cancel ${command.id}`);
+    await command.becomes('gone');
+    expect((await host.reelhost(`follow ${command.id}`)).out).toContain('handler ran');
+    host.kill('broker');
+    await timeoutPassed;
+    expect(timed.states()).toBe('stopped');
+    timed.end();
+    await host.reelhost('resume');
+    expect(await followed).toMatchObject({ code: 0, err: expect.stringMatching(/suspended: the host is paused/) });
+  });
+
+  it('ends with --for, and with a plain pause, which lets the job finish', async () => {
+    const job = await start('twice');
+    expect(ids((await pauseNow(' --for 3s')).suspended)).toEqual([job.id]);
+    await job.becomes('running');
+    await pauseNow();
+    expect(job.states()).toBe('stopped');
+    expect((await host.reelhost('pause')).out).toContain('Suspended jobs continue');
+    await job.becomes('running');
+    job.end();
+    await job.becomes('gone');
+  });
+
+  it.runIf(requires('system-ffmpeg'))('suspends a chunked encode, which then loses no frame', async () => {
+    await host.reelhost('stop --wait');
+    host.makeVideo('in.mp4', 3);
+    host.keepLedger();
+    writeFileSync(host.path('ledger'), '');
+    host.holdFrom(1);
+    const { out: id } = await host.reelhost('run --detach --chunk 1s -- -i in.mp4 -c:v libx264 out/a.mp4');
+    await host.untilStarted(1);
+    expect(await pauseNow()).toMatchObject({ suspended: [{ id }], notSuspended: [] });
+    expect(host.starts(1).map(stateOf)).toEqual(['stopped']);
+    host.holdFrom(50);
+    await host.reelhost('resume');
+    expect((await host.reelhost(`wait ${id}`)).code).toBe(0);
+    expect(host.starts(1)).toHaveLength(1);
+    expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
+  });
+
+  it('says in the output when a cancelled program needed SIGKILL', async () => {
+    const job = await start('deaf', 'submit -- sh deaf.sh deaf');
+    await pauseNow();
+    await host.reelhost(`cancel ${job.id}`);
+    await job.becomes('gone');
+    expect((await host.reelhost(`follow ${job.id}`)).err).toContain('killed sh with SIGKILL: it was still running 5 s');
+  });
+
+  it('leaves nothing behind when the executor crashes', async () => {
+    const job = await start('orphan');
+    await pauseNow();
+    expect(job.states()).toBe('stopped');
+    host.kill('commands');
+    await job.becomes('gone');
+  });
+
+  it('does not keep a stop waiting: the job finishes, and the host stays paused', async () => {
+    const job = await start('last');
+    await pauseNow();
+    job.end();
+    expect((await host.reelhost('stop --wait')).out).toContain('suspended jobs continue');
+    expect((await host.reelhost(`wait ${job.id}`)).code).toBe(0);
+    expect(JSON.parse((await host.reelhost('status --json')).out).work).toMatchObject({ code: 'owner' });
+  });
+});
