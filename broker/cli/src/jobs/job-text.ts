@@ -39,11 +39,13 @@ export function resultText({ state, reason, ops, failedOps }: JobEntry): string 
   return `${state === 'failed' ? 'ended' : state}${failures}`;
 }
 
-/** Without the time that it waited for others. For a running job, the time so far. */
-export function tookText({ state, createdAt, startedAt, endedAt }: JobEntry | OpEntry): string {
-  if (state === 'running' && startedAt !== null) return formatDuration(Date.now() - Date.parse(startedAt));
-  if (endedAt === null || (startedAt === null && state !== 'done')) return '';
-  return formatDuration(Date.parse(endedAt) - Date.parse(startedAt ?? createdAt));
+/** Without the time that it waited or was suspended. For a running job, the time so far. */
+export function tookText(job: JobEntry | OpEntry): string {
+  const { state, createdAt, startedAt, endedAt } = job;
+  if (state === 'waiting' || (startedAt === null && state !== 'done')) return '';
+  const suspendedMs = ('ops' in job ? job.ops : [job]).reduce((sum, op) => sum + (op.suspendedMs ?? 0), 0);
+  const end = endedAt === null ? Date.now() : Date.parse(endedAt);
+  return formatDuration(end - Date.parse(startedAt ?? createdAt) - suspendedMs);
 }
 
 /** The result takes what is left of the line. Without a terminal it is whole. */

@@ -71,7 +71,6 @@ function runningLines(host: HostStatus, colors: Colors, columns: number): string
 function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors): string {
   if (entry === undefined) return phase;
   const progress = entry.ops.at(-1)?.progress ?? null;
-  if ('suspended' in entry && entry.suspended === true) return colors.yellow('suspended');
   if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
   const facts = progressText(progress);
   if (progress.stage === 'paused') return colors.yellow(facts);

@@ -87,21 +87,28 @@ function statusCell(job: JobRow, width: number): string {
   if (state !== 'running') {
     // The list's title says the state.
     const text = job.status.replace(/^(?:waiting|failed:) (?:for )?/, '').replace(/^\S+ exited with code /, 'exit ');
-    return cut(`${priority === 0 ? '' : `[${priority > 0 ? '+' : ''}${priority}] `}${text}`, width);
+    const whole = `${priority === 0 ? '' : `[${priority > 0 ? '+' : ''}${priority}] `}${text}`;
+    return cut(state === 'waiting' ? leadingClauses(whole, width) : whole, width);
   }
   const holds = job.holds === '' ? '' : ` · ${cut(holdsText(job), Math.floor(width / 2))}`;
   const room = Math.max(1, width - cellsOf(holds));
   const text = activityText(job);
   const barWidth = Math.min(MAX_BAR, Math.floor(width * BAR_SHARE));
-  const hasBar = progress?.percent != null && !isHeld(job) && barWidth >= MIN_BAR && room > 2 * barWidth;
+  const hasBar = progress?.percent != null && !isSuspended(job) && barWidth >= MIN_BAR && room > 2 * barWidth;
   if (!hasBar) return cut(text, room) + holds;
   // An encode's speed matters least.
   const facts = cellsOf(text) + barWidth < room ? text : text.replace(/ {2}[\d.]+x\b/, '');
   return cut(`${progressBar(progress.percent, barWidth)} ${facts}`, room) + holds;
 }
 
-function activityText({ state, status, progress, isSuspended }: JobRow): string {
-  if (isSuspended) return progress?.percent == null ? 'suspended' : `suspended at ${Math.floor(progress.percent)} %`;
+/** Of "resource gpu, held by job 1, behind job 2", the clauses that fit; at least the first. */
+function leadingClauses(reason: string, width: number): string {
+  const clauses = reason.split(/(?=, held by |, behind | \()/);
+  while (clauses.length > 1 && cellsOf(clauses.join('')) > width) clauses.pop();
+  return clauses.join('');
+}
+
+function activityText({ state, status, progress }: JobRow): string {
   return state === 'running' && progress !== null ? progressText(progress).replaceAll('   ', GAP) : status;
 }
 
@@ -109,12 +116,12 @@ function holdsText({ holds }: JobRow): string {
   return holds && `holds ${holds}`;
 }
 
-function isHeld({ isSuspended, progress }: JobRow): boolean {
-  return isSuspended || progress?.stage === 'paused';
+function isSuspended({ progress }: JobRow): boolean {
+  return progress?.stage === 'paused';
 }
 
 function paintOf(job: JobRow, colors: Colors): (text: string) => string {
-  if (job.state === 'running') return isHeld(job) ? colors.yellow : colors.green;
+  if (job.state === 'running') return isSuspended(job) ? colors.yellow : colors.green;
   return job.state === 'failed' ? colors.red : (text) => text;
 }
 

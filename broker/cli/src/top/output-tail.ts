@@ -6,6 +6,8 @@ import { isJobId } from '@reelhost/protocol';
 import { gapText } from '../logs/job-output.js';
 
 const TAIL_BYTES = 262_144;
+/** At the start. A long job's earlier output is not even read. */
+const TAIL_LINES = 10_000;
 /** Keys are handled between polls, even if a job writes faster than this reads. */
 const MAX_POLL_MS = 50;
 
@@ -21,6 +23,7 @@ export class OutputTail {
     readonly id: string,
   ) {
     if (isJobId(id)) this.#reader = new OutputReader(outputDirOf(stateDir), id, 0);
+    this.#reader?.skipToLastLines(TAIL_LINES);
   }
 
   /** Both streams in the order written, or ffmpeg's log for an encode. Empty if nothing is kept. */

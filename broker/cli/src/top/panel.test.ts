@@ -12,7 +12,7 @@ const HOST = {
 };
 const job = (id, state, more = {}) => ({
   ...{ id, shortId: id.padEnd(8, '0'), from: 'local', name: `job ${id}`, state, status: state, since: NOW - 75_000 },
-  ...{ endedAt: null, progress: null, isSuspended: false, holds: '', priority: 0, ...more },
+  ...{ endedAt: null, progress: null, holds: '', priority: 0, ...more },
 });
 const snapshot = (more) => ({ at: NOW, host: HOST, running: [], waiting: [], failed: [], unlisted: 0, ...more });
 const [a, b, c] = ['a', 'b', 'c'].map((id) => job(id, 'waiting'));
@@ -103,7 +103,7 @@ describe('the screen', () => {
     waiting: Array.from({ length: 40 }, (_, at) =>
       job(`w${at}-`, 'waiting', {
         name: `python3 train.py --config base.yaml --seed ${at} --epochs 200 --out results`,
-        status: 'waiting for resource gpu',
+        status: 'waiting for resource gpu, held by job s0000000',
       }),
     ),
     unlisted: 3_960,

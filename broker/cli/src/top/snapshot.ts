@@ -1,5 +1,4 @@
 /** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
-import { isCommandTask } from '@reelhost/daemon/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
@@ -33,11 +32,10 @@ export interface JobRow {
   readonly state: JobState;
   /** What it does, waits for, or failed with. */
   readonly status: string;
-  /** When it started; for a waiting job, when it was submitted. */
+  /** When it started, plus the time that it was suspended; for a waiting job, when it was submitted. */
   readonly since: number | null;
   readonly endedAt: number | null;
   readonly progress: Progress | null;
-  readonly isSuspended: boolean;
   /** Such as "gpu 0". */
   readonly holds: string;
   readonly priority: number;
@@ -164,18 +162,15 @@ function runningRow(job: ActiveJob, host: HostStatus, openedAt: number | null | 
 
 function rowOf(job: JobEntry, host: HostStatus): JobRow {
   const { state, createdAt, startedAt, endedAt, ops } = job;
-  const { op = null, progress: report = null } = ops.at(-1) ?? {};
-  // A command reports its program as a stage, which the name shows already.
-  const progress = isCommandTask(job.task) && report?.percent === null && report.detail === null ? null : report;
+  const { op = null, progress = null, suspendedMs = 0 } = ops.at(-1) ?? {};
   const since = state === 'waiting' ? createdAt : startedAt;
   return {
     ...baseRow(job, host),
     state,
     status: inert(state === 'running' ? `running${op === null ? '' : ` ${op}`}` : resultText(job)),
-    since: since === null ? null : Date.parse(since),
+    since: since === null ? null : Date.parse(since) + (state === 'running' ? suspendedMs : 0),
     endedAt: endedAt === null ? null : Date.parse(endedAt),
     progress: progress && { ...progress, stage: inertOrNull(progress.stage), detail: inertOrNull(progress.detail) },
-    isSuspended: 'suspended' in job && job.suspended === true,
   };
 }
 
@@ -184,7 +179,7 @@ function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {
     ...{ id: job.id, shortId: plain(shortId(job)), from: job.from },
     name: inert(jobName(job, envNamesOf(stateDir, job.id))),
     ...{ state: 'running', status: '', since: null, endedAt: null, progress: null },
-    ...{ isSuspended: false, holds: '', priority: 0 },
+    ...{ holds: '', priority: 0 },
   };
 }
 

@@ -71,9 +71,11 @@ describe.skipIf(!requires('program:tmux'))('`top` in a terminal', () => {
     expect(await owner.inspect(ids.first)).toMatchObject({ state: 'available' });
   });
 
-  it('pauses and resumes', async () => {
+  it('pauses, suspends and resumes', async () => {
     await tmux.press('p');
     await tmux.shows(/reelhost {2}paused[\s\S]*u resume/);
+    await tmux.press('P', 'y');
+    await tmux.shows(/suspended.*holds gpu a/);
     await tmux.press('u');
     await tmux.shows(/reelhost {2}healthy[\s\S]*resumed/);
   });
