@@ -19,7 +19,10 @@ const entry = (id, more) => ({ id, from: 'local', what: LONG, ops: [], createdAt
 const host = {
   broker: {
     activity: {
-      running: [entry('a1'), entry('b2', { from: 'gateway', what: 'video.compile', name: 'Podcast 12', org: 'acme' })],
+      running: [
+        entry('a1000000', { ops: [{ progress: { percent: null, detail: LONG } }] }),
+        entry('b2', { from: 'gateway', what: 'video.compile', name: 'Podcast 12', org: 'acme' }),
+      ],
       failedToday: 1,
     },
     stats: { journal: { jobs: { available: 2_000 } }, space: { free_bytes: 2 ** 36 } },
@@ -30,12 +33,13 @@ const host = {
 
 it('marks and names remote jobs, and cuts nothing in a pipe', () => {
   const [, local, remote, held, facts] = jobLines(host, colors, Number.POSITIVE_INFINITY);
-  expect(local).toContain(`a1  ${LONG}  began`);
-  expect(remote).toMatch(/b2 {2}\[gateway\] Podcast 12 \(acme\) +began/);
-  expect(held).toMatch(/c3 {2}\[gateway\] Trailer +between two ops/);
+  expect(local).toContain(`a1000000  ${LONG}  ${LONG}`);
+  expect(remote).toMatch(/b2 +\[gateway\] Podcast 12 \(acme\) +began/);
+  expect(held).toMatch(/c3 +\[gateway\] Trailer +between two ops/);
   expect(facts).toContain('(reelhost jobs --failed)');
 });
 
 it.each([80, 120])('fills %i columns, and no more', (columns) => {
-  expect(Math.max(...jobLines(host, colors, columns).map((line) => line.length))).toBe(columns);
+  const widest = Math.max(...jobLines(host, colors, columns).map((line) => line.length));
+  expect(widest).toBe(columns);
 });

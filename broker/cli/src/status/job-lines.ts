@@ -2,12 +2,12 @@
 
 import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
-import { shortId } from '../client/job-ids.js';
+import { ID_SHOWN, shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName } from '../client/job-names.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
-import { shorten } from '../terminal/table.js';
+import { cut, shorten } from '../terminal/table.js';
 import { type Colors, lineWidth, plain, widthOf } from '../terminal/terminal.js';
 import { type ActiveJob, activeJobs } from './active-jobs.js';
 import type { HostStatus } from './host-status.js';
@@ -16,8 +16,8 @@ export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs
 
 const BAR = 12;
 const GAP = '  ';
-/** On a narrow terminal, the state wraps before a name gets shorter than this. */
-const MIN_NAME_WIDTH = 26;
+/** A line wraps before its name or its state gets shorter than this. */
+const MIN_WIDTH = 24;
 /** A longer name does not widen the other rows. */
 const MAX_PADDED_WIDTH = 100;
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
@@ -54,12 +54,16 @@ function runningLines(host: HostStatus, colors: Colors, columns: number): string
   const rows = activeJobs(host).map((job) => {
     const op = job.name === undefined ? job.entry?.ops.at(-1)?.op : undefined;
     const name = markedName({ ...job, what: op ? `${job.what} ${op}` : job.what }, envNamesOf(host.stateDir, job.id));
-    return { id: shortId(job), name: plain(name), state: stateOf(job, colors) };
+    return {
+      id: shortId(job),
+      name: plain(name),
+      state: stateOf(job, colors, columns - ID_SHOWN - MIN_WIDTH - 3 * GAP.length),
+    };
   });
   const widest = (widths: readonly number[]): number => widths.reduce((most, width) => Math.max(most, width), 0);
   const idWidth = widest(rows.map(({ id }) => id.length));
   const room = columns - idWidth - widest(rows.map(({ state }) => widthOf(state))) - 3 * GAP.length;
-  const most = Math.max(MIN_NAME_WIDTH, room);
+  const most = Math.max(MIN_WIDTH, room);
   const names = rows.map(({ name }) => name);
   const short = shorten(names, most);
   const width = Math.min(widest(names.map(cellsOf)), Number.isFinite(most) ? most : MAX_PADDED_WIDTH);
@@ -68,11 +72,12 @@ function runningLines(host: HostStatus, colors: Colors, columns: number): string
   );
 }
 
-function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors): string {
+function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors, room: number): string {
   if (entry === undefined) return phase;
   const progress = entry.ops.at(-1)?.progress ?? null;
   if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
-  const facts = progressText(progress);
-  if (progress.stage === 'paused') return colors.yellow(facts);
-  return `${colors.green(progressBar(progress.percent, BAR))}  ${facts}`;
+  const facts = (width: number): string => cut(plain(progressText(progress)), Math.max(MIN_WIDTH, width));
+  if (progress.stage === 'paused') return colors.yellow(facts(room));
+  if (progress.percent === null) return facts(room);
+  return `${colors.green(progressBar(progress.percent, BAR))}${GAP}${facts(room - BAR - GAP.length)}`;
 }

@@ -1,4 +1,5 @@
 /** Who holds and awaits the host's resources, and which schedules fire next. */
+import { isCommandTask } from '@reelhost/daemon/internal';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
@@ -68,7 +69,7 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
 
 function demandLines({ holders, waiters, waiting }: DemandView): string[] {
   const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
-    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${task}${count > 1 ? ` ×${count}` : ''}`;
+    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${isCommandTask(task) ? 'command' : task}${count > 1 ? ` ×${count}` : ''}`;
   const shown = waiters.slice(0, SHOWN);
   return [
     ...holders.map((holder) => {

@@ -162,16 +162,22 @@ function runningRow(job: ActiveJob, host: HostStatus, openedAt: number | null | 
 
 function rowOf(job: JobEntry, host: HostStatus): JobRow {
   const { state, createdAt, startedAt, endedAt, ops } = job;
-  const { op = null, progress = null, suspendedMs = 0 } = ops.at(-1) ?? {};
+  const { progress = null, suspendedMs = 0 } = ops.at(-1) ?? {};
   const since = state === 'waiting' ? createdAt : startedAt;
   return {
     ...baseRow(job, host),
     state,
-    status: inert(state === 'running' ? `running${op === null ? '' : ` ${op}`}` : resultText(job)),
+    status: inert(statusOf(job)),
     since: since === null ? null : Date.parse(since) + (state === 'running' ? suspendedMs : 0),
     endedAt: endedAt === null ? null : Date.parse(endedAt),
     progress: progress && { ...progress, stage: inertOrNull(progress.stage), detail: inertOrNull(progress.detail) },
   };
+}
+
+function statusOf(job: JobEntry): string {
+  const { op, waiting } = job.ops.at(-1) ?? {};
+  if (job.state === 'running') return op ? `running ${op}` : 'running';
+  return waiting?.reason === 'paused' ? 'waiting for the pause to end' : resultText(job);
 }
 
 function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {

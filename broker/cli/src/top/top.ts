@@ -13,6 +13,8 @@ import { SnapshotReader } from './snapshot.js';
 import { render } from './view.js';
 
 const REFRESH_MS = 1_000;
+/** Waiting jobs below the screen, so that a held key does not reach the end of the list between two reads. */
+const READ_AHEAD = 100;
 const OUTPUT_POLL_MS = 250;
 
 /** Without a terminal that can be redrawn, it is `status --watch`. */
@@ -29,7 +31,8 @@ class Driver {
   readonly #screen: LiveScreen;
   /** The last command of each subject, while it runs. */
   readonly #commands = new Map<string, Promise<void>>();
-  #pause = new AbortController();
+  /** Aborted to read the host at once. */
+  #sleep = new AbortController();
   #keys = NO_INPUT;
   #drawn = '';
   #output: { readonly tail: OutputTail; state?: string | undefined; details: string } | undefined;
@@ -45,8 +48,10 @@ class Driver {
       input: (text) => {
         const { reader, keys } = readKeys(this.#keys, text);
         this.#keys = reader;
+        const list = this.panel.selection?.list;
         this.#apply(keys.map((key) => ({ type: 'keyPressed', key })));
         this.#pollOutput();
+        if (list !== 'waiting' && this.panel.selection?.list === 'waiting') this.#sleep.abort();
       },
       resize: () => {
         this.#drawn = '';
@@ -70,18 +75,18 @@ class Driver {
   readonly #quit = (): void => {
     process.off('SIGINT', this.#quit).off('SIGTERM', this.#quit);
     this.#ended.abort();
-    this.#pause.abort();
+    this.#sleep.abort();
     this.#screen.close();
     this.#output?.tail.close();
   };
 
   async #refresh(): Promise<void> {
     for (;;) {
-      await wait(REFRESH_MS, undefined, { signal: this.#pause.signal }).catch(() => undefined);
+      await wait(REFRESH_MS, undefined, { signal: this.#sleep.signal }).catch(() => undefined);
       if (this.#ended.signal.aborted) return;
-      this.#pause = new AbortController();
+      this.#sleep = new AbortController();
       const { selection, size } = this.panel;
-      const waiting = size.rows + (selection?.list === 'waiting' ? selection.index : 0);
+      const waiting = size.rows + (selection?.list === 'waiting' ? selection.index + READ_AHEAD : 0);
       this.#apply([{ type: 'hostRead', snapshot: await this.reader.read({ waiting, selected: selection?.id }) }]);
     }
   }
@@ -144,7 +149,7 @@ class Driver {
       if (this.#commands.get(subject) === ended) this.#commands.delete(subject);
       if (this.#ended.signal.aborted) return remark(message.text);
       this.#apply([{ type: 'commandEnded', message }]);
-      this.#pause.abort();
+      this.#sleep.abort();
     });
     this.#commands.set(subject, ended);
   }
