@@ -7,7 +7,7 @@ import { eventLog } from '@reelhost/daemon/bounded-log';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
-import type { UpstreamInput } from './core/upstream.js';
+import type { StatusView, UpstreamInput } from './core/upstream.js';
 import { Driver } from './driver.js';
 import { openJournal } from './journal.js';
 import { SocketLink } from './link/socket-link.js';
@@ -51,7 +51,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   );
   const upstream = options.create({ rows, paused: !gate.current().isOpen, now: clock.now(), version });
   const origin = gateway.origin === 'null' ? `${gateway.protocol}//${gateway.host}` : gateway.origin;
-  const closeStatus = openStatusFile(
+  const statusFile = openStatusFile(
     { stateDir, name: files.status },
     { protocol, gateway: `${origin}${gateway.pathname}`, name: identity.name, kind: identity.kind, version },
     clock.now,
@@ -79,7 +79,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
   try {
     return await new Promise<number>((onExit) => {
       const poll = pollOwnerCancels(stateDir);
-      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, onExit });
+      const afterTick = (): boolean => isIdle(statusFile.update());
+      driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, afterTick, onExit });
       driver.input({ kind: 'timePassed' });
       emitPause(gate.current());
       work.start();
@@ -91,8 +92,13 @@ export async function serve(options: BridgeOptions): Promise<number> {
     model?.stop();
     await work.stop();
     gate.close();
-    closeStatus();
+    statusFile.close();
     journal.close();
     log('info', 'bridge.stopped');
   }
+}
+
+function isIdle({ state, jobs, model }: StatusView): boolean {
+  const modelRequests = (model?.active ?? 0) + (model?.waiting ?? 0);
+  return (state === 'connected' || state === 'paused') && jobs.length + modelRequests === 0;
 }

@@ -30,3 +30,25 @@ test('a durable row that cannot be written holds back its message and later inpu
   driver.input({ kind: 'stopRequested' });
   expect([sent, onExit.mock.calls]).toEqual([['a', 'b'], [[75]]]);
 });
+
+test('ticks once a second while idle, and four times for a while after an input', () => {
+  vi.useFakeTimers();
+  const afterTick = vi.fn(() => true);
+  const step = () => ({ rows: [], orders: [] });
+  const driver = new Driver({ upstream: { step }, now: () => 0, journal: { commit: vi.fn() }, afterTick });
+  const ticksIn = (ms) => {
+    afterTick.mockClear();
+    vi.advanceTimersByTime(ms);
+    return afterTick.mock.calls.length;
+  };
+  try {
+    expect([ticksIn(2_000), ticksIn(10_000)]).toEqual([8, 10]);
+    driver.input({ kind: 'hostChanged' });
+    afterTick.mockReturnValue(false);
+    expect(ticksIn(10_000)).toBe(40);
+    driver.stop();
+    expect(vi.getTimerCount()).toBe(0);
+  } finally {
+    vi.useRealTimers();
+  }
+});

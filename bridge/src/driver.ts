@@ -1,6 +1,6 @@
 /**
  * Runs an upstream: one input at a time, rows committed before orders. It is the only place with a clock, and tells the
- * upstream several times a second that time has passed.
+ * upstream regularly that time has passed.
  *
  * Order of an input: read the clock → step → rows → orders. Log lines follow in a later microtask. By then the orders
  * have really left, because the connection to the broker writes in a microtask too.
@@ -31,16 +31,23 @@ export type DriverParts = {
   readonly model?: ModelServer | undefined;
   /** Called at each tick, for inputs that no event announces. */
   readonly poll?: () => readonly UpstreamInput[];
+  /** Called after each tick. True: no job or request has a deadline, so ticks may be rare. */
+  readonly afterTick?: () => boolean;
   readonly onExit: (code: number) => void;
 };
 
 /** A deadline is met this much late at the most. Each one has a margin for that. */
 const TICK_MS = 250;
+const IDLE_TICK_MS = 1_000;
+/** Ticks stay quick for this long after an input, so a short heartbeat interval is kept. */
+const BUSY_AFTER_INPUT_MS = 2_000;
 
 export class Driver {
   readonly #inputs: UpstreamInput[] = [];
   #isStepping = false;
-  readonly #ticks = setInterval(() => this.#tick(), TICK_MS);
+  #timer = setTimeout(() => this.#tick(), TICK_MS);
+  #isIdle = false;
+  #ticksSinceInput = 0;
   #unlogged: LogOrder[] = [];
   #isOver = false;
   /** A step whose rows must be durable and could not be written. Inputs wait behind it. */
@@ -53,6 +60,10 @@ export class Driver {
     if (this.#isOver) return;
     if (this.#held !== null && input.kind === 'stopRequested') {
       return this.#perform({ kind: 'exit', code: ExitCode.tryAgain });
+    }
+    if (input.kind !== 'timePassed') {
+      this.#ticksSinceInput = 0;
+      if (this.#isIdle) this.#scheduleTick(false);
     }
     if (this.#held === null || input.kind !== 'timePassed') this.#inputs.push(input);
     if (this.#isStepping) return;
@@ -73,13 +84,22 @@ export class Driver {
 
   stop(): void {
     this.#isOver = true;
-    clearInterval(this.#ticks);
+    clearTimeout(this.#timer);
     this.#logAll();
   }
 
   #tick(): void {
     for (const input of this.parts.poll?.() ?? []) this.input(input);
     this.input({ kind: 'timePassed' });
+    const hasNoWork = this.parts.afterTick?.() === true && this.#held === null;
+    this.#ticksSinceInput += 1;
+    if (!this.#isOver) this.#scheduleTick(hasNoWork && this.#ticksSinceInput * TICK_MS >= BUSY_AFTER_INPUT_MS);
+  }
+
+  #scheduleTick(isIdle: boolean): void {
+    clearTimeout(this.#timer);
+    this.#isIdle = isIdle;
+    this.#timer = setTimeout(() => this.#tick(), isIdle ? IDLE_TICK_MS : TICK_MS);
   }
 
   #carryOut(step: UpstreamStep): void {

@@ -164,7 +164,7 @@ describe('status file', () => {
   it('is whole and private, and holds state, reason and jobs but no secret', () => {
     const rig = new Rig().connected().held().running('op-1', 'ffmpeg');
     let now = rig.now;
-    const close = openStatusFile(
+    const { close } = openStatusFile(
       { stateDir: dir, name: 'bridgeStatus' },
       facts,
       () => now,
@@ -196,7 +196,7 @@ describe('status file', () => {
       () => rig.now,
       (at) => statusOf(rig.state, at),
       notPaused,
-    )();
+    ).close();
     const { nextAttemptAt, updatedAt } = read();
     expect(rig.redialIn).toBeGreaterThan(0);
     expect(Date.parse(nextAttemptAt) - Date.parse(updatedAt)).toBeCloseTo(rig.redialIn, -1);

@@ -2,14 +2,19 @@
 import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import type { StatusView } from './core/upstream.js';
 
-/** A visible change is written after this time at the latest. */
-const LOOK_MS = 250;
-/** The file is written at least this often. */
+/** The file is written at least this often, because released readers take a file older than 15 s for a stuck bridge. */
 const REFRESH_MS = 5_000;
 
+export interface StatusFile {
+  /** Writes the file if it has changed or is getting old. @returns the present view */
+  update(): StatusView;
+  /** Writes it a last time. */
+  close(): void;
+}
+
 /**
- * Writes the file until the returned function is called. `facts`: what it holds besides the view of the core. `view` and
- * `note` are asked at each look. `clock` is the one of the view.
+ * Writes the file for the first time. `facts`: what it holds besides the view of the core. `view` and `note` are asked at
+ * each update. `clock` is the one of the view.
  */
 export function openStatusFile(
   file: { readonly stateDir: string; readonly name: keyof typeof HOST_FILES },
@@ -17,20 +22,21 @@ export function openStatusFile(
   clock: () => number,
   view: (now: number) => StatusView,
   note: () => Pick<BridgeStatusFile, 'pauseCode' | 'pauseNote' | 'pausedUntil'>,
-): () => void {
+): StatusFile {
   let since = new Date();
   let last = '';
   let shown = '';
   let writeAt = 0;
   let lastError: { message: string; at: string } | null = null;
-  const look = (): void => {
+  const update = (): StatusView => {
     const at = clock();
-    const { reason, dialAt, ...rest } = view(at);
+    const current = view(at);
+    const { reason, dialAt, ...rest } = current;
     // All that a reader would notice. Leases run down all the time, so they do not count.
     const appearance = JSON.stringify([reason, dialAt, rest, note()], (key, value) =>
       key === 'leaseLeftMs' ? undefined : value,
     );
-    if (appearance === shown && at < writeAt) return;
+    if (appearance === shown && at < writeAt) return current;
     shown = appearance;
     writeAt = at + REFRESH_MS;
     const now = new Date();
@@ -54,13 +60,14 @@ export function openStatusFile(
     } catch {
       // A full disk: the old file shows it by its age.
     }
+    return current;
   };
-  const timer = setInterval(look, LOOK_MS);
-  timer.unref();
-  look();
-  return () => {
-    clearInterval(timer);
-    writeAt = 0;
-    look();
+  update();
+  return {
+    update,
+    close() {
+      writeAt = 0;
+      update();
+    },
   };
 }
