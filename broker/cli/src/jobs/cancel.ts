@@ -31,8 +31,7 @@ import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
-const HANDED_BACK =
-  'Another host can take it. This host rejects it for 2 minutes, but takes other jobs; to prevent that, run: reelhost pause';
+const HANDED_BACK = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
 
 type Cancellation =
   | { readonly id: string; readonly text: string; readonly stopped: boolean }
@@ -145,7 +144,7 @@ async function cancelJob(
     const text = stopped
       ? 'is stopped here and handed back to the gateway'
       : 'is handed back to the gateway once its program has stopped';
-    return { id: job.id, stopped, text: `${shortId(job)} ${text}.\n${HANDED_BACK}` };
+    return { id: job.id, stopped, text: `${shortId(job)} ${text}. ${HANDED_BACK}` };
   }
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
