@@ -80,7 +80,7 @@ function forEngine(refusal: Denial, { session }: ArgvOrder): Denial {
 }
 
 function tooMuch(rule: string, bound: string): Denial {
-  const message = `it cannot be judged with ${bound}; name fewer files, or split the work into several ops`;
+  const message = `validating it needs more than ${bound}; name fewer files, or split the work into several ops`;
   return denial({ rule, message }, -1, '');
 }
 

@@ -60,7 +60,7 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   const stateDir = stateDirOf(context.terms);
   const order = stateDir === undefined ? null : readLocalOrder(stateDir, context.jobId);
   if (order === null || stateDir === undefined) {
-    throw new TaskError('not_local', 'this job was not ordered by the user of this executor, with "reelhost run"');
+    throw new TaskError('not_local', 'only the user of this executor can submit this task, with "reelhost run"');
   }
   return await turns.run(context.jobId, () => runJob({ order, stateDir, context, services }));
 }
@@ -150,7 +150,10 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
     // Whoever may write in a watched folder could otherwise put a link to a private film there, or above it.
     const checkInput = (): void => {
       if (found !== undefined && (judged === undefined || standingOf(found) !== judged)) {
-        throw new TaskError('input_changed', `${found.path} is not the file any more that was found`);
+        throw new TaskError(
+          'input_changed',
+          `${found.path} was replaced after the command was validated; run it again`,
+        );
       }
     };
     checkInput();
@@ -159,7 +162,7 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
       if (!isDiskFull(end.exitCode, stderrTail)) throw failure(end.exitCode, stderrTail, order.argv);
-      throw new TaskError('disk_full', `no room is left on the disk of ${dirname(folder)}`);
+      throw new TaskError('disk_full', `no space is left on the disk of ${dirname(folder)}`);
     }
     return {
       ...(await deliver(job, command, coordinator.withNotices(end.report))),

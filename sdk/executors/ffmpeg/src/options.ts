@@ -15,7 +15,7 @@ export const OPTIONS = {
     help: 'its render node (default: the first that suits the encoder)',
     read: (text) => {
       if (/^\/dev\/dri\/renderD\d{1,4}$/.test(text)) return text;
-      throw new UsageError(`is a node such as /dev/dri/renderD128, not "${text}"`);
+      throw new UsageError(`must be a render node such as /dev/dri/renderD128, not "${text}"`);
     },
   },
   sandbox: {

@@ -45,7 +45,7 @@ export const anyText = (text: string): string => text;
 export function oneOf<const T extends string>(...allowed: readonly T[]): (text: string) => T {
   return (text) => {
     const found = allowed.find((each) => each === text);
-    if (found === undefined) throw new UsageError(`is one of ${allowed.join(', ')}, not "${text}"`);
+    if (found === undefined) throw new UsageError(`must be one of ${allowed.join(', ')}, not "${text}"`);
     return found;
   };
 }
@@ -55,7 +55,7 @@ export function wholeNumber(low: number, high: number = Number.MAX_SAFE_INTEGER)
   return (text) => {
     const number = Number(text);
     if (/^\d{1,16}$/.test(text) && number >= low && number <= high) return number;
-    throw new UsageError(`is a whole number from ${low} to ${high}, not "${text}"`);
+    throw new UsageError(`must be a whole number from ${low} to ${high}, not "${text}"`);
   };
 }
 

@@ -54,7 +54,8 @@ export async function runSessionOp<S extends Services>(
   if (typeof job === 'string') throw new TaskError('invalid_args', job);
   const ops: OpTable<S> = { ...SESSION_OPS, ...own };
   const op = Object.hasOwn(ops, job.op) ? ops[job.op] : undefined;
-  if (op === undefined) throw new TaskError('unsupported_op', `"${job.op.slice(0, 64)}" is no op of this session`);
+  if (op === undefined)
+    throw new TaskError('unsupported_op', `this session does not support the op "${job.op.slice(0, 64)}"`);
   const { sessionsDir, hostReserveBytes = 0 } = context.terms ?? {};
   await checkSessionDir(job.session.dir, sessionsDir);
   const reserve = sessionsDir === undefined ? HOST_RESERVE_BYTES : hostReserveBytes;
@@ -97,7 +98,7 @@ export async function runSessionOp<S extends Services>(
     if (error instanceof TaskError) throw error;
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOSPC' || code === 'EDQUOT')
-      throw new TaskError('disk_full', `no room left on the disk (${code})`, { retryable: true, cause: error });
+      throw new TaskError('disk_full', `no space left on the disk (${code})`, { retryable: true, cause: error });
     throw new TaskError('internal_error', `the op failed unexpectedly (${code ?? (error as Error).name})`, {
       retryable: true,
       cause: error,

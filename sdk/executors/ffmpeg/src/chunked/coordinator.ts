@@ -138,7 +138,7 @@ export class Coordinator {
 export function refuseStaleStep({ order: { step }, stateDir }: LocalJob): void {
   if (step === undefined) return;
   if (chunkFolderOf(stateDir, step.of) === undefined)
-    throw new TaskError('output_folder', 'the folder of the chunks is gone');
+    throw new TaskError('output_folder', 'the folder of the chunks was removed during the encode');
   if (!existsSync(step.input)) throw new TaskError('input_missing', `there is no file ${step.input}`);
   if (markAt(step.input) !== step.mark)
     throw new TaskError('input_changed', `${step.input} changed during the encode; run it again`);

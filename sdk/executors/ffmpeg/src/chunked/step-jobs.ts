@@ -80,7 +80,7 @@ export class StepJobs {
       if (outcome.state === 'completed' && isIntact(outcome.result)) {
         if (!FULL.test(stderrTail)) return { exitCode: 0, stderrTail };
         rmSync(order.argv.at(-1) ?? '', { force: true });
-        if (!isOld) throw new TaskError('disk_full', "no room is left on the output's disk");
+        if (!isOld) throw new TaskError('disk_full', "no space is left on the output's disk");
       }
       if (isOld) continue;
       const { type, message, details, retryable } = outcome.state === 'completed' ? OUTPUT_LOST : outcome.error;

@@ -71,7 +71,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
   const isSuspect = outcome.exitCode !== 0 || isDiskFull(outcome.exitCode, stderrTail);
   if (isSuspect && (await refusesWrites(run.sessionDir))) {
-    throw new TaskError('disk_full', 'ffmpeg found no room left on the disk, or the disk refuses writes', {
+    throw new TaskError('disk_full', 'ffmpeg cannot write: the disk is full, read-only or failing', {
       retryable: true,
       details: { stderrTail: stderrTail.slice(-2000) },
     });

@@ -42,7 +42,7 @@ export async function withRebuiltArgv<T>(
 }
 
 function unwritable({ code }: NodeJS.ErrnoException): never {
-  throw new TaskError('disk_full', `the host's temporary folder does not take the filtergraph (${code})`, {
+  throw new TaskError('disk_full', `cannot write the filtergraph to the host's temporary folder (${code})`, {
     retryable: true,
   });
 }

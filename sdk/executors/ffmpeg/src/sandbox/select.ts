@@ -203,6 +203,6 @@ async function runnable(path: string): Promise<boolean> {
 }
 
 function hint(): string {
-  const without = 'to run media from outside without one, on your own risk, start with --sandbox auto';
+  const without = 'to process untrusted media without one, at your own risk, start with --sandbox auto';
   return `${sandboxAdvice()}; ${without}`;
 }

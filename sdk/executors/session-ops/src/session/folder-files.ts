@@ -141,7 +141,7 @@ export async function openFile(path: string): Promise<OutgoingFile> {
   const before = await file.stat({ bigint: true });
   if (!before.isFile()) {
     await file.close();
-    throw new TaskError('invalid_path', 'only regular files are read');
+    throw new TaskError('invalid_path', 'only regular files can be read');
   }
   return {
     bytes: Number(before.size),

@@ -25,7 +25,7 @@ export async function checkSessionDir(root: string, sessionsDir: string | undefi
       'the session directory is not in the folder that the broker named for sessions',
     );
   const seen = await lstat(root).catch(() => undefined);
-  if (!seen?.isDirectory()) throw new TaskError('session_lost', 'the session directory does not exist (any more)');
+  if (!seen?.isDirectory()) throw new TaskError('session_lost', 'the session directory does not exist');
   if (seen.uid !== (process.getuid?.() ?? seen.uid) || (seen.mode & 0o022) !== 0)
     throw new TaskError('invalid_path', 'the session directory belongs to another user, or others may write there');
 }

@@ -106,12 +106,12 @@ export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<Inco
     });
     sent.on('information', () => {
       interim += 1;
-      if (interim > MAX_INTERIM_ANSWERS) breakOff('sent interim answers only');
+      if (interim > MAX_INTERIM_ANSWERS) breakOff('sent only informational (1xx) responses');
     });
     // Node hands the socket over, and reports neither an answer nor an error.
     sent.on('upgrade', (_answer, socket) => {
       socket.destroy();
-      breakOff('wants another protocol');
+      breakOff('tried to switch to another protocol');
     });
   });
 }
@@ -134,7 +134,7 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
   }
   switch (meaning.kind) {
     case 'done':
-      return new TransferError('failed', `unexpected answer ${status} from ${where}`);
+      return new TransferError('failed', `unexpected status ${status} from ${where}`);
     case 'again':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
         again: true,

@@ -47,7 +47,7 @@ export function asTransferError(error: unknown, url: URL): TransferError {
   if (name === 'AbortError' || code === 'ABORT_ERR')
     return new TransferError('aborted', 'the transfer was stopped', { cause: error });
   if (DISK_FULL.has(code))
-    return new TransferError('disk_full', `no room left on the disk (${code})`, { retryable: true, cause: error });
+    return new TransferError('disk_full', `no space left on the disk (${code})`, { retryable: true, cause: error });
   if (LOCAL.has(code))
     return new TransferError('failed', `the local file cannot be used (${code})`, {
       retryable: OF_THE_HOST.has(code),

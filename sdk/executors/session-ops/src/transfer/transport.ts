@@ -225,10 +225,10 @@ export function parseObjectUrl(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined) throw new TransferError('failed', 'the object URL is not a valid URL');
   if (url.protocol !== 'https:' && url.protocol !== 'http:') {
-    throw new TransferError('failed', `object URLs are https: refused ${url.protocol}//${url.host}`);
+    throw new TransferError('failed', `an object URL must use https, not ${url.protocol}//${url.host}`);
   }
   if (url.username !== '' || url.password !== '')
-    throw new TransferError('failed', 'an object URL carries no user name');
+    throw new TransferError('failed', 'an object URL must not contain a user name or password');
   url.hash = '';
   return url;
 }
