@@ -116,7 +116,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code);
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
-    breach = new TaskError('memory_limit', `the system ended ${name}, most likely because memory ran out; ${LESS}`);
+    breach = new TaskError('memory_limit', `${name} was killed, most likely because memory ran out; ${LESS}`);
   if (breach === undefined && writes) {
     // The program may end between two looks, or at the kernel's limit for a file. A file that met that limit has just
     // its size.
@@ -160,15 +160,15 @@ function resourceError(name: string, { bound, used, allowed }: ResourceBreach): 
   return bound === 'memory'
     ? new TaskError(
         'memory_limit',
-        `${name} needed ${used} bytes of memory, allowed are ${allowed}; ${LESS}, or raise --op-memory-bytes`,
+        `${name} needed ${used} bytes of memory, but the limit is ${allowed}; ${LESS}, or raise --op-memory-bytes`,
       )
     : new TaskError(
         'process_limit',
-        `${name} had ${used} processes and threads, allowed are ${allowed}; ask for fewer threads, or raise --op-processes`,
+        `${name} had ${used} processes and threads, but the limit is ${allowed}; use fewer threads, or raise --op-processes`,
       );
 }
 
 function unavailable(name: string, code: string | undefined): TaskError {
-  const message = `${name} cannot be started on this host any more (${code ?? 'unknown'})`;
+  const message = `${name} can no longer be started on this host (${code ?? 'unknown'})`;
   return new TaskError(`${name}_unavailable`, message, { retryable: true });
 }

@@ -137,12 +137,12 @@ function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<s
   for (const [path, bytes] of usage.files) {
     if (bytes <= bounds.fileBytes || bytes <= (before.get(path) ?? 0)) continue;
     const name = JSON.stringify(Buffer.from(path, 'latin1').toString('utf8').slice(0, 200));
-    return new TaskError('output_too_large', `${name} has ${bytes} bytes, allowed are ${bounds.fileBytes}`);
+    return new TaskError('output_too_large', `${name} has ${bytes} bytes, but the limit is ${bounds.fileBytes}`);
   }
   if (usage.bytes > bounds.totalBytes)
     return new TaskError(
       'disk_full',
-      `the session has ${usage.bytes} bytes on the disk, allowed are ${bounds.totalBytes}; raise --session-quota-bytes`,
+      `the session uses ${usage.bytes} bytes of disk space, but its quota is ${bounds.totalBytes}; raise --session-quota-bytes`,
     );
   return undefined;
 }
