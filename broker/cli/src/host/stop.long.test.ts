@@ -30,9 +30,7 @@ it('tells how far the work is, waits for its end, and ends the host', async () =
 
   const at = ['--state-dir', `${dir}/state`];
   const shown = reelhost('status', ...at).out.split('\n');
-  expect(shown).toContainEqual(
-    `  ${job.jobId.slice(0, 8)}  demo.v1                     ██████░░░░░░  54 %   7.2x   0:12 left`,
-  );
+  expect(shown).toContainEqual(`  ${job.jobId.slice(0, 8)}  demo.v1  ██████░░░░░░  54 %   7.2x   0:12 left`);
   expect(Math.max(...shown.slice(0, 5).map((line) => line.length))).toBeLessThanOrEqual(80);
   expect(reelhost('jobs', ...at).out).toContain('running: 54 % 7.2x 0:12 left');
   expect(reelhost('pause', ...at).out).toMatch(
