@@ -48,14 +48,14 @@ export async function run(argv: string[], parentGone = new Promise<void>(() => u
 
 /** What the system says about files, whether trying again may help, and what to do. */
 const FILE_TROUBLES: readonly (readonly [codes: readonly string[], exit: number, advice: string])[] = [
-  [['ENOTDIR', 'EEXIST'], ExitCode.badConfig, 'a file stands where a folder was named; name another one'],
-  [['ENOENT'], ExitCode.badConfig, 'name another place (--state-dir, --socket)'],
+  [['ENOTDIR', 'EEXIST'], ExitCode.badConfig, 'the path is a file, not a folder; choose another'],
+  [['ENOENT'], ExitCode.badConfig, 'choose another path (--state-dir, --socket)'],
   [
     ['EACCES', 'EPERM'],
     ExitCode.tryAgain,
-    'give this user the right to write there, or name other places (--state-dir, --socket)',
+    'give this user write access, or choose other paths (--state-dir, --socket)',
   ],
-  [['EROFS'], ExitCode.tryAgain, 'nothing can be written there; name other places (--state-dir, --socket)'],
+  [['EROFS'], ExitCode.tryAgain, 'the location is read-only; choose other paths (--state-dir, --socket)'],
   [['ENOSPC', 'SQLITE_FULL'], ExitCode.tryAgain, 'free some space'],
   [['SQLITE_CANTOPEN', 'SQLITE_READONLY'], ExitCode.tryAgain, 'let this user write all files in the state directory'],
 ];

@@ -29,8 +29,8 @@ async function refused(...args: string[]): Promise<{ exit: number | null; code: 
 }
 
 test.each([
-  ['a file', () => writeFileSync(at('file'), ''), 'file', 78, 'EEXIST', 'a file stands where a folder was named'],
-  ['below a file', () => undefined, 'file/state', 78, 'ENOTDIR', 'a file stands where a folder was named'],
+  ['a file', () => writeFileSync(at('file'), ''), 'file', 78, 'EEXIST', 'is a file, not a folder'],
+  ['below a file', () => undefined, 'file/state', 78, 'ENOTDIR', 'is a file, not a folder'],
   ['open to all', () => mkdirSync(at('open')), 'open', 78, 'shared_state_dir', 'name a folder of its own'],
 ])('a state directory that is %s', async (_kind, prepare, name, exit, code, advice) => {
   prepare();
@@ -42,7 +42,7 @@ test.each([
 test.each([
   ['the state', ['--state-dir', '/proc/x'], 'ENOENT', 'no folder can be made in /proc'],
   ['the state, further down', ['--state-dir', '/proc/x/y/z'], 'ENOENT', 'no folder can be made in /proc'],
-  ['the socket', ['--socket', '/proc/x/broker.sock'], 'invalid_socket_path', '/proc/x does not exist; make it first'],
+  ['the socket', ['--socket', '/proc/x/broker.sock'], 'invalid_socket_path', '/proc/x does not exist; create it first'],
 ])('a file system that takes no folders, for %s', async (_what, args, code, reason) => {
   expect(await refused(...args)).toEqual({ exit: 78, code, reason: expect.stringContaining(reason) });
 });
@@ -70,7 +70,7 @@ test('a state directory of somebody else is left as it is, also by root', async 
 });
 
 test.runIf(requires('mount'))('a file system that cannot be written, for the state and for the socket', async () => {
-  const expected = { exit: 75, code: 'EROFS', reason: expect.stringContaining('name other places') };
+  const expected = { exit: 75, code: 'EROFS', reason: expect.stringContaining('choose other paths') };
   expect(await refused('--state-dir', join(readOnly, 'state'))).toEqual(expected);
   expect(await refused('--state-dir', join(readOnly, 'a', 'b', 'state'))).toEqual(expected);
   expect(await refused('--socket', join(readOnly, 's'))).toEqual(expected);
@@ -86,7 +86,7 @@ test('no right to write', async () => {
   expect(status).toBe(75);
   expect(JSON.parse(String(stderr).trim().split('\n').at(-1))).toMatchObject({
     code: 'EACCES',
-    reason: expect.stringContaining('give this user the right to write there'),
+    reason: expect.stringContaining('give this user write access'),
   });
   rmSync(closed, { recursive: true });
 });

@@ -21,7 +21,7 @@ export function gatewayUrl(text: string, insecureDev: boolean, defaultPath: stri
     );
   }
   if (url.username !== '' || url.password !== '') {
-    throw new ConfigError('--gateway: the URL must not hold a user name or password');
+    throw new ConfigError('--gateway: the URL must not contain a user name or password');
   }
   if (url.pathname === '/' || url.pathname === '') url.pathname = defaultPath;
   url.hash = '';

@@ -32,7 +32,7 @@ describe('gateway URL [RB-NET-02]', () => {
     ['ws://runner.example', true, /this host only/],
     ['ws://127.0.0.1.example', true, /this host only/],
     ['https://runner.example', false, /use wss/],
-    ['wss://user:secret@runner.example', false, /must not hold a user name/],
+    ['wss://user:secret@runner.example', false, /must not contain a user name/],
     ['wss://', false, /not a URL/],
   ])('%s is refused', (text, insecure, message) => {
     expect(() => gatewayUrl(text, insecure, '/')).toThrow(message);

@@ -58,5 +58,5 @@ function entriesOf(text: string): readonly Entry[] {
   } catch {
     // The error would quote the text.
   }
-  throw new ModelError('its answer to /v1/models is no list of models');
+  throw new ModelError('its answer to /v1/models is not a list of models');
 }

@@ -176,7 +176,7 @@ export function prepareSocketDirectory(place: SocketPlace): void {
   try {
     fault = socketFolderFault(directory);
   } catch (cause) {
-    const message = `the directory ${directory} does not exist; make it first`;
+    const message = `the directory ${directory} does not exist; create it first`;
     throw new Refusal('invalid_socket_path', message, { cause });
   }
   if (fault !== null) refuse(fault);

@@ -130,7 +130,7 @@ export class Placement {
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
     if (this.#lostOn.length <= MAX_LOST) return;
-    throw new SessionLost(`${this.#lostOn.length} runners were lost over this work, the last because ${why}`, {
+    throw new SessionLost(`${this.#lostOn.length} runners were lost during this work, the last because ${why}`, {
       cause,
     });
   }

@@ -74,7 +74,7 @@ export class QueueWait {
     const isMoving = route.reason === 'busy' && (route.canSteer || route.freeSlots === 0);
     if (isMoving && startWithinMs === undefined) this.#since = Date.now();
     else if (Date.now() >= this.patience.until) {
-      throw new NoRunner(`nobody took the work within ${Math.round(this.limitMs / 1_000)} s: ${route.message}`);
+      throw new NoRunner(`no runner took the work within ${Math.round(this.limitMs / 1_000)} s: ${route.message}`);
     }
     this.onWaiting(route);
     return route;

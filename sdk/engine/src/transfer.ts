@@ -130,7 +130,7 @@ export async function* download(
     if (isMissing()) await again(problem, tries, signal);
   }
   if (done !== expected.bytes || hash.digest('hex') !== expected.sha256) {
-    throw new FileDiffers('the store has other bytes than the runner says it has sent');
+    throw new FileDiffers('the stored object differs from what the runner says it uploaded');
   }
   if (held !== undefined) yield held;
 }

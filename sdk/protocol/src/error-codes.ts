@@ -34,7 +34,7 @@ export const ERROR_CODES = {
   unknown_message: row('peer', false, true, false, 'this type of message does not exist'),
   invalid_frame: row('peer', false, true, false, 'the frame is empty, not an object, or an envelope field is wrong'),
   buffer_limit: row('peer', false, true, false, 'too many unread bytes are waiting'),
-  hello_timeout: row('peer', true, true, false, 'no hello came in time'),
+  hello_timeout: row('peer', true, true, false, 'no hello arrived in time'),
   frame_timeout: row('peer', true, true, false, 'a frame was begun and not completed in time'),
   too_many_connections: row('host', true, true, false, 'the broker serves as many connections as it may'),
   value_limit: row('peer', false, false, false, 'the values of the frame are too deep, too many or too large'),
@@ -102,7 +102,7 @@ export const BROKER_FAILURES = {
   result_too_large: { retryable: false, meaning: 'the result is over the limit' },
   result_invalid: { retryable: false, meaning: 'the result is too deep or has too many values' },
   error_too_large: { retryable: false, meaning: 'the error object is over the limit' },
-  interrupted_too_often: { retryable: false, meaning: 'the job was cut off as often as is allowed' },
+  interrupted_too_often: { retryable: false, meaning: 'the job was interrupted too many times' },
   secrets_lost: { retryable: true, meaning: 'the secrets of the job did not come again after a restart; it never ran' },
   dependency_failed: { retryable: false, meaning: 'a job that it depends on failed or was cancelled; it never ran' },
 } as const satisfies Record<string, { readonly retryable: boolean; readonly meaning: string }>;

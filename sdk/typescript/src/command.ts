@@ -201,5 +201,5 @@ function lastLine(text: string): string {
       .trimEnd()
       .split(/[\r\n]+/)
       .at(-1) ?? '';
-  return line === '' ? 'it said nothing' : line.trim().slice(0, MAX_LINE_CHARACTERS);
+  return line === '' ? 'it printed nothing' : line.trim().slice(0, MAX_LINE_CHARACTERS);
 }

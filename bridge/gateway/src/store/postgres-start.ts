@@ -1,4 +1,4 @@
-/** Checks a PostgreSQL database when the gateway starts, and names the fix for the usual faults of a set-up. */
+/** Checks a PostgreSQL database when the gateway starts, and suggests a fix for the usual faults of a set-up. */
 import pg from 'pg';
 import { DatabaseAway } from './database.js';
 import { classify } from './postgres.js';

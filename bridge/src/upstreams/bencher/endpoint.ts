@@ -12,7 +12,7 @@ export function channelUrl(host: string, runner: string, allowsHttp: boolean): U
     throw new ConfigError("--host: expected the https:// URL of Bencher's API server");
   }
   if (url.username !== '' || url.password !== '')
-    throw new ConfigError('--host: must not hold a user name or password');
+    throw new ConfigError('--host: must not contain a user name or password');
   if (url.protocol === 'http:' && !isLoopback(url.hostname) && !allowsHttp) {
     throw new ConfigError(
       '--host: http:// would send the runner key unencrypted; use https://, or allow it with --insecure-http (insecure_http in [bencher])',

@@ -9,7 +9,7 @@ export function checkClock(skewMs: number | null): CheckResult {
   if (skewMs === null) return skip('clock', 'the answer of the gateway has no date');
   const skewSec = Math.round(skewMs / 1_000);
   const found = `this clock is ${Math.abs(skewSec)} s ${skewSec < 0 ? 'behind' : 'ahead'}`;
-  const fix = 'switch on time synchronisation (timedatectl set-ntp true)';
+  const fix = 'enable time synchronisation (timedatectl set-ntp true)';
   if (Math.abs(skewSec) > SKEW_REFUSED_SEC) return fail('clock', found, fix);
   if (Math.abs(skewSec) > SKEW_REMARKABLE_SEC) return warn('clock', found, fix);
   return pass('clock', 'accurate to within a few seconds');

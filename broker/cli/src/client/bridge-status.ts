@@ -67,7 +67,7 @@ export async function readBridgeStatus(
     // A power cut can leave it empty.
     const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`) || '{}');
     if (isFields(json)) file = json;
-    else unreadable = `${name}.status.json has another form than expected`;
+    else unreadable = `${name}.status.json has an unexpected format`;
   } catch (error) {
     if (error instanceof SyntaxError) unreadable = `${name}.status.json is not JSON`;
     else if ((error as NodeJS.ErrnoException).code !== 'ENOENT') unreadable = (error as Error).message;

@@ -69,7 +69,7 @@ export function asCommandError(error: unknown): unknown {
     return new CommandError(ExitCode.usage, message.replace(' without NUL', ''), { cause: error });
   }
   if (error.code === 'capacity')
-    return new CommandError(ExitCode.tryAgain, `the host is full: ${error.message}`, { cause: error });
+    return new CommandError(ExitCode.tryAgain, `the queue is full: ${error.message}`, { cause: error });
   const message =
     error.message === 'the broker is stopping'
       ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
@@ -103,7 +103,7 @@ async function borrowJournal<T>(
 ): Promise<T | undefined> {
   if (hint !== null || !existsSync(join(stateDir, JOURNAL_FILE))) {
     const advice = hint ?? 'begin with: reelhost run --preset web-1080p in.mov';
-    throw new CommandError(ExitCode.notRunning, `nothing has run here yet, ${stateDir} has no journal; ${advice}`);
+    throw new CommandError(ExitCode.notRunning, `no job has run here yet (${stateDir} has no journal); ${advice}`);
   }
   const { spawn } = await import('node:child_process');
   const folder = mkdtempSync(join(Buffer.byteLength(tmpdir()) > MAX_TMPDIR_BYTES ? '/tmp' : tmpdir(), 'reelhost-'));

@@ -55,7 +55,7 @@ export async function callGateway(url: URL, method: string, trust: Trust, body?:
     return await requestGateway(url, { method, trust, body, withinMs: ANSWER_WITHIN_MS });
   } catch (cause) {
     const { message, fix } = connectionFailure(url, cause as Error);
-    const again = 'Then type the same line again: the invitation is still good';
+    const again = 'Then run the same command again: the invitation is still valid';
     throw new CommandError(ExitCode.gatewayUnreachable, `${message}: ${fix}. ${again}.`, { cause });
   }
 }
@@ -98,7 +98,7 @@ export function connectionFailure(url: URL, error: NodeJS.ErrnoException): Check
     return fail(
       'tls',
       `the certificate of ${url.host} is not trusted (${code})`,
-      'name its root with --ca-file (ca_file in the configuration) when it is your own authority; else check the clock',
+      'for a private CA, pass its certificate with --ca-file (ca_file in the configuration); otherwise check the clock',
     );
   }
   return fail(

@@ -22,7 +22,7 @@ export function withoutDashes(id: string): string {
 /** The job whose id begins so. @throws CommandError usage for none or several */
 export async function findJob(client: BrokerClient, id: string): Promise<JobEntry> {
   if (!/^[A-Za-z0-9][\w.-]{3,127}$/.test(id)) {
-    throw new CommandError(ExitCode.usage, `"${id}" is no id of a job; give at least 4 characters of it`);
+    throw new CommandError(ExitCode.usage, `"${id}" is not a job id; give at least its first 4 characters`);
   }
   let found = await findEntries(client, id);
   const plain = withoutDashes(id);
@@ -31,10 +31,10 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   if (found.length === 0 && plain.length >= TIMED_ID_SHOWN)
     found = (await findEntries(client, pullIdOf(plain))).filter(({ from }) => from === 'bencher');
   const [job] = found;
-  if (job === undefined) throw new CommandError(ExitCode.usage, `no job here begins with ${id}; see: reelhost jobs`);
+  if (job === undefined) throw new CommandError(ExitCode.usage, `no job id starts with ${id}; see: reelhost jobs`);
   if (found.length === 1) return job;
   const ids = found.map((each) => each.id).join('\n  ');
-  throw new CommandError(ExitCode.usage, `several jobs begin with ${id}; give more characters:\n  ${ids}`);
+  throw new CommandError(ExitCode.usage, `several job ids start with ${id}; give more characters:\n  ${ids}`);
 }
 
 /** Each job once, in the given order. A word may list several ids, as `"$(reelhost submit --jsonl …)"` does. */

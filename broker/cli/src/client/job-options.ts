@@ -33,7 +33,10 @@ export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
   const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
   if (runIf !== undefined && runIf !== 'success' && isEarlierRelease(client))
-    throw new CommandError(ExitCode.usage, '--run-if: this host runs an earlier release; stop it and start it again');
+    throw new CommandError(
+      ExitCode.usage,
+      '--run-if: the running host is an older version; stop it and start it again',
+    );
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
   const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
   return {
@@ -57,7 +60,7 @@ function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
   // An earlier broker does not tell its limit, which its owner may have raised.
   if (wanted <= most || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
   const cause = isEarlierRelease(client)
-    ? 'it runs an earlier release; stop it and start it again'
+    ? 'it runs an older version; stop it and start it again'
     : 'see max_timeout_ms in [broker] args';
   throw new CommandError(ExitCode.usage, `--timeout: this host allows at most ${formatDuration(most)}; ${cause}`);
 }

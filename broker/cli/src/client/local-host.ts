@@ -63,7 +63,7 @@ export async function openHost(options: HostChoice, note: (text: string) => void
     if (warning) note(warning);
     return client;
   }
-  throw new CommandError(ExitCode.unhealthy, 'the host was killed again and again; see "reelhost logs"');
+  throw new CommandError(ExitCode.unhealthy, 'the host was killed repeatedly; see "reelhost logs"');
 }
 
 /** Undefined when the host was killed meanwhile. */
@@ -80,11 +80,11 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     connection = await tryConnect(host.socket);
     if (connection !== undefined) break;
     if (options.attached === true) {
-      if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host runs at ${host.socket}`);
+      if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host is running at ${host.socket}`);
     } else if (starting === undefined) {
       // Here the user sees the whole error.
       if (existsSync(host.config)) await (await import('../config/local-config.js')).readLocalConfig(host);
-      note('no host runs yet: starting one, it ends by itself when it is idle');
+      note('starting a host; it stops when it is idle');
       starting = startHost(host, options.needsFfmpeg === false);
     }
     if (starting?.end === 'killed') return undefined;
@@ -103,7 +103,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     const gate = readGate(host.stateDir);
     if (!gate.isOpen) {
       const exception = options.needsFfmpeg === false ? ' unless their task has ignore_pause' : '';
-      note(`new jobs wait${exception}, because this host does no work now. It is ${describeGate(gate)}`);
+      note(`new jobs wait${exception}, because this host is not taking work. It is ${describeGate(gate)}`);
       return client;
     }
     if (options.needsFfmpeg === false) return client;
@@ -262,7 +262,7 @@ function startHost({ stateDir, socket, config }: HostPaths, isLazy: boolean): St
 }
 
 function withoutExecutor(): CommandError {
-  const message = 'the host that runs has no ffmpeg executor; add [[executor]] name = "ffmpeg" to its configuration';
+  const message = 'the running host has no ffmpeg executor; add [[executor]] name = "ffmpeg" to its configuration';
   return new CommandError(ExitCode.unhealthy, message);
 }
 
@@ -273,7 +273,7 @@ async function notStarted(stateDir: string, known: string | null = null): Promis
     for await (const line of readHostLog(stateDir)) reason = reasonAfter(reason, readLine(line ?? ''));
   return new CommandError(
     ExitCode.unhealthy,
-    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" names the fix`,
+    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" suggests a fix`,
   );
 }
 

@@ -14,7 +14,9 @@ export function upTroubles(up: UpStatus): Trouble[] {
   return up.parts.flatMap(({ name, executor, phase, reason, lastExit, lastError, startsAt }): Trouble[] => {
     if (phase === 'failed') {
       const fix = `fix the cause (see: reelhost logs), then: reelhost restart ${executor ?? JSON.stringify(name)}`;
-      return [{ code: 'part_given_up', message: `${name} is given up: ${lastError ?? reason}`, fix }];
+      return [
+        { code: 'part_given_up', message: `${name} failed and will not be restarted: ${lastError ?? reason}`, fix },
+      ];
     }
     if (phase !== 'waiting') return [];
     const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
@@ -23,8 +25,8 @@ export function upTroubles(up: UpStatus): Trouble[] {
         ? 'an executor keeps running: to run a program once per job, use [[task]]'
         : 'see: reelhost logs, reelhost doctor';
     const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
-    const fix = `it is tried again in ${again}; ${advice}`;
-    return [{ code: 'part_restarting', message: `${name} does not run: ${lastError ?? how}`, fix }];
+    const fix = `retrying in ${again}; ${advice}`;
+    return [{ code: 'part_restarting', message: `${name} is not running: ${lastError ?? how}`, fix }];
   });
 }
 

@@ -46,7 +46,7 @@ type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; r
 export async function askUp(stateDir: string, up: UpStatus, request: UpRequest): Promise<UpChanges> {
   // SIGUSR2 would kill it.
   if (up.stopping === undefined) {
-    throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
+    throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
   }
   const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
   try {
@@ -62,7 +62,7 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
         if ('changes' in reply) return reply.changes;
         throw new CommandError(reply.code, reply.message);
       }
-      if (!wasAlive) throw new CommandError(ExitCode.notRunning, 'the host has stopped meanwhile');
+      if (!wasAlive) throw new CommandError(ExitCode.notRunning, 'the host has just stopped');
     }
     throw new CommandError(ExitCode.unhealthy, `reelhost up (process ${up.pid}) does not answer; see: reelhost logs`);
   } finally {

@@ -171,7 +171,7 @@ describe('device init', () => {
     for (const name of ['old.pem', 'link.pem']) {
       const { code, err } = reelhost('device', 'init', '--out', join(dir, name));
       expect(code).toBe(2);
-      expect(err).toContain('is left as it is');
+      expect(err).toContain('was not changed');
     }
     expect(readFileSync(join(dir, 'old.pem'), 'utf8')).toBe('old');
     expect(existsSync(join(dir, 'elsewhere'))).toBe(false);
@@ -282,7 +282,7 @@ describe('up', () => {
     await up.event('broker.ready');
     const { code, err } = reelhost('up', '--config', join(dir, 'up.toml'));
     expect(code).toBe(5);
-    expect(err).toContain('runs already on');
+    expect(err).toContain('is already running on');
   });
 
   it('ends what a dead executor left in its process group, and restarts it', async () => {

@@ -33,7 +33,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--replace', 'replace an existing configuration, keeping a backup')
     .addOption(new Option('--service', 'keep it running as a service').conflicts('start'))
     .option('--no-start', 'only pair and configure')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (gateway: string, code: string[], options: Omit<JoinOptions, 'color'>) => {
       maker.end(await (await import('../join/join.js')).joinGateway(gateway, code, { ...options, color: maker.color }));
     });
@@ -43,7 +43,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--force', 'unpair even if the platform is unreachable')
     .option('--ca-file <file>', 'root certificate (PEM) for the platform, instead of the configured one')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: LeaveOptions) => {
       maker.end(await (await import('../join/leave.js')).leave(options));
     });
@@ -54,7 +54,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
       .command(name)
       .description(summary)
       .option('--state-dir <dir>', "the gateway's state directory")
-      .option('--json', 'one JSON document');
+      .option('--json', 'print JSON');
   own('invite', 'Invite a host: print the command to run on it.')
     .option('--org <id>', 'the organisation that the host will work for (default: "default")')
     .action(async (options: Flags & { org?: string }) => {

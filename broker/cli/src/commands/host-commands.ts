@@ -19,9 +19,9 @@ interface StopFlags {
   json?: boolean;
 }
 
-const NOW = 'interrupt all jobs; those that may not run twice fail';
+const NOW = 'interrupt all jobs; those that are not safe to repeat fail';
 const RUNNING_JOBS = `
-A running job that may not run twice is finished first. Any other gets the
+A running job that is not safe to repeat finishes first. Any other gets the
 stop_sec of its executor (10 s), and otherwise starts over at the next start.`;
 
 function drainOption(): Option {
@@ -33,7 +33,7 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .command(
       'up',
-      'Start broker, bridge and executors from one file, and restart them after a crash.',
+      'Start the broker, bridge and executors, and restart them after a crash.',
       '  $ reelhost up\n  $ reelhost up --config reelhost.toml\n  $ reelhost up --check    # only check the file',
     )
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
@@ -56,13 +56,13 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'stop',
-      'End the host as Ctrl-C does, without losing a job.',
+      'Stop the host gracefully, as Ctrl-C does.',
       '  $ reelhost stop --wait\n  $ reelhost stop --drain --wait    # after all running jobs',
     )
-    .option('--wait', 'return when it has ended')
+    .option('--wait', 'wait until it has stopped')
     .addOption(drainOption())
     .option('--now', NOW)
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .addHelpText('after', RUNNING_JOBS)
     .action(async (options: Places & StopFlags) => {
       maker.end(await (await import('../host/stop.js')).stop(options));
@@ -70,19 +70,19 @@ export function declareHostCommands(maker: CommandMaker): void {
 
   maker
     .hostCommand('reload', 'Apply the changes in the configuration file. Running jobs finish.')
-    .option('--wait', 'return when every change is complete')
-    .option('--json', 'one JSON document')
+    .option('--wait', 'wait until every change is applied')
+    .option('--json', 'print JSON')
     .action(async (options: Places & { wait?: boolean; json?: boolean }) => {
       maker.end(await (await import('../host/reload.js')).reload(options));
     });
 
   maker
-    .hostCommand('restart', 'Restart one executor, also one that was given up.', '  $ reelhost restart stt')
-    .argument('<name>', 'of an executor, a task or another component')
-    .option('--wait', 'return when it is connected again')
+    .hostCommand('restart', 'Restart one executor, even after repeated crashes.', '  $ reelhost restart stt')
+    .argument('<name>', 'an executor, a task or another component')
+    .option('--wait', 'wait until it has reconnected')
     .addOption(drainOption())
     .option('--now', NOW)
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .addHelpText('after', RUNNING_JOBS)
     .action(async (name: string, options: Places & StopFlags) => {
       maker.end(await (await import('../host/reload.js')).restart(name, options));
@@ -91,14 +91,14 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'logs',
-      'Show the log of the host, also when it is stopped.',
+      'Print the log of the host, even if it is stopped.',
       '  $ reelhost logs -f\n  $ reelhost logs --job c4915e20\n  $ reelhost logs --since 2h --json',
     )
-    .option('-f, --follow', 'go on until interrupted, or the --job ends')
-    .option('--job <id>', 'only lines about this job; its first characters suffice')
+    .option('-f, --follow', 'keep printing until interrupted, or until the --job ends')
+    .option('--job <id>', 'only lines about this job (an id or a prefix)')
     .option('--since <when>', 'only lines after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
-    .option('-n, --lines <number>', 'how many of the past (200; with --job or --since all)', parseCount)
-    .option('--json', 'one JSON document per line')
+    .option('-n, --lines <number>', 'how many past lines (default: 200; all with --job or --since)', parseCount)
+    .option('--json', 'print JSON lines')
     .action(async (options: Places & LogsFlags) => {
       maker.end(await (await import('../logs/logs.js')).logs({ ...options, color: maker.color }));
     });
@@ -106,12 +106,12 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'health',
-      'Exit 0 when healthy, 4 when not, 3 when not running: for probes.',
+      'Check health for a probe: exit 0 if healthy, 4 if not, 3 if not running.',
       '  $ reelhost health --ready',
     )
-    .addOption(new Option('--live', 'only: do the daemons answer?').conflicts('ready'))
-    .addOption(new Option('--ready', 'also: connected, with an executor (default)'))
-    .option('--json', 'one JSON document')
+    .addOption(new Option('--live', 'check only that the daemons respond').conflicts('ready'))
+    .addOption(new Option('--ready', 'also check that it can run jobs (default)'))
+    .option('--json', 'print JSON')
     .action(async (options: Places & { live?: boolean; json?: boolean }) => {
       maker.end(await (await import('../status/health.js')).health(options));
     });
@@ -123,17 +123,19 @@ export function declareHostCommands(maker: CommandMaker): void {
       '  $ reelhost pause --note "rendering my own video" --for 2h',
     )
     .option('--now', 'also suspend running local jobs, and hand gateway jobs back')
-    .option('--note <text>', 'why; shown in status')
-    .option('--for <duration>', 'resume by itself after this (90s, 5m, 1h, 2d)', parseDurationMs)
-    .option('--wait', 'return when nothing runs any more')
-    .option('--json', 'one JSON document')
-    .action(async (options: Places & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
-      maker.end(await (await import('../host/pause.js')).pause(options));
-    });
+    .option('--note <text>', 'the reason, shown in status')
+    .option('--for <duration>', 'resume automatically after this time (90s, 5m, 1h, 2d)', parseDurationMs)
+    .option('--wait', 'wait until no job is running')
+    .option('--json', 'print JSON')
+    .action(
+      async (options: Places & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
+        maker.end(await (await import('../host/pause.js')).pause(options));
+      },
+    );
 
   maker
     .hostCommand('resume', 'Take work again, and continue suspended jobs.')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: Places & { json?: boolean }) => {
       maker.end(await (await import('../host/pause.js')).resume(options));
     });
@@ -141,9 +143,9 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .command('cache', 'Manage the cache of downloaded sources; "status" shows its size.')
     .command('clear')
-    .description('Empty it. Running jobs go on.')
+    .description('Empty the source cache. Running jobs are not affected.')
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: Places & { json?: boolean }) => {
       maker.end((await import('../host/cache-command.js')).clearCache(options));
     });

@@ -29,7 +29,7 @@ export function declareJobs(maker: CommandMaker): void {
     .option('--log', 'with an id: its whole log and result');
   withFilterFlags(jobs, 'every job, not only the newest')
     .option('--limit <number>', 'how many to list, newest first (default: 20; with --since 500)', parseCount)
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (id: string | undefined, options: JobsOptions) => {
       maker.end(await (await import('../jobs/jobs.js')).jobs(id, { ...options, color: maker.color }));
     });

@@ -20,7 +20,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .option('--ca-file <file>', 'additional CA certificates (PEM)')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--replace', 'replace an existing configuration, keeping a backup')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (gateway: string | undefined, options: Omit<SetupOptions, 'color'>) => {
       maker.end(await (await import('../setup/setup.js')).setup(gateway, { ...options, color: maker.color }));
     });
@@ -28,7 +28,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
   maker
     .hostCommand('doctor', 'Check that this host is ready, and suggest fixes.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .option('--strict', 'warnings count as failures')
     .action(async (options: Places & { config?: string; json?: boolean; strict?: boolean }) => {
       maker.end(await (await import('../doctor/doctor.js')).doctor({ ...options, color: maker.color }));
@@ -39,7 +39,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .command('init')
     .description('Create a device key (Ed25519, PKCS#8 PEM, 0600) and print the public key. Never overwrites.')
     .option('--out <file>', 'the private key file (default: device.pem beside the configuration)')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { out?: string; json?: boolean }) => {
       maker.end(await (await import('../host/device-command.js')).deviceInit(options));
     });
@@ -47,7 +47,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .command('show')
     .description('Print the device id and public key to register at the gateway.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { config?: string; json?: boolean }) => {
       maker.end(await (await import('../host/device-command.js')).deviceShow(options));
     });
@@ -58,7 +58,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .description('Install and start the service, and wait until it is ready.')
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--print', 'only print the file')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { config?: string; print?: boolean; json?: boolean }) => {
       maker.end(await (await import('../service/service.js')).installService(options));
     });
@@ -66,21 +66,21 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .command('uninstall')
     .description('Stop the service and remove it. Configuration and state stay.')
     .option('--print', 'only print the commands')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { print?: boolean; json?: boolean }) => {
       maker.end(await (await import('../service/service.js')).uninstallService(options));
     });
 
   maker
     .hostCommand('paths', 'Print the configuration, state and socket paths.')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: Places & { json?: boolean }) => {
       maker.end(await (await import('../host/paths-command.js')).paths(options));
     });
 
   maker
     .command('version', 'Print the version of each component.')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { json?: boolean }) => {
       maker.end(await printVersions(options));
     });

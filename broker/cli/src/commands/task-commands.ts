@@ -42,7 +42,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
         .argParser((text) => parseFuture(text))
         .conflicts('delay'),
     )
-    .option('--json', 'one JSON line per job');
+    .option('--json', 'print one JSON line per job');
   withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
     if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
     const words = task === undefined ? [] : [task, ...operands];
@@ -51,10 +51,10 @@ export function declareTaskCommands(maker: CommandMaker): void {
 
   const wait = maker
     .hostCommand('wait', 'Wait for jobs and print their results; exit 1 if one fails.', '  $ reelhost wait c4915e20')
-    .argument('[id...]', 'the jobs; the first characters suffice');
+    .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(wait, 'every unfinished local job', ['waiting', 'running'])
-    .option('--timeout <duration>', 'exit 6 after this time; the jobs go on', parseDurationMs)
-    .option('--json', 'one JSON line per job')
+    .option('--timeout <duration>', 'exit 6 after this time; the jobs keep running', parseDurationMs)
+    .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: WaitOptions) => {
       maker.end(await (await import('../tasks/wait.js')).waitForJobs(ids, options));
     });
@@ -79,10 +79,10 @@ export function declareTaskCommands(maker: CommandMaker): void {
       'Run failed or cancelled jobs again, with their dependents.',
       '  $ reelhost retry c4915e20 --wait\n  $ reelhost retry --failed --since today',
     )
-    .argument('[id...]', 'the jobs; the first characters suffice');
+    .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(retry, 'every failed or cancelled local job', ['failed', 'cancelled'])
     .option('--wait', 'then wait for them, as "reelhost wait" does')
-    .option('--json', 'one JSON line per job')
+    .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: RetryOptions) => {
       maker.end(await (await import('../tasks/retry.js')).retry(ids, options));
     });
@@ -90,9 +90,9 @@ export function declareTaskCommands(maker: CommandMaker): void {
   const priority = maker
     .hostCommand('priority', 'Change the priority of waiting jobs.', '  $ reelhost priority 10 c4915e20')
     .argument('<number>', 'higher starts first; may be negative')
-    .argument('[id...]', 'the jobs; the first characters suffice');
+    .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(priority, 'every waiting local job', ['waiting'])
-    .option('--json', 'one JSON line per job')
+    .option('--json', 'print one JSON line per job')
     .action(async (first: string, rest: string[], options: PriorityOptions) => {
       maker.end(await (await import('../jobs/priority.js')).changePriority([first, ...rest], options));
     });
@@ -109,12 +109,12 @@ function declareRerun(maker: CommandMaker): void {
       'Run finished commands again as new jobs, also after a success.',
       '  $ reelhost rerun c4915e20 --follow\n  $ reelhost rerun c4915e20 --env RATE=0.01',
     )
-    .argument('<id...>', 'the jobs; the first characters suffice')
+    .argument('<id...>', 'job ids, or prefixes of them')
     .option('--env <name[=value]>', 'change a variable, or pass yours on; may be repeated', collect)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours")
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts('json'))
-    .option('--json', 'one JSON line per job')
+    .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: RerunOptions) => {
       maker.end(await (await import('../tasks/rerun.js')).rerun(ids, options));
     });
@@ -128,7 +128,7 @@ function declareRemoval(maker: CommandMaker): void {
     );
   withFlags(maker.hostCommand('remove', 'Remove finished jobs with their output.', '  $ reelhost remove c4915e20'))
     .alias('rm')
-    .argument('[id...]', 'the jobs; the first characters suffice')
+    .argument('[id...]', 'job ids, or prefixes of them')
     .action(async (ids: string[], options: RemoveOptions) => {
       maker.end(await (await import('../jobs/remove.js')).remove(ids, options));
     });
@@ -150,11 +150,11 @@ function declareSchedules(maker: CommandMaker): void {
       'List, add and remove recurring jobs.',
       `  $ reelhost schedules add --every 1h -- make\n  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules remove backup`,
     )
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .configureHelp({ showGlobalOptions: true });
   schedules
     .command('list', { isDefault: true })
-    .description('The schedules, and when each is due.')
+    .description('List the schedules and when each is due.')
     .action(async () => {
       maker.end(await (await import('../tasks/schedules.js')).listSchedules(schedules.opts()));
     });
@@ -169,12 +169,18 @@ function declareSchedules(maker: CommandMaker): void {
         .conflicts(['cron', 'timezone']),
     )
     .option('--timezone <zone>', "with --cron: an IANA name or an offset (default: this host's zone)")
-    .option('--name <name>', 'its name; replaces a schedule of that name (default: that of the task or program)')
+    .option('--name <name>', 'the name of the schedule; replaces one of that name (default: the task or program)')
     .option('--env <name[=value]>', 'for a command: set a variable; may be repeated', collect)
     .addOption(
-      new Option('--overlap <rule>', 'if the last job is unfinished (skip)').choices(['skip', 'queue', 'allow']),
+      new Option('--overlap <rule>', 'what to do if the last job is unfinished; skip by default').choices([
+        'skip',
+        'queue',
+        'allow',
+      ]),
     )
-    .addOption(new Option('--catch-up <rule>', 'which missed times to run (latest)').choices(['latest', 'all']));
+    .addOption(
+      new Option('--catch-up <rule>', 'which missed runs to make up; latest by default').choices(['latest', 'all']),
+    );
   withTask(add).action(async (task: string, operands: string[]) => {
     const options = add.optsWithGlobals<ScheduleOptions>();
     const words = [task, ...operands];
@@ -185,7 +191,7 @@ function declareSchedules(maker: CommandMaker): void {
   schedules
     .command('remove')
     .alias('rm')
-    .description('Remove schedules. Jobs that they have made go on.')
+    .description('Remove schedules. Jobs that they have started keep running.')
     .argument('<name...>', 'as in the list')
     .action(async (names: string[]) => {
       maker.end(await (await import('../tasks/schedules.js')).removeSchedules(names, schedules.opts()));
@@ -212,8 +218,8 @@ function withTask(command: Command, task = '<task>'): Command {
   return withJobFlags(command)
     .argument(task, 'a [[task]] of the configuration, or a task of an executor')
     .argument('[args...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
-    .option('--retries <number>', 'further attempts after a failure (those of its task, or 0)', parseInteger)
-    .option('--queue <name>', "the broker's queue (default)")
+    .option('--retries <number>', 'retries after a failure (default: the task setting, or 0)', parseInteger)
+    .option('--queue <name>', "the broker's queue to put it in")
     .option('--outputs <file>', 'for a command: flush only this, not its file system; may be repeated', collect)
     .addOption(noOutputs);
 }

@@ -65,7 +65,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
 
   maker
     .command('presets', 'List the presets of "run" and "watch".')
-    .option('--json', 'one JSON document')
+    .option('--json', 'print JSON')
     .action(async (options: { json?: boolean }) => {
       maker.end((await import('../config/presets.js')).listPresets(options));
     });
@@ -87,7 +87,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
 
   const cancel = maker
     .hostCommand('cancel', 'Cancel running or waiting jobs.', '  $ reelhost cancel c4915e20 7feeec21')
-    .argument('[id...]', 'the jobs; the first characters suffice');
+    .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(cancel, 'every unfinished local job', ['waiting', 'running'])
     .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: CancelOptions) => {

@@ -7,7 +7,7 @@ const CLOUD_REGISTRY = 'https://registry.bencher.dev';
 const HttpUrl = z
   .url({ protocol: /^https?$/, error: 'must be an https:// or http:// URL', abort: true })
   // The URL goes into the arguments of other processes.
-  .refine((text) => new URL(text).username + new URL(text).password === '', 'must not hold a user name or password');
+  .refine((text) => new URL(text).username + new URL(text).password === '', 'must not contain a user name or password');
 
 /** Settings appear in arguments, errors and `status`, so a key in the wrong place must stop here. */
 const NoKey = z

@@ -39,10 +39,10 @@ describe('the configuration of up', () => {
 
   it.each([
     ['not TOML', '[bridge\n', /line 1, column \d+/],
-    ['an unknown key at the top', 'stat_dir = "/x"', /stat_dir: there is no such key/],
-    ['an unknown key inside', `${bridge}slot = 2`, /bridge\.slot: there is no such key; did you mean slots\?/],
+    ['an unknown key at the top', 'stat_dir = "/x"', /stat_dir: unknown key/],
+    ['an unknown key inside', `${bridge}slot = 2`, /bridge\.slot: unknown key; did you mean slots\?/],
     ['a mistyped key', bridge.replace('gateway', 'gatway'), /bridge\.gatway: .* did you mean gateway\?/],
-    ['a key like no other', 'colour = "red"', /colour: there is no such key$/],
+    ['a key like no other', 'colour = "red"', /colour: unknown key$/],
     ['no gateway', '[bridge]\ndevice_id = "d"\ndevice_key = "f"', /bridge\.gateway: is missing/],
     [
       'a wrong type deep inside',
@@ -72,7 +72,7 @@ describe('the configuration of up', () => {
     ['numbers as units', '[resources]\ngpu = [0, 1]', /resources\.gpu: must name its units with strings/],
     ['units in one string', '[resources]\ngpu = "0,1"', /resources\.gpu: .*or a list of units/],
     ['units of no resource', `${task}env = { A = "{uses.gpu}" }`, /task\[0\]\.env\.A: .*no resource gpu/],
-    ['units of a count', `[resources]\ngpu = 2\n${task}env = { A = "{uses.gpu}" }`, /gpu is only counted/],
+    ['units of a count', `[resources]\ngpu = 2\n${task}env = { A = "{uses.gpu}" }`, /gpu has no named units/],
     [
       'units for a process',
       '[resources]\ngpu = ["0"]\n[[executor]]\nname = "ffmpeg"\nenv = { A = "{uses.gpu}" }',

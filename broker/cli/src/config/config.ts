@@ -47,7 +47,7 @@ export async function readConfig(places: HostPaths): Promise<UpConfig> {
 }
 
 function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
-  if (code === 'ENOENT') return 'there is no such file; let "reelhost setup" write it, or name one with --config';
+  if (code === 'ENOENT') return 'no such file; create it with "reelhost setup", or pass --config';
   if (code === 'EISDIR') return 'is a folder; name a file with --config';
   if (code === 'EACCES') return 'may not be read by this user; change its owner or mode';
   return message;
@@ -75,7 +75,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const parsed = Config.safeParse(json);
   if (!parsed.success) {
     const lines = parsed.error.issues.map((issue) => `  ${describe(issue)}`);
-    throw new CommandError(ExitCode.badConfig, `${file} is not right:\n${lines.join('\n')}`);
+    throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n${lines.join('\n')}`);
   }
   const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
@@ -116,7 +116,7 @@ function usableSocket(path: string, file: string): string {
   try {
     return resolveSocketPath(path);
   } catch (error) {
-    throw new CommandError(ExitCode.badConfig, `${file} is not right:\n  socket: ${(error as Error).message}`, {
+    throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  socket: ${(error as Error).message}`, {
       cause: error,
     });
   }
@@ -133,7 +133,7 @@ function describe(issue: z.core.$ZodIssue): string {
       .map((key) => {
         const meant = nearest(key, known);
         const question = meant === undefined ? '' : `; did you mean ${meant}?`;
-        return `${path === '' ? key : `${path}.${key}`}: there is no such key${question}`;
+        return `${path === '' ? key : `${path}.${key}`}: unknown key${question}`;
       })
       .join('\n  ');
   }
@@ -143,6 +143,6 @@ function describe(issue: z.core.$ZodIssue): string {
   const [cause = issue] = issue.code === 'invalid_key' ? issue.issues : [];
   const message = cause.message
     .replace(/^Invalid input: (.*), received undefined$/, 'is missing; $1')
-    .replace(/^Invalid input: expected (number|boolean), received string$/, 'must be a $1; leave out the quotes');
+    .replace(/^Invalid input: expected (number|boolean), received string$/, 'must be a $1; remove the quotes');
   return `${path === '' ? 'the file' : path}: ${message}`;
 }

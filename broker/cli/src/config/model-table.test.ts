@@ -19,7 +19,7 @@ test('the table becomes flags of the bridge, and is valid without a bridge', () 
 
 test.each([
   ['[model]\nurl = "localhost:11434"', 'model.url: must be an address such as'],
-  ['[model]\nurl = "http://u:SECRET@127.0.0.1"', /^(?!.*SECRET).*model\.url: must not hold a user name/s],
+  ['[model]\nurl = "http://u:SECRET@127.0.0.1"', /^(?!.*SECRET).*model\.url: must not contain a user name/s],
   [`${MODEL}concurency = 3`, 'did you mean concurrency?'],
   [`${MODEL}unload = "ollama stop a"`, 'model.unload: must be a list of the program'],
   [`${MODEL}unload = []`, 'model.unload: must be a list of the program'],

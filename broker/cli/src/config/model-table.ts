@@ -9,7 +9,7 @@ const Url = z
   .url({ protocol: /^https?$/, error: 'must be an address such as http://127.0.0.1:11434', abort: true })
   // The URL goes into the arguments of the bridge.
   .refine((text) => !/[?#]/.test(text) && !new URL(text).username && !new URL(text).password, {
-    error: 'must not hold a user name, a password or a query; put a key in a file and name that in api_key_file',
+    error: 'must not contain a user name, a password or a query; put a key in a file and name that in api_key_file',
   });
 
 const UNLOAD =

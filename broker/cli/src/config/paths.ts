@@ -62,7 +62,7 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   const socket = isNamed ? places.socket : (notedSocket(places.stateDir) ?? places.socket);
   const user = env['SUDO_USER'];
   const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
-  const hint = isElsewhere ? `there is no host of root; for the one of ${user}, leave out sudo` : null;
+  const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
   return { ...places, socket, hint };
 }
 

@@ -54,7 +54,7 @@ export function placeholderProblem(templates: readonly string[], table: Resource
     if (!Object.hasOwn(table, resource))
       return `has {${name}}, but there is no resource ${resource}; ${adviceFor(resource, '["0"]', table)}`;
     if (typeof table[resource] === 'number')
-      return `has {${name}}, but ${resource} is only counted; name its units in [resources]: ${resource} = ["0", "1"]`;
+      return `has {${name}}, but ${resource} has no named units; list them in [resources]: ${resource} = ["0", "1"]`;
   }
   return undefined;
 }

@@ -13,7 +13,7 @@ const DAY_SEC = 86_400;
 const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
 
 export const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
-const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is no name of a variable');
+const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is not a valid variable name');
 const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
 const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
@@ -54,7 +54,7 @@ export const Executor = z
   })
   .superRefine(({ name, command, gpu, cpu_priority }, context) => {
     if (gpu !== undefined && (command !== undefined || name !== 'ffmpeg')) {
-      refuse(context, ['gpu'], 'belongs to the built-in executor "ffmpeg" only');
+      refuse(context, ['gpu'], 'applies only to the built-in executor "ffmpeg"');
     }
     if (command !== undefined) return;
     if (cpu_priority === 'normal')
@@ -130,7 +130,7 @@ export const Watch = z
     }
     if (task === undefined && out === undefined)
       refuse(context, ['out'], 'is missing; name the folder for the results');
-    if (task === undefined && args !== undefined) refuse(context, ['args'], 'belongs to a task only');
+    if (task === undefined && args !== undefined) refuse(context, ['args'], 'applies only to a task');
     if (task !== undefined && allow_damaged) refuse(context, ['allow_damaged'], 'does not apply to a task');
     for (const key of ['chunk', 'gateway'] as const)
       if (task !== undefined && rest[key] !== undefined) refuse(context, [key], 'does not apply to a task');

@@ -53,7 +53,7 @@ describe('a guest', () => {
     ['somebody was there four minutes ago', { idleMs: 240_000 }, 'in_use'],
     ['nobody can be there', { idleMs: Number.POSITIVE_INFINITY }, null],
     ['it cannot tell', { idleMs: null }, 'presence_unknown'],
-    ['the computer runs on battery', { onBattery: true }, 'on_battery'],
+    ['this host is on battery', { onBattery: true }, 'on_battery'],
     ['there is no battery', { onBattery: null }, null],
     ['the clock jumped to noon', { wallMs: at('2026-12-18T12:00:00Z') }, 'outside_hours'],
   ])('%s', (_, change, code) => {

@@ -31,15 +31,15 @@ export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile
     return { code: 'outside_hours', reason: `it works ${rules.hours.join(' and ')} only`, until };
   }
   if (rules.on_battery === 'pause' && facts.onBattery === true) {
-    return { code: 'on_battery', reason: 'the computer runs on battery', until: null };
+    return { code: 'on_battery', reason: 'this host is on battery', until: null };
   }
   if (rules.away_min === 0) return null;
   if (facts.idleMs === null) {
-    const reason = 'it cannot tell whether somebody uses this computer; install xprintidle or swayidle';
+    const reason = 'user activity cannot be detected; install xprintidle or swayidle';
     return { code: 'presence_unknown', reason, until: null };
   }
   if (facts.idleMs >= rules.away_min * 60_000) return null;
-  const reason = `somebody uses this computer; it works after ${rules.away_min} min without input`;
+  const reason = `somebody is using this computer; work starts after ${rules.away_min} min without input`;
   return { code: 'in_use', reason, until: null };
 }
 

@@ -12,7 +12,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     config === 'reelhost run'
       ? `reelhost ${version} starts for "reelhost run"`
       : `reelhost ${version} starts with ${config}. Ctrl-C stops it.`,
-  'up.ends_predecessor': ({ parts }) => `ending what an earlier "reelhost up" left behind: ${list(parts)}`,
+  'up.ends_predecessor': ({ parts }) => `stopping processes left by an earlier "reelhost up": ${list(parts)}`,
   'up.awaits_predecessor': ({ jobs }) =>
     `the host that was started on demand finishes ${list(jobs)} first. "reelhost stop --now" does not wait.`,
   'up.part_drains': ({ part, jobs }) => `${part} takes no new job, and finishes ${list(jobs)} first`,
@@ -27,14 +27,14 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     inJob === true && code === ExitCode.tryAgain
       ? `${part} asks for a restart, to end a job that does not stop`
       : `${part} ended unexpectedly (${signal ?? `exit code ${code}`})`,
-  'up.part_restarts': ({ part, pauseMs }) => `${part} starts again in ${seconds(pauseMs)}`,
-  'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}: it is started again`,
-  'up.part_given_up': ({ part, reason }) => `${part} is given up: ${reason}`,
+  'up.part_restarts': ({ part, pauseMs }) => `restarting ${part} in ${seconds(pauseMs)}`,
+  'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}; restarting it`,
+  'up.part_given_up': ({ part, reason }) => `${part} failed and will not be restarted: ${reason}`,
   'up.part_ended_by_force': ({ part, afterMs }) => `${part} did not stop within ${seconds(afterMs)} and was killed`,
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {
     const because = /^SIG/.test(String(why)) ? '' : `, because ${why}`;
     if (hasAny(cutOff))
-      return `stopping${because}: what is not done within stop_sec begins again at the next start: ${list(cutOff)}`;
+      return `stopping${because}: jobs that do not finish within stop_sec start over at the next start: ${list(cutOff)}`;
     if (!hasAny(jobs)) return `stopping${because}`;
     return `stopping${because}: waiting up to ${seconds(limitMs)} for ${list(jobs)}. Ctrl-C again does not wait.`;
   },
@@ -54,7 +54,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'bridge.paused': () => 'paused: no new work is taken',
   'bridge.resumed': () => 'resumed: new work is taken',
   'notify.failed': ({ reason }) => `the command of [notify] failed: ${reason}`,
-  'guest.pauses': ({ reason }) => `no work now: ${reason}`,
+  'guest.pauses': ({ reason }) => `not taking work: ${reason}`,
   'guest.works': () => 'work may run again',
   'job.accepted': ({ jobId, jobType }) => `job ${short(jobId)} began: ${jobType}`,
   'job.ending': ({ jobId, how }) => `job ${short(jobId)} ended: ${how}`,
@@ -76,8 +76,8 @@ const DETAILS: Readonly<Record<string, string>> = {
   'broker.stopped': 'stopped',
   'broker.recovered': 'takes new work again',
   'broker.connected': 'connected to the broker',
-  'broker.lost': 'lost the broker, and looks for it',
-  'broker.stalled': 'this computer was busy, and the broker {lateMs} late',
+  'broker.lost': 'lost the broker; reconnecting',
+  'broker.stalled': 'this host was busy; the broker was delayed by {lateMs}',
   'broker.replies_late': '{replies} replies came late, after {waitedMs}',
   'bridge.stopped': 'stopped',
   'peer.hello': '{name} connected',
@@ -90,19 +90,19 @@ const DETAILS: Readonly<Record<string, string>> = {
   'sessions.swept': 'removed the folders of sessions that had ended',
   'executor.stopping': 'stopping',
   'ffmpeg.back': 'found ffmpeg {ffmpegVersion} again',
-  'sandbox.back': 'the sandbox {sandbox} starts again',
+  'sandbox.back': 'the sandbox {sandbox} works again',
   'scratch.restored': 'recreated its temporary files, which had been removed',
   'gpu.not_usable': 'the GPU encoder {encoder} does not work: {reason}',
   'gpu.tried': 'GPU encoders that work here: {encoders}',
   'op.started': 'job {jobId}: {op} began',
   'op.settled': 'job {jobId}: {op} is done after {ms}',
-  'op.answered': 'job {jobId}: the gateway has the answer to op {opId}',
+  'op.answered': 'job {jobId}: answered op {opId}',
   'job.waiting': 'job {jobId} has its image and waits for the host',
   'job.delivered': 'job {jobId}: the {remote} has confirmed the end',
-  'job.resumed': 'job {jobId} goes on with the new connection',
-  'lease.lost': 'job {jobId} does not belong to this computer any more ({why})',
-  'link.redial': 'connects to the {remote} again in {waitMs}',
-  'link.silent': 'the gateway has said nothing for {silentMs}',
+  'job.resumed': 'job {jobId} resumed on the new connection',
+  'lease.lost': 'job {jobId} is no longer assigned to this host ({why})',
+  'link.redial': 'reconnecting to the {remote} in {waitMs}',
+  'link.silent': 'the gateway has been silent for {silentMs}',
   'capabilities.changed': 'offers the gateway these job types: {jobTypes}',
   'drain.announced': 'tells the gateway that it takes no work now ({reason})',
   'drain.began': 'takes no new job, and finishes those it has within {limitMs}',
@@ -112,8 +112,8 @@ const DETAILS: Readonly<Record<string, string>> = {
   'model.answered': 'the model server answered {path} with HTTP {status}, {bytes} bytes in {ms}',
   'clock.napped': 'this computer slept for {ms}',
   'space.low': 'takes no new job: only {freeBytes} bytes are free',
-  'space.enough': 'has room for new jobs again',
-  'space.recovered': 'has room for new jobs again',
+  'space.enough': 'has enough disk space for new jobs again',
+  'space.recovered': 'has enough disk space for new jobs again',
 };
 
 function detailOf(event: LoggedEvent): string | undefined {

@@ -159,7 +159,7 @@ function exited(state: PartState, exit: PartExit, inJob: boolean, policy: Restar
   // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
   if (inJob) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
-    return failed(before, `ended with exit code ${exit.code}, which another start would not change`, now, [reap]);
+    return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);
   }
   if (exit.code !== null && policy.slowCodes.includes(exit.code)) {
     return waiting(before, now + policy.slowPauseMs, now, reap);

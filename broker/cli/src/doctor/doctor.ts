@@ -99,7 +99,7 @@ function withOptionalFfmpeg(result: CheckResult): CheckResult {
 /** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */
 function checkWatches(config: UpConfig | undefined): CheckResult[] {
   const folders = (config?.watch ?? []).map(({ folder }) => folder).filter((folder) => !existsSync(folder));
-  return folders.map((folder) => warn('watch', `${folder} is not there`, 'make it, or connect its disk'));
+  return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));
 }
 
 /** The troubles of the running host: a revoked device, for instance. */

@@ -83,6 +83,6 @@ export async function checkDevice(bridge: UpConfig['bridge']): Promise<CheckResu
     return pass('device_key', `device ${bridge.device_id}, public key ${publicKey}`);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    return fail('device_key', error.message, `make one: reelhost device init --out ${bridge.device_key}`);
+    return fail('device_key', error.message, `create one: reelhost device init --out ${bridge.device_key}`);
   }
 }

@@ -64,7 +64,7 @@ export function checkWsl(facts: WslFacts, guest: GuestRules | undefined): CheckR
       ? pass('wsl_systemd', 'systemd runs')
       : warn(
           'wsl_systemd',
-          'systemd does not run, so there can be no service',
+          'systemd is not running, so no service can be installed',
           'set systemd=true under [boot] in /etc/wsl.conf, then in Windows run: wsl.exe --shutdown',
         ),
     hasKeepAlive

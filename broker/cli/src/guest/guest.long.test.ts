@@ -174,7 +174,7 @@ it.runIf(requires('linux'))(
     writeFileSync(join(dir, 'idle'), '1000');
     expect(await up.event('guest.pauses')).toMatchObject({ code: 'in_use' });
     await vi.waitFor(() => expect(statesOf('slow-film')).toMatch(/^T+$/), 5_000);
-    expect(reelhost('status', ...socket)).toContain('paused: somebody uses this computer');
+    expect(reelhost('status', ...socket)).toContain('paused: somebody is using this computer');
     expect(JSON.parse(reelhost('status', ...socket, '--json'))).toMatchObject({
       work: { isOpen: false, code: 'in_use', holdsRunning: true },
       guest: { rules: { away_min: 5, priority: 'lowest', stay_awake: true } },

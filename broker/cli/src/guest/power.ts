@@ -1,4 +1,4 @@
-/** Finds out whether the computer runs on battery, and keeps it awake. */
+/** Finds out whether this host is on battery, and keeps it awake. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

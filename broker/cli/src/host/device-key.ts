@@ -36,7 +36,7 @@ export async function createDeviceKey(out: string): Promise<DevicePublicKey> {
     if (code === 'EEXIST' && path === file) {
       throw new CommandError(
         ExitCode.usage,
-        `${file} exists and is left as it is; a new key would be a new device. Choose another --out, or move the old key away first`,
+        `${file} exists and was not changed; a new key would make this a new device. Choose another --out, or move the old key away first`,
       );
     }
     throw new CommandError(ExitCode.unexpected, `cannot write ${file}: ${(error as Error).message}`, { cause: error });
@@ -66,6 +66,6 @@ export function signWithDeviceKey(file: string, text: string): string {
 
 function describeKey(file: string, key: KeyObject): DevicePublicKey {
   const { x, crv } = key.export({ format: 'jwk' });
-  if (x === undefined || crv !== 'Ed25519') throw new Error('this is no Ed25519 key');
+  if (x === undefined || crv !== 'Ed25519') throw new Error('this is not an Ed25519 key');
   return { file, publicKey: x, publicKeyPem: key.export({ format: 'pem', type: 'spki' }).toString() };
 }

@@ -30,7 +30,10 @@ export async function pauseHost(
   { now, note, forMs }: PauseRequest = {},
 ): Promise<{ readonly heard: Heard; readonly until: string | null }> {
   if (note !== undefined && note.length > MAX_NOTE_CHARS) {
-    throw new CommandError(ExitCode.usage, `--note may have ${MAX_NOTE_CHARS} characters; this one has ${note.length}`);
+    throw new CommandError(
+      ExitCode.usage,
+      `--note allows at most ${MAX_NOTE_CHARS} characters; this one has ${note.length}`,
+    );
   }
   const until = forMs === undefined ? null : new Date(Date.now() + forMs).toISOString();
   const heard = await request(options, {

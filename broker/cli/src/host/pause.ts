@@ -56,7 +56,7 @@ export async function pause(options: PauseOptions): Promise<number> {
   if (jobs === 0) print(exempt.length > 0 ? 'Nothing runs now.' : 'Nothing runs: the computer is yours.');
   else
     print(
-      `${count(jobs, 'job')} still in work (${cut(first?.what ?? '', TITLE_CHARS)}). To wait for the end: reelhost pause --wait`,
+      `${count(jobs, 'job')} still running (${cut(first?.what ?? '', TITLE_CHARS)}). To wait for the end: reelhost pause --wait`,
     );
   return code;
 }

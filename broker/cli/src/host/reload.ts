@@ -71,7 +71,7 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
 async function unsettled(names: readonly string[], stateDir: string, socket: string): Promise<Unsettled[]> {
   const up = readUpStatus(stateDir);
   if (up === null || !isUpAlive(up) || isUpStopping(up)) {
-    throw new CommandError(ExitCode.notRunning, 'the host has begun to stop meanwhile; see: reelhost logs');
+    throw new CommandError(ExitCode.notRunning, 'the host has begun to stop; see: reelhost logs');
   }
   // Read second, so that an old process's connection is never taken for its successor's.
   const broker = await readBrokerStatus(socket);

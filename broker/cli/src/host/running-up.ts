@@ -11,7 +11,7 @@ export async function runningUp(options: PathOptions): Promise<RunningHost & { r
   const up = readUpStatus(host.stateDir);
   if (up !== null && isUpAlive(up)) return { ...host, up };
   if ((await readBrokerStatus(host.socket)).answers) {
-    const message = 'the daemons here run without "reelhost up"; end them where they were started';
+    const message = 'the daemons here run without "reelhost up"; stop them where they were started';
     throw new CommandError(ExitCode.unhealthy, message);
   }
   throw new CommandError(ExitCode.notRunning, `nothing runs here${host.hint === null ? '' : `: ${host.hint}`}`);

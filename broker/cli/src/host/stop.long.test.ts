@@ -34,7 +34,7 @@ it('tells how far the work is, waits for its end, and ends the host', async () =
   expect(Math.max(...shown.slice(0, 5).map((line) => line.length))).toBeLessThanOrEqual(80);
   expect(reelhost('jobs', ...at).out).toContain('running: 54 % 7.2x 0:12 left');
   expect(reelhost('pause', ...at).out).toMatch(
-    /^no new work until "reelhost resume"\n1 job still in work \(demo\.v1\)/,
+    /^no new work until "reelhost resume"\n1 job still running \(demo\.v1\)/,
   );
 
   const waiting = spawn(process.execPath, [REELHOST, 'pause', '--wait', '--for', '2h', ...at]);

@@ -40,7 +40,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (patience === 'none') signalUp(up, 'SIGTERM');
   if (options.json !== true) {
     if (patience === 'none') print('reelhost stops');
-    else if (wasStopping) print('reelhost is stopping already; "reelhost stop --now" waits for no job');
+    else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited), ...(continues ? [CONTINUES] : []));
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);

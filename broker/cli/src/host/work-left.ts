@@ -26,7 +26,7 @@ export async function askWhatRuns(options: PathOptions): Promise<BrokerStatus> {
   const broker = await readBrokerStatus(runningHost(options).socket, ANSWER_WITHIN_MS);
   const { activity, code, reason } = broker;
   if (activity === null && code !== 'broker_not_running') {
-    throw new CommandError(ExitCode.unhealthy, `the broker does not tell what runs: ${reason}; see: reelhost status`);
+    throw new CommandError(ExitCode.unhealthy, `cannot list the running jobs: ${reason}; see: reelhost status`);
   }
   return broker;
 }

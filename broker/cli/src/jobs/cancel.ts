@@ -100,7 +100,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   const all = [...ends.values()];
   const parts = [
     ...states.map((state) => `${all.filter((end) => end.state === state).length} ${state}`),
-    ...(all.some(({ stopped }) => !stopped) ? ['some programs still stop'] : []),
+    ...(all.some(({ stopped }) => !stopped) ? ['some programs are still stopping'] : []),
   ];
   if (ends.size === 0) remark(`no ${states.join(' or ')} job to cancel`);
   else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
@@ -135,7 +135,7 @@ async function cancelJob(
     await clearFleetOf(client, stateDir, job.id);
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
   }
-  if (job.endedAt !== null) return refused(`it has ended already (${job.state})`);
+  if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
   const answer = job.from === 'gateway' ? await handBack(job.id, stateDir) : undefined;
   if (answer === 'ending') return refused('it has just ended');
   if (answer === 'handedBack') {
@@ -163,7 +163,7 @@ async function cancelJob(
     return {
       id: job.id,
       stopped,
-      text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program still stops'}${rest}`,
+      text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program is still stopping'}${rest}`,
     };
   } catch (error) {
     if (error instanceof BrokerError && ['cancel_rejected', 'not_found'].includes(error.code))

@@ -91,7 +91,7 @@ describe('filters', { timeout: 180_000 }, () => {
     await began('order');
     const ids = [await submit(1, '--timeout', 'none'), await submit(2), await submit(3)];
     expect(await user.ok('priority', '-1', '--task', 'hold')).toBe('set priority -1 for 3 jobs');
-    expect(await user.run('priority', '5', ids[2], running)).toMatchObject(refusal('it runs already'));
+    expect(await user.run('priority', '5', ids[2], running)).toMatchObject(refusal('it is already running'));
     const retried = await enqueue('hold', { gate: 'order', n: 5 }, { priority: -2 });
     await client.cancel(retried);
     await user.ok('restart', 'broker');

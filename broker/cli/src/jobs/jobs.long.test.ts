@@ -77,7 +77,7 @@ it('jobs tells what ran, what failed and why, for the gateway and for local prog
   expect(one).toMatch(/ffmpeg {2}\S+ s {2}failed: Invalid size/);
   expect(one).toContain("log of ffmpeg\nffmpeg version 5\nInvalid size '0:banana'");
   expect(ask('jobs', failed.jobId.slice(0, 6)).out).toContain('failed: the dice said no');
-  expect(ask('jobs', 'ffffffff')).toMatchObject({ code: 2, err: expect.stringContaining('no job here begins with') });
+  expect(ask('jobs', 'ffffffff')).toMatchObject({ code: 2, err: expect.stringContaining('no job id starts with') });
   await client.close();
 });
 
@@ -110,19 +110,19 @@ it('cancel ends what runs, and says when there is nothing to end', async () => {
   expect(await job.outcome).toMatchObject({ state: 'cancelled' });
   // No bridge holds this session.
   expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 0, out: expect.stringContaining('is closed') });
-  expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 2, err: expect.stringContaining('it has ended already') });
+  expect(ask('cancel', 'abcd1234')).toMatchObject({ code: 2, err: expect.stringContaining('it has already ended') });
   await client.close();
 });
 
 it('when no host runs, the journal answers, and what waits can be cancelled', async () => {
-  expect(ask('jobs')).toMatchObject({ code: 3, err: expect.stringContaining('nothing has run here yet') });
+  expect(ask('jobs')).toMatchObject({ code: 3, err: expect.stringContaining('no job has run here yet') });
   const client = await startHost();
   await (await client.enqueue({ task: 'demo.v1', args: {}, timeoutMs: 30_000 })).outcome;
   const { jobId } = await client.enqueue({ task: 'nobody.v1', args: {}, timeoutMs: 30_000 });
   await client.close();
   up.child.kill('SIGTERM');
   await up.ended;
-  expect(ask('jobs').out).toMatch(/2 jobs: 1 waiting, 1 done\..*\nNo host runs now\./);
+  expect(ask('jobs').out).toMatch(/2 jobs: 1 waiting, 1 done\..*\nNo host is running\./);
   expect(ask('cancel', jobId).code).toBe(0);
   expect(ask('jobs', jobId).out).toContain('cancelled');
   expect(ask('status').code).toBe(3);

@@ -62,7 +62,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
     return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job), colors);
   });
   for (let at = 0; at < lines.length; at += LINES_PER_WRITE) print(...lines.slice(at, at + LINES_PER_WRITE));
-  const next = isCut ? `Older ones: add --limit ${limit * 5} or --all` : `More on one: reelhost jobs ${shortId(first)}`;
+  const next = isCut ? `Older ones: add --limit ${limit * 5} or --all` : `Details: reelhost jobs ${shortId(first)}`;
   print('', `${summary(found)}.  ${colors.dim(next)}`);
   if (found.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;

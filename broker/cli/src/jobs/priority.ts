@@ -63,9 +63,9 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
     if (error.code === 'priority_rejected')
-      return error.details.reason === 'running' ? 'it runs already' : 'it has ended already';
+      return error.details.reason === 'running' ? 'it is already running' : 'it has already ended';
     if (error.code !== 'unknown_message') throw error;
     const advice = 'stop it and start it again: reelhost stop --wait';
-    throw new CommandError(ExitCode.unhealthy, `this host runs an earlier release, which cannot do that; ${advice}`);
+    throw new CommandError(ExitCode.unhealthy, `the running host is an older version, which cannot do that; ${advice}`);
   }
 }

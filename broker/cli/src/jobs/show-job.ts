@@ -95,7 +95,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   }
   if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${shortId(job)}`));
   else if (isWhole && !stdout && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
-    print('', 'no program of it has left a log');
+    print('', 'this job has no log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
   if (details !== undefined && job.from === 'local')

@@ -38,7 +38,7 @@ it('a lost answer costs nothing: the same line works again, and only for this co
     home('home'),
   );
   expect(await first.exited).toEqual({ code: 69, signal: null });
-  expect(first.stderr.all.join('\n')).toContain('type the same line again');
+  expect(first.stderr.all.join('\n')).toContain('run the same command again');
 
   const second = reelhost('join', url, ...words, '--json');
   expect({ code: second.code, answer: JSON.parse(second.out) }).toMatchObject({

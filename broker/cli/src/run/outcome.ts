@@ -50,7 +50,7 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
     return;
   }
   const { type, message, details } = outcome.error;
-  const left = kind === 'unchecked' ? 'what ffmpeg has written stays' : 'no output was written';
+  const left = kind === 'unchecked' ? 'the partial output was kept' : 'no output was written';
   if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) remark(log.trimEnd());

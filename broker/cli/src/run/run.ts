@@ -122,7 +122,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       ended = await follow(client, job, isSilent ? undefined : line);
       if (ended !== undefined) break;
       line.clear();
-      remark('the host has gone: starting it again');
+      remark('lost the host; restarting it');
       await client.close();
       client = await openHost(options, remark);
       job = client.attach(id);

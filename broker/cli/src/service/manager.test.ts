@@ -64,7 +64,7 @@ it.each([
 it('leaves a file of somebody else as it is', async () => {
   writeFileSync(manager.file, 'mine');
   config('');
-  const refusal = { code: 2, message: expect.stringContaining('left as it is') };
+  const refusal = { code: 2, message: expect.stringContaining('was not changed') };
   await expect(uninstallService({})).rejects.toMatchObject(refusal);
   await expect(installService({ config: join(dir, 'up.toml') })).rejects.toMatchObject(refusal);
   expect(readFileSync(manager.file, 'utf8')).toBe('mine');

@@ -15,7 +15,7 @@ export function checkService(mode: 'system' | 'user'): CheckResult {
     .map(([, path = '']) => path)
     .filter((path) => !existsSync(path));
   if (missing !== undefined)
-    return fail('service', `${missing} is not there any more`, 'write it again: reelhost service install');
+    return fail('service', `${missing} no longer exists`, 'write it again: reelhost service install');
   const linger = mode === 'user' ? lingerFault() : null;
   return linger === null ? pass('service', file) : warn('service', linger.message, linger.fix);
 }

@@ -55,7 +55,10 @@ export async function installService(options: { config?: string; print?: boolean
   if (await succeeds(manager.isRunning)) await stopService(manager);
   const { up } = await readHostStatus({ stateDir: config.stateDir });
   if (up?.alive === true && up.config !== LOCAL_HOST) {
-    throw new CommandError(ExitCode.alreadyRunning, `reelhost up runs already as process ${up.pid}: stop it first`);
+    throw new CommandError(
+      ExitCode.alreadyRunning,
+      `reelhost up is already running as process ${up.pid}: stop it first`,
+    );
   }
   makePrivateFolder(dirname(manager.file));
   writeWhole(manager.file, text);
@@ -72,7 +75,7 @@ export async function installService(options: { config?: string; print?: boolean
     print(`wrote ${manager.file}, runs as ${userInfo().username}`);
     if (linger !== null) print(`! ${linger.message}`, `  ${linger.fix}`);
     if (state === 'healthy') print(`started, ready after ${formatDuration(Date.now() - startedAt)}`);
-    else remark(`it does not work yet: ${troubles.map(({ message }) => message).join('; ')}\nsee: reelhost doctor`);
+    else remark(`it is not ready yet: ${troubles.map(({ message }) => message).join('; ')}\nsee: reelhost doctor`);
   }
   return state === 'healthy' ? ExitCode.done : ExitCode.unhealthy;
 }
@@ -133,7 +136,7 @@ function serviceEnvironment(env: NodeJS.ProcessEnv): Record<string, string> {
 
 function refuseForeignFile(file: string): void {
   if (!existsSync(file) || readFileSync(file, 'utf8').includes(WRITTEN_BY)) return;
-  const message = `${file} was not written by this command and is left as it is: move it away first`;
+  const message = `${file} was not written by this command and was not changed; move it away first`;
   throw new CommandError(ExitCode.usage, message);
 }
 

@@ -50,7 +50,7 @@ export async function refuseUsedConfig(
     wantsGateway && bridge?.gateway !== undefined
       ? `if that gateway only moved, set gateway = "${newGateway}" under [bridge] and run "reelhost reload". Otherwise `
       : '';
-  throw new CommandError(ExitCode.usage, `${places.config} ${what} and is left as it is: ${moved}${advice}`);
+  throw new CommandError(ExitCode.usage, `${places.config} ${what} and was not changed: ${moved}${advice}`);
 }
 
 /**

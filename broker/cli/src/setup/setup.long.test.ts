@@ -34,7 +34,7 @@ describe('setup', () => {
     reelhost('setup', GATEWAY, '--device-id', 'first');
     const before = textOf('config.toml');
     for (const words of [[], [GATEWAY, '--device-id', 'second']]) {
-      expect(reelhost('setup', ...words)).toMatchObject({ code: 2, err: expect.stringContaining('left as it is') });
+      expect(reelhost('setup', ...words)).toMatchObject({ code: 2, err: expect.stringContaining('was not changed') });
     }
     expect(textOf('config.toml')).toBe(before);
     expect(reelhost('setup', '--replace').code).toBe(0);

@@ -36,7 +36,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   if (gateway !== undefined && !/^wss?:/.test(URL.canParse(gateway) ? new URL(gateway).protocol : '')) {
     throw new CommandError(
       ExitCode.usage,
-      `${gateway} is no gateway; write it like wss://runner.example.com/v1/connect. ${USE_JOIN}`,
+      `${gateway} is not a gateway URL; write it like wss://runner.example.com/v1/connect. ${USE_JOIN}`,
     );
   }
   const say = options.json === true ? remark : print;
@@ -68,7 +68,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
     return ExitCode.done;
   }
   print(`wrote ${file}`);
-  if (faults.length > 0) print(`Fix what is missing, then look again: ${next}`);
+  if (faults.length > 0) print(`Fix what is missing, then check again: ${next}`);
   else print(`Start it: ${next}`, 'Or keep it running as a service: reelhost service install');
   return ExitCode.done;
 }

@@ -196,12 +196,12 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
 
 /** The cure for each state of the bridge that does not pass by itself. */
 const BRIDGE_FIXES: Readonly<Record<string, string>> = {
-  clock_skew: 'switch on time synchronisation: timedatectl set-ntp true',
+  clock_skew: 'enable time synchronisation: timedatectl set-ntp true',
   revoked:
     'pair again: reelhost join (a reelhost gateway must invite you first); "reelhost doctor" shows id and key to compare',
   update_required: `update it; ${INSTALL_HINT}`,
   incompatible: `update it; ${INSTALL_HINT}`,
-  identity_conflict: 'give each computer a device of its own: reelhost device init',
+  identity_conflict: 'give each host its own device key: reelhost device init',
 };
 
 function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble[] {
@@ -211,12 +211,12 @@ function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble
     const isWanted = up?.alive === true ? up.parts.some(({ name }) => name === part) : bridge.pid !== null;
     if (!isWanted) return [];
     const fix = adviceFor(part, up, `start it: reelhost up, or reelhost ${part} …`);
-    return [{ code: `${part}_not_running`, message: `${part}: it does not run`, fix }];
+    return [{ code: `${part}_not_running`, message: `${part}: not running`, fix }];
   }
   if (bridge.stuck) {
     const seconds = Math.round((bridge.ageMs ?? 0) / 1_000);
     const message = `${part}: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
-    return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it when it stays so' }];
+    return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it if this persists' }];
   }
   // The broker measures the disk, and its own trouble says so.
   if (bridge.healthy || bridge.state === 'disk_low') return [];

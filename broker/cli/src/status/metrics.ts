@@ -58,7 +58,7 @@ export function metricsOf({
     resources.map((resource) => [resource[field], ['resource', resource.name]]);
   return [
     gauge('info', 'The version of the command that wrote this.', [1, ['version', version]]),
-    gauge('running', 'Whether anything of the host runs.', [state === 'not_running' ? 0 : 1]),
+    gauge('running', 'Whether any process of the host is running.', [state === 'not_running' ? 0 : 1]),
     gauge('healthy', 'Whether the host works and can take work, or is paused.', [state === 'healthy' ? 1 : 0]),
     gauge(
       'trouble',
@@ -71,16 +71,14 @@ export function metricsOf({
     gauge('bencher_connected', 'Whether the Bencher server is connected.', [
       bencher.alive && bencher.state === 'connected' ? 1 : 0,
     ]),
-    gauge('paused', 'Whether the host takes no new work because somebody said so.', [
-      bridge.paused || !work.isOpen ? 1 : 0,
-    ]),
-    gauge('slots', 'Jobs of the gateway that fit here at once.', [bridge.alive ? bridge.slots : 0]),
+    gauge('paused', 'Whether the host is paused.', [bridge.paused || !work.isOpen ? 1 : 0]),
+    gauge('slots', 'Slots for gateway jobs.', [bridge.alive ? bridge.slots : 0]),
     gauge('slots_free', 'Further jobs that the gateway may assign now.', [bridge.alive ? bridge.freeSlots : 0]),
     gauge('executors', 'Executors that are connected or on standby.', [broker.executors.length]),
     gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? 0]),
     gauge(
       'jobs',
-      'Jobs in the journal. Finished ones are forgotten after a while.',
+      'Jobs in the journal. Finished jobs count until retention removes them.',
       ...JOB_STATES.map((name): Sample => [stats === null ? null : (stats.journal.jobs[name] ?? 0), ['state', name]]),
     ),
     gauge('resource_capacity', 'Units of a resource.', ...perResource('capacity')),
@@ -91,12 +89,12 @@ export function metricsOf({
     gauge('source_cache_objects', 'Objects in the source cache.', [sourceCache.objects]),
     counter(
       'broker_events',
-      'What the broker did since its start.',
+      'Broker events since its start.',
       ...counters.map(([name, value]): Sample => [value, ['event', name]]),
     ),
     counter(
       'part_restarts',
-      'How often a part was started again since "reelhost up" began.',
+      'Restarts of a component since "reelhost up" started.',
       ...(up?.alive === true ? up.parts.map(({ name, restarts }): Sample => [restarts, ['part', name]]) : []),
     ),
   ].join('');

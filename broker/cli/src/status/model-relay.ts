@@ -27,7 +27,7 @@ export function modelWarnings({ alive, model }: BridgeStatus): Trouble[] {
   const troubles: Trouble[] = [];
   if (model.problem !== null) {
     const message = `the model server at ${model.url}: ${model.problem}`;
-    const fix = 'start the server, or correct [model]; then it is offered by itself';
+    const fix = 'start the server, or correct [model]; then it is offered automatically';
     troubles.push({ code: 'model_unreachable', message, fix });
   }
   if (model.unloadProblem !== undefined) {

@@ -93,7 +93,7 @@ function ownOomScore(): number | undefined {
 export async function serveCommands(client: BrokerClient, { uses = {} }: JobFlags): Promise<string> {
   const stateDir = requireStateDir(client);
   if (isEarlierRelease(client))
-    throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
+    throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
   openOrders(stateDir);
   const isPlanned = (): boolean =>
     readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;

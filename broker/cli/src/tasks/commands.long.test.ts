@@ -221,7 +221,7 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect((await sh('API_KEY=mine reelhost submit say a')).err).toContain('submit with --env API_KEY');
     expect(stdoutOf(await sh('API_KEY=mine reelhost submit say a --env API_KEY --wait'))).toBe('a mine unset\n');
     user.configure(`${CONFIG}\n[[task]]\nname = "new"\ncommand = ["true"]\n[commands]\nenabled = false`);
-    expect((await user.run('submit', 'new')).err).toContain('not in force yet: reelhost reload');
+    expect((await user.run('submit', 'new')).err).toContain('not applied yet: reelhost reload');
     await user.ok('reload', '--wait');
     expect(await user.run('submit', '--', 'echo', 'a')).toMatchObject({ code: 78 });
   });

@@ -39,7 +39,9 @@ export interface FollowOptions {
 export function awaitHost(options: PathOptions, command: string): Promise<BrokerClient> {
   return connect(runningHost(options).socket, command, { connectTimeoutMs: HOST_WITHIN_MS }).catch((cause: unknown) => {
     if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-    throw new CommandError(ExitCode.notRunning, 'no host runs, so no job can finish; start it: reelhost up', { cause });
+    throw new CommandError(ExitCode.notRunning, 'no host is running, so no job can finish; start it: reelhost up', {
+      cause,
+    });
   });
 }
 
@@ -88,7 +90,7 @@ export async function follow(
   for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
   const left = jobs.length - ended;
-  const rest = only ? `the job goes on: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
+  const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
   if (left > 0 && !interrupt.aborted)
     throw new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(timeoutMs ?? 0)}; ${rest}`);
   if (left > 0) remark(rest);

@@ -42,7 +42,7 @@ async function unitFault(
 ): Promise<string | undefined> {
   const resource = (await inspect(client, 'resources')).data.resources.find((each) => each.name === name);
   if (resource?.units === undefined) {
-    const what = resource === undefined ? `there is no resource ${name}` : `${name} is only counted`;
+    const what = resource === undefined ? `there is no resource ${name}` : `${name} has no named units`;
     return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
   }
   if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;

@@ -94,7 +94,7 @@ function scheduledCommand(
     const client = await openHost();
     // An earlier broker would accept the schedule, and fail each of its jobs.
     if (/^0\.[0-3]\./.test(client.terms.brokerVersion ?? '0.0.0'))
-      throw new CommandError(ExitCode.unhealthy, 'this host runs an earlier release; stop it and start it again');
+      throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
     await requireDemands(client, request, undefined, env.templates);

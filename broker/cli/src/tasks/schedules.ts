@@ -55,7 +55,7 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
     ]);
     const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
     for (const line of lines) print(line.trimEnd());
-    if (!runs) print('', 'No host runs now, so no schedule fires. Start it: reelhost up');
+    if (!runs) print('', 'No host is running, so no schedule fires. Start it: reelhost up');
   }
   return ExitCode.done;
 }

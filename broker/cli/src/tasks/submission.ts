@@ -124,7 +124,7 @@ function taskOrder(
   if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
   if (given.length > 0 || stdin !== undefined) {
     if (!facts.takesOrders)
-      throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is none`);
+      throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is not one`);
     openOrders(stateDir);
     requireAllowed(task, given, facts);
   }

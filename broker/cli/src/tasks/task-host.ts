@@ -148,7 +148,7 @@ async function adviceToReload(task: string, up: UpStatus | null): Promise<string
   const { file } = up.source;
   const { readConfig } = await import('../config/config.js');
   const config = await readConfig(hostPaths({ config: file })).catch(() => undefined);
-  if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not in force yet: reelhost reload`;
+  if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not applied yet: reelhost reload`;
   const mayBringIt = config === undefined || config.executor.some(({ command }) => command !== undefined);
   return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
 }

@@ -103,7 +103,7 @@ describe('job commands', { timeout: 180_000 }, () => {
     const { jobs } = JSON.parse(await user.ok('jobs', '--json', '--limit', '4'));
     expect(jobs.map(({ ops }) => ops[0].waiting.reason)).toEqual(['time', 'dependency', 'resource', 'executor']);
     expect((await user.run('wait', holder, '--timeout', '100ms')).code).toBe(6);
-    expect(await user.run('cancel', holder, 'ffffffffff')).toMatchObject(refusal('no job here'));
+    expect(await user.run('cancel', holder, 'ffffffffff')).toMatchObject(refusal('no job id starts'));
     await user.ok('cancel', holder, ...ids);
     const { code, out } = await user.run('wait', holder, ...ids);
     expect([code, ...records(out).map(({ state }) => state)]).toEqual([1, ...Array(5).fill('cancelled')]);

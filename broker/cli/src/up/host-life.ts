@@ -71,7 +71,7 @@ export async function runHost(
     onStandby: followBroker,
     onVitalFailure: ({ name, state }) => {
       code = state.lastExit?.code ?? ExitCode.unexpected;
-      stop(`${name} was given up`, 'none');
+      stop(`${name} failed and was not restarted`, 'none');
     },
   });
   const host = new HostParts(first, { supervisor, broker, log, onChange: publish });
@@ -171,7 +171,7 @@ export async function runHost(
   // It outlasts the others: a stop must not wait for ever for the job of a frozen executor.
   let endSilenceWatch = watchSilence(socket, first.config.restart.silent_sec * 1_000, supervisor);
   const stopWatches = [
-    watchNpm(() => stop('npm, which started it, has ended', 'none')),
+    watchNpm(() => stop('its parent npm process has exited', 'none')),
     ...(file === LOCAL_HOST ? [watchIdle(socket, stopIdle)] : []),
   ];
   try {

@@ -23,7 +23,7 @@ export async function checkParts(plans: readonly PartPlan[]): Promise<string[]> 
 /** @throws CommandError badConfig, which lists every part that could not start */
 export async function requireStartable(file: string, plans: readonly PartPlan[]): Promise<void> {
   const faults = await checkParts(plans);
-  if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is not right:\n  ${faults.join('\n  ')}`);
+  if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${faults.join('\n  ')}`);
 }
 
 async function faultOf(plan: PartPlan): Promise<string | null> {

@@ -32,7 +32,7 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
   const { stateDir, file, socket } = config;
   const open = await loadSqlite();
   const running = (pid: number | null): CommandError =>
-    new CommandError(ExitCode.alreadyRunning, `reelhost up runs already on ${stateDir} (process ${pid})`);
+    new CommandError(ExitCode.alreadyRunning, `reelhost up is already running on ${stateDir} (process ${pid})`);
   for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(LOOK_EVERY_MS)) {
     if (file !== LOCAL_HOST) {
       // A command that does not know of `state_dir` starts its host in the default one.

@@ -91,7 +91,7 @@ describe.concurrent('tasks in one process', () => {
       'wisper cannot start: it or its',
     );
     expect(await owner.ok('logs')).toContain('there is no wisper on PATH');
-    expect((await owner.run('status')).out).toContain('task stray is given up: defaults has "x"');
+    expect((await owner.run('status')).out).toContain('task stray failed and will not be restarted: defaults has "x"');
     owner.configure(good + missing.replace('wisper', './whisper'));
     expect(await owner.run('reload')).toMatchObject({
       code: 78,

@@ -50,7 +50,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
   const plan = planOf(config);
   if (options.check === true) {
     await requireStartable(config.file, plan.parts);
-    print(`${config.file} is right; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
+    print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }
   // Its files name processes that `up` ends, so no other user may write there.
@@ -81,7 +81,7 @@ function makeFolder(setting: string, path: string, make: (path: string) => unkno
   try {
     make(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.badConfig, `${setting}: ${(cause as Error).message}; name another place`, {
+    throw new CommandError(ExitCode.badConfig, `${setting}: ${(cause as Error).message}; choose another path`, {
       cause,
     });
   }
@@ -93,5 +93,5 @@ async function refuseUsedSocket(socket: string): Promise<void> {
   if (code === 'socket_forbidden') throw new CommandError(ExitCode.badConfig, `socket: ${reason}`);
   if (code === 'broker_not_running') return;
   const advice = 'stop it first, or set [broker] enabled = false to use it';
-  throw new CommandError(ExitCode.alreadyRunning, `a broker uses ${socket} already; ${advice}`);
+  throw new CommandError(ExitCode.alreadyRunning, `another broker is using ${socket}; ${advice}`);
 }

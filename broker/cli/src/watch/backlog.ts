@@ -117,7 +117,7 @@ export class Backlog {
     if (next === 'look') return;
     if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
     this.tally.failed += 1;
-    const reason = next === 'rest' ? `${message}; it is tried again in an hour` : message;
+    const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
     voice.tell({ event: 'failed', ...about, reason: isCancelled ? 'it was cancelled' : reason });
   }
 

@@ -63,7 +63,7 @@ export function whyNotEncoded(name: string, extensions?: readonly string[]): str
   if (name.startsWith('.')) return 'it is hidden';
   if (UNFINISHED.has(extensionOf(name))) return 'it is an unfinished download or copy';
   if (extensions !== undefined) return hasExtension(name, extensions) ? undefined : '--ext does not list its extension';
-  return isMedia(name) ? undefined : 'it has no known video or audio extension; --ext takes others';
+  return isMedia(name) ? undefined : 'it has no known video or audio extension; add others with --ext';
 }
 
 /** The name in lower case, without its extension. */

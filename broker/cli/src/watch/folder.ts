@@ -101,7 +101,9 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
       try {
         const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, files, stems);
-        const reason = isResult ? 'it is named after another file; --ext takes it' : take(entry, file, depth);
+        const reason = isResult
+          ? 'it looks like a sidecar of another file; include it with --ext'
+          : take(entry, file, depth);
         if (reason !== undefined) skipped.push({ file, reason });
       } catch (error) {
         // A subfolder may vanish during a look, or belong to somebody else.

@@ -46,7 +46,7 @@ export async function findPlaces(
     if (to !== from && !existsSync(to) && isFolder(dirname(to))) makeFolder(to);
     const missing = [from, to].find((path) => !isFolder(path));
     if (missing === undefined) break;
-    const reason = `${missing} is not a folder; make it first`;
+    const reason = `${missing} is not a folder; create it first`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
     if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
     told = reason;

@@ -78,11 +78,11 @@ function sentence(event: WatchEvent): string {
     case 'watching':
       return `watching ${event.folder}, ${event.command}${event.out === '' ? '' : `, results go to ${event.out}`}`;
     case 'arrived':
-      return `${event.file}${event.more === 0 ? ' has' : ` and ${event.more} more have`} come in, and must be complete first`;
+      return `${event.file}${event.more === 0 ? ' has' : ` and ${event.more} more have`} arrived; waiting for writes to finish`;
     case 'link':
-      return `${event.file} is a link, so it is left alone; copy the file itself`;
+      return `${event.file} is a link, so it is skipped; copy the file itself`;
     case 'unnamed':
-      return `${event.file} is left alone, because its name is not UTF-8; rename it`;
+      return `${event.file} is skipped, because its name is not UTF-8; rename it`;
     case 'skipped':
       return `${event.file} is skipped: ${event.reason}`;
     case 'begins': {
@@ -110,6 +110,6 @@ function sentence(event: WatchEvent): string {
       return `${event.done} done${skipped}${event.failed === 0 ? '' : `, ${event.failed} failed (--retry tries again)`}`;
     }
     case 'ends':
-      return event.running === 0 ? 'the watch ends' : 'the watch ends; running jobs go on: reelhost jobs';
+      return event.running === 0 ? 'stopped watching' : 'stopped watching; running jobs continue: reelhost jobs';
   }
 }

@@ -155,7 +155,7 @@ it('waits for a folder that was taken away, as a disk is', async () => {
   const watch = new Watch('disk', ...COMMAND);
   await watch.told('watching');
   renameSync(path('disk'), path('away'));
-  expect(await watch.told('held')).toMatchObject({ reason: expect.stringContaining('is not there any more') });
+  expect(await watch.told('held')).toMatchObject({ reason: expect.stringContaining('no longer exists') });
   copyFileSync(path('film.mov'), path('away/late.mov'));
   renameSync(path('away'), path('disk'));
   await watch.told('done', 'late.mov');

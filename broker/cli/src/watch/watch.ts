@@ -107,7 +107,7 @@ class Watcher {
     const { folder, out, options } = this.setup;
     try {
       const gone = [folder, out || folder].find((path) => !isFolder(path));
-      if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} is not there any more`);
+      if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
       return await this.#backlog.next(this.#running);
     } catch (error) {
       if (options.once === true) throw error;

@@ -239,7 +239,7 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
 /** The fate of a job whose time limit is over, whatever its executor reported except success. */
 export function afterTimeout(core: Core, job: Job, details?: string): Fate {
   core.counters.timeouts++;
-  const text = `it took longer than its time limit of ${Number(job.definition.timeoutMs) / 1_000} s; allow more when you order it`;
+  const text = `timed out after ${Number(job.definition.timeoutMs) / 1_000} s; submit it with a longer timeout`;
   const error = { ...brokerError('timeout', text), details };
   return job.attempt < lastAttempt(job) ? { to: 'retryable', error, uncounted: false } : { to: 'discarded', error };
 }

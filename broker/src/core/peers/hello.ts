@@ -21,7 +21,7 @@ export function peerConnected(core: Core, id: number, socket: string | null, isF
   core.peers.set(id, peer);
   peer.helloTimer = after(core, core.settings.helloTimeoutMs, () => {
     log(core, 'info', 'peer.hello_timeout', { connection: id });
-    hangUp(core, peer, 'hello_timeout', 'no hello came in time');
+    hangUp(core, peer, 'hello_timeout', 'no hello arrived in time');
   });
   makeRoom(core, peer, [...core.peers.values()], core.settings.maxConnections);
 }

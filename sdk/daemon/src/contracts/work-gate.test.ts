@@ -17,7 +17,7 @@ const pause = (more: object): string => JSON.stringify({ schema: 'reelhost.bridg
 const guest = (pid: number, running_work: string): Partial<GuestStatusFile> => ({
   schema: 'reelhost.guest-status/1',
   pid,
-  closed: { code: 'on_battery', reason: 'the computer runs on battery', until: null },
+  closed: { code: 'on_battery', reason: 'this host is on battery', until: null },
   rules: { running_work } as GuestStatusFile['rules'],
 });
 const write = (name: string, text: string): void => writeFileSync(join(dir, name), text);

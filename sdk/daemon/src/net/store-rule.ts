@@ -140,6 +140,6 @@ function nameOf({ host }: Destination): string {
 
 function range(text: string): AddressRange {
   const parsed = parseRange(text);
-  if (parsed === undefined) throw new Error(`${text} is no range`);
+  if (parsed === undefined) throw new Error(`${text} is not a valid range`);
   return parsed;
 }

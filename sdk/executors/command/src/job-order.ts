@@ -25,7 +25,7 @@ export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefin
   const environment = stateDir ? readOrderedEnvironment(stateDir, jobId) : null;
   const command = stateDir && isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : undefined;
   if (!stateDir || environment === null || command === null) {
-    const message = 'the host has no order for this job; only its owner can make one, with: reelhost submit';
+    const message = 'the host has no stored command for this job; only its owner can queue one, with: reelhost submit';
     throw new TaskError('no_order', message, { final: true });
   }
   return { ...environment, command, stdin: environment.hasStdin ? orderFile(stateDir, jobId, 'stdin') : undefined };

@@ -132,7 +132,7 @@ export class ToolchainWatch {
 }
 
 export function programFault(program: 'ffmpeg' | 'ffprobe', reason: string): ExecutorFault {
-  const fix = 'install ffmpeg again; work resumes by itself';
+  const fix = 'install ffmpeg again; work resumes automatically';
   return { code: `${program}_unavailable`, message: `${program} cannot start: ${reason}`, fix };
 }
 
@@ -143,7 +143,7 @@ function sandboxFault(
   return {
     code: 'sandbox_unavailable',
     message: `the sandbox cannot start: ${reason}`,
-    fix: `${fix}; work resumes by itself`,
+    fix: `${fix}; work resumes automatically`,
   };
 }
 

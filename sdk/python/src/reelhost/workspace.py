@@ -84,7 +84,7 @@ def _invalid(path: object, problem: str) -> TaskError:
 def _parts(path: object) -> list[str]:
     """The parts of a path that may be looked up. Raises `TaskError`."""
     if not isinstance(path, str) or not path:
-        raise _invalid(path, 'a path must be a text, such as "clip.mp4"')
+        raise _invalid(path, 'a path must be a string, such as "clip.mp4"')
     problem = _problem(path)
     if problem is not None:
         raise _invalid(path, problem)

@@ -61,13 +61,13 @@ function partProblem(part: string): WorkspacePathProblem | undefined {
   if (/^\s*\.\.?\s*$/.test(folded) || /[/\\:]/.test(folded))
     return problem('lookalike', 'the path contains look-alikes of ".", "/" or ":"');
   if (folded.endsWith(' '))
-    return problem('trailing', 'no part of a path may end with a blank, because ffmpeg and other tools drop it');
+    return problem('trailing', 'no part of a path may end with a space, because ffmpeg and other tools drop it');
   return undefined;
 }
 
 /** Reads a path; see the head of this file. No parts at all means the directory itself. */
 export function readWorkspacePath(path: unknown): WorkspacePathResult {
-  if (typeof path !== 'string') return { ok: false, problem: 'a path must be a text' };
+  if (typeof path !== 'string') return { ok: false, problem: 'a path must be a string' };
   const wrong = workspacePathProblem(path);
   if (wrong !== undefined) return { ok: false, problem: wrong.message };
   return { ok: true, parts: path.split('/').filter((part) => part !== '' && part !== '.') };

@@ -60,7 +60,7 @@ type Body = { readonly ok: true; readonly result: RawJson } | { readonly ok: fal
 function bodyOf(op: string, outcome: OpOutcome): Body {
   if (!outcome.ok) return { ok: false, error: errorOf(op, outcome) };
   if (outcome.resultText.trimStart()[0] === '{') return { ok: true, result: new RawJson(outcome.resultText) };
-  return bodyOf(op, problem('invalid_result', 'the executor answered with no object', false));
+  return bodyOf(op, problem('invalid_result', 'the result is not an object', false));
 }
 
 function errorOf(op: string, { code, message, retryable }: Failure): OpError {

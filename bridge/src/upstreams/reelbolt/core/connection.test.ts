@@ -278,10 +278,10 @@ describe('useless messages', () => {
     expect(rig.did('log').length).toBeLessThanOrEqual(10);
     expect(rig.state.link.phase).toBe('open');
     send(rig, 9_999);
-    expect(rig.did('closeLink')).toMatchObject([{ code: 1008, reason: 'too many useless messages' }]);
+    expect(rig.did('closeLink')).toMatchObject([{ code: 1008, reason: 'too many invalid messages' }]);
     rig.closed(1008);
     expect(rig.redialIn).toBeGreaterThanOrEqual(60_000);
-    expect(rig.state.trouble?.message).toMatch(/useless/);
+    expect(rig.state.trouble?.message).toMatch(/invalid messages/);
   });
 
   it('repeated cancels of one job commit its end once', () => {

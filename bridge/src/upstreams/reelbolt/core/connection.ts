@@ -179,7 +179,11 @@ export function expireLink(turn: Turn, napped: boolean): void {
     case 'greeting':
       if (now < link.giveUpAt) return;
       destroy(turn);
-      trouble(turn, 'unreachable', link.phase === 'dialling' ? 'the gateway does not answer' : 'no welcome came');
+      trouble(
+        turn,
+        'unreachable',
+        link.phase === 'dialling' ? 'the gateway does not answer' : 'the gateway sent no welcome',
+      );
       return goDown(turn, napped ? 0 : null);
     case 'open':
       if (now < silentAt(state, link)) {
@@ -236,10 +240,10 @@ export function leaveFlood(turn: Turn): void {
   log(turn, 'error', 'link.flooded', { messages: heard.count });
   const holds = holdsLease(turn.state, turn.now);
   const waitMs = holds ? backoffMs(attempt + 3, turn.random, true) : between(REDIAL.floodedMs, turn.random);
-  close(turn, 1008, 'too many useless messages', waitMs);
+  close(turn, 1008, 'too many invalid messages', waitMs);
   turn.state.attempt += 1;
   heard.count = 1;
-  trouble(turn, 'unreachable', 'the gateway sent too many useless messages');
+  trouble(turn, 'unreachable', 'the gateway sent too many invalid messages');
 }
 
 function close(turn: Turn, code: number, reason: string, waitMs: number): void {

@@ -62,10 +62,10 @@ describe('the programs of this computer', () => {
     expect(named.warnings).toEqual([expect.stringContaining('fit for development only')]);
     const other = await program('other', 'echo hello');
     await expect(findPrograms({ ffmpeg: other, variables: { PATH: folder }, nextMarker })).rejects.toThrow(
-      'does not call itself ffmpeg',
+      'does not identify itself as ffmpeg',
     );
     await expect(findPrograms({ ffmpeg: join(folder, 'none'), variables: {}, nextMarker })).rejects.toThrow(
-      'there is nothing',
+      'it does not exist',
     );
   });
 });

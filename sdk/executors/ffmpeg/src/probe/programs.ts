@@ -130,7 +130,7 @@ async function locate(
     const path = given.includes('/') || isAbsolute(given) ? resolve(given) : await onPath(given, search);
     if (path === undefined) throw new ProgramsMissing(`no program "${given}" on PATH`);
     const problem = await whyNotRunnable(path);
-    if (problem !== undefined) throw new ProgramsMissing(`${name} was named as ${path}, but ${problem}`);
+    if (problem !== undefined) throw new ProgramsMissing(`${name} is set to ${path}, but ${problem}`);
     return { path: await realpath(path), named: true };
   }
   const found = await onPath(name, search);
@@ -150,13 +150,13 @@ async function onPath(name: string, search: ProgramSearch): Promise<string | und
 
 async function whyNotRunnable(path: string): Promise<string | undefined> {
   try {
-    if (!(await stat(path)).isFile()) return 'it is no file';
+    if (!(await stat(path)).isFile()) return 'it is not a file';
     await access(path, constants.X_OK);
     return undefined;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     return code === 'ENOENT'
-      ? 'there is nothing'
+      ? 'it does not exist'
       : code === 'EACCES'
         ? 'it may not be executed (chmod +x)'
         : `it cannot be used (${code})`;
@@ -173,6 +173,6 @@ async function versionBanner(name: 'ffmpeg' | 'ffprobe', path: string, search: P
   }
   if (output === undefined)
     throw new ProgramsMissing(`${path} -version failed or did not answer within ${PROBE_TIMEOUT_MS / 1000} s`);
-  if (!output.startsWith(`${name} version `)) throw new ProgramsMissing(`${path} does not call itself ${name}`);
+  if (!output.startsWith(`${name} version `)) throw new ProgramsMissing(`${path} does not identify itself as ${name}`);
   return output;
 }

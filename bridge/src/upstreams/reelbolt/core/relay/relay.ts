@@ -84,7 +84,7 @@ function overdue(turn: Turn, relay: Relay, call: Call): Fault | null {
   if (now >= call.deadline) {
     const message =
       call.phase === 'waiting'
-        ? `its turn did not come in time: ${obstacleOf(state, relay)}`
+        ? `it waited too long to start: ${obstacleOf(state, relay)}`
         : 'the response was not complete in time';
     return { code: 'timeout', message };
   }
