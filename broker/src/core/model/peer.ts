@@ -30,7 +30,7 @@ export interface Standby {
   /** Has its tasks and rules, but no connection. */
   readonly placeholder: Peer;
   /** The connection of the process that was found idle. Null if none has run yet. */
-  readonly process: Peer | null;
+  readonly retired: Peer | null;
   /** Set once its start has been requested. */
   startTimer: Timer | null;
 }

@@ -91,7 +91,7 @@ export function listedExecutors(core: Core): Peer[] {
 function standbyPhase(core: Core, { name }: Peer): string | undefined {
   const standby = core.standby.get(name ?? '');
   if (standby === undefined) return undefined;
-  if (standby.process?.closed === false) return 'stopping';
+  if (standby.retired?.closed === false) return 'stopping';
   return standby.startTimer === null ? 'stopped' : 'starting';
 }
 

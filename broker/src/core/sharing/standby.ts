@@ -21,7 +21,7 @@ export function registerUnstarted(core: Core): void {
     if (rules.standby_tasks === undefined) continue;
     const placeholder = placeholderFor(core, name, { runtimeId: name, software: null, rules, offeredSlots: 1 });
     for (const task of rules.standby_tasks) serve(core, placeholder, task, PLAIN_DECLARATION);
-    core.standby.set(name, { placeholder, process: null, startTimer: null });
+    core.standby.set(name, { placeholder, retired: null, startTimer: null });
   }
 }
 
@@ -65,7 +65,7 @@ function retire(core: Core, peer: Peer, name: string): void {
   peer.isRetired = true;
   const placeholder = placeholderFor(core, name, peer);
   for (const [task, declaration] of peer.tasks) serve(core, placeholder, task, declaration);
-  core.standby.set(name, { placeholder, process: peer, startTimer: null });
+  core.standby.set(name, { placeholder, retired: peer, startTimer: null });
   core.dispatchWanted = true;
   log(core, 'debug', 'executor.idle', { name });
   registryChanged(core);
@@ -102,9 +102,9 @@ export function reviewStandby(core: Core): void {
   for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
 }
 
-function isStillValid(core: Core, name: string, { process }: Standby): boolean {
+function isStillValid(core: Core, name: string, { retired }: Standby): boolean {
   // It gets no more jobs, so the supervisor must still learn to stop it.
-  if (process?.closed === false) return true;
+  if (retired?.closed === false) return true;
   const rules = core.policy.executors.get(name);
   return rules?.idle_stop_ms !== undefined && rules.draining !== true;
 }
