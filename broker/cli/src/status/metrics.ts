@@ -65,9 +65,7 @@ export function metricsOf({
       'What is wrong; see the command status.',
       ...[...new Set(troubles.map(({ code }) => code))].map((code): Sample => [1, ['code', code]]),
     ),
-    gauge('connected', 'Whether the gateway is connected.', [
-      bridge.alive && (bridge.state === 'connected' || bridge.pausedByGateway) ? 1 : 0,
-    ]),
+    gauge('connected', 'Whether the gateway is connected.', [bridge.alive && bridge.state === 'connected' ? 1 : 0]),
     gauge('bencher_connected', 'Whether the Bencher server is connected.', [
       bencher.alive && bencher.state === 'connected' ? 1 : 0,
     ]),

@@ -40,7 +40,7 @@ describe('causes', () => {
   it("shows the operator's pause in the status, and stays connected", () => {
     const rig = new Rig().brokerUp().welcome([], OWN);
     const status = (paused: boolean) => statusOf(rig.gateway({ type: 'pause', payload: { paused } }).state, rig.now);
-    expect(status(true)).toMatchObject({ state: 'paused', pausedByGateway: true, paused: false, freeSlots: 0 });
+    expect(status(true)).toMatchObject({ state: 'connected', pausedByGateway: true, paused: false, freeSlots: 0 });
     expect(status(false)).toMatchObject({ state: 'connected', freeSlots: 1 });
     expect(status(false)).not.toHaveProperty('pausedByGateway');
     expect([payloads(rig), rig.state.dials]).toEqual([[], 1]);

@@ -76,7 +76,8 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.lowSpace !== null) return ['disk_low', lowSpaceText(state.lowSpace)];
   if (state.paused) return ['paused', 'this host takes no new work now'];
   if (state.isPausedByGateway) return ['paused', 'paused at the gateway: resume it there, or restart this host'];
-  if (link.isPausedByOperator) return ['paused', "paused by the gateway's operator"];
+  // Released programs saw `connected` during this pause. `pausedByGateway` reports it.
+  if (link.isPausedByOperator) return ['connected', "paused by the gateway's operator"];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];
