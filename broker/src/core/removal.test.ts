@@ -22,6 +22,7 @@ it('removes a finished job from all lists, and never runs its submission id agai
   for (const state of [undefined, 'completed']) expect(h.ask('inspect', { what: 'jobs', state }).data).toEqual([]);
   const again = h.ask('enqueue', { task: 't', args: {}, options: { submission_id: 'once' } });
   expect([again.error.code, h.ask('retry', { job_id: id }).error.code]).toEqual(['job_expired', 'not_found']);
+  expect(() => h.submit('t', { after: [id] })).toThrow('no longer kept');
   expect(h.started()).toEqual([]);
 });
 

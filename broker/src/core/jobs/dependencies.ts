@@ -12,9 +12,9 @@ import type { Core } from '../state.js';
 export function dependencyFault(core: Core, after: readonly string[]): string | undefined {
   for (const id of after) {
     const parent = findDurableJob(core, id);
-    if (parent === null) return `after names job ${id}, which does not exist or is no longer kept`;
-    if (parent === 'expired' || parent.definition.sessionId !== null)
-      return `after names job ${id}, which belongs to a session`;
+    if (parent === null || parent === 'expired')
+      return `after names job ${id}, which does not exist or is no longer kept`;
+    if (parent.definition.sessionId !== null) return `after names job ${id}, which belongs to a session`;
   }
   return undefined;
 }
