@@ -6,6 +6,7 @@ import type { EndedJobs } from '@reelhost/protocol/internal';
 import { type BrokerClient, redactLine } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { findEntries, inBatches, type JobEntry, readSession } from '../client/history.js';
+import { jobName } from '../client/job-names.js';
 import { queuedCommand } from '../client/queued-command.js';
 import { commandName, type EndCounts, encodeName, type Notice } from '../core/notices.js';
 
@@ -33,8 +34,9 @@ export async function readNotices(
   return { notices, unlisted };
 }
 
-function nameOf(client: BrokerClient, { id, task, what }: JobEntry): string {
+function nameOf(client: BrokerClient, job: JobEntry): string {
+  const { id, task, what } = job;
   if (task === LOCAL_RUN_TASK) return encodeName(what);
-  if (!isCommandTask(task)) return redactLine(what);
+  if (!isCommandTask(task)) return redactLine(jobName(job));
   return commandName(queuedCommand(requireStateDir(client), task, id)?.argv ?? ['command']);
 }

@@ -56,11 +56,11 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     await owner.ok('reload');
     await owner.ask(async (client) => {
       const session = { sessionId: 'remote', task: 'reelbolt.ffmpeg.v1' };
-      await client.openSession({ ...session, labels: { jobId: '--their-id' } });
+      await client.openSession({ ...session, labels: { jobId: '--their-id', name: 'Podcast 12' } });
       for (const op of ['readFile', 'writeFile']) await (await client.enqueue({ ...session, args: { op } })).cancel();
       await client.closeSession(session.sessionId);
     });
-    await eventually(() => expect(read('remote')).toMatch(/^their-id\|cancelled\|[^\n]*ffmpeg[^\n]*\n$/));
+    await eventually(() => expect(read('remote')).toBe('their-id|cancelled|Podcast 12\n'));
   });
 
   it('follows a reload, and kills a notification that hangs', async () => {
@@ -95,6 +95,22 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     const refused = await owner.run('rerun', done.id, '--env', 'A=right');
     expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('add: --env B=VALUE --stdin FILE')]);
     expect(await owner.ok('rerun', done.id, ...flags, '--env', 'A=right', '--follow')).toBe('text right b');
+  });
+
+  it('runs no command again without a variable that it reads, or without the condition that skipped it', async () => {
+    Object.assign(owner.env, { DIR: '/work', SEED: '3' });
+    const id = await submit('--', 'sh', '-c', 'echo $DIR/cache');
+    delete owner.env.DIR;
+    delete owner.env.SEED;
+    const rollback = await submit('--after', id, '--run-if', 'failure', '--', 'echo', 'rollback');
+    await owner.ok('wait', rollback);
+    expect(await owner.run('rerun', id)).toMatchObject({ code: 2, err: expect.stringContaining('--env DIR=VALUE') });
+    expect(await owner.run('rerun', id, '--env', 'DIR=/other', '--follow')).toMatchObject({
+      out: '/other/cache\n',
+      err: expect.stringContaining('this shell lacks: SEED\n'),
+    });
+    await owner.ok('remove', id);
+    expect(await owner.run('rerun', rollback)).toMatchObject({ code: 2, err: expect.stringContaining('was skipped') });
   });
 
   it("removes finished jobs with their files, but no dependency and no program's job", async () => {

@@ -149,14 +149,19 @@ class OrderWriter {
     const add = (kind: OrderFile, content: OrderedCommand | OrderedEnvironment): unknown =>
       texts.set(kind, [Buffer.from(JSON.stringify(content))]);
     if (command !== undefined) {
-      const { named, templates } = environment ?? this.order.environment;
+      const { inherited, named, templates } = environment ?? this.order.environment;
       const kept = Object.entries(templates).map(([name, value]) => [
         name,
         PLACEHOLDER_ONLY.test(value) ? value : null,
       ]);
       add('command', {
         ...command,
-        given: { named: Object.keys(named), templates: Object.fromEntries(kept), hasStdin },
+        given: {
+          inherited: Object.keys(inherited),
+          named: Object.keys(named),
+          templates: Object.fromEntries(kept),
+          hasStdin,
+        },
       });
     }
     if (environment !== undefined) add('env', { schema: 'reelhost.environment/1', ...environment, hasStdin });

@@ -18,6 +18,7 @@ import { inBatches, type JobEntry } from '../client/history.js';
 import { isLocal } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
 import { interruptSignal } from '../client/job-wait.js';
+import { commandLine } from '../client/queued-command.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -130,13 +131,15 @@ function finishedCommand(stateDir: string, job: JobEntry): OrderedCommand {
   return command;
 }
 
-async function requestOf(client: BrokerClient, { id, task }: JobEntry): Promise<EnqueueRequest> {
+async function requestOf(client: BrokerClient, { id, task, ops }: JobEntry): Promise<EnqueueRequest> {
   const { data: view } = await inspect(client, 'job', { id });
   const { queue, priority, uses, exclusive, timeout_ms: timeoutMs, after = [] } = view;
   const isKept = async (parent: string): Promise<boolean> =>
     (await inspect(client, 'jobs', { id: parent, limit: 1 })).data.length > 0;
   // Dependencies are forgotten only after this job has succeeded. Leaving out some would renumber the others.
   const hasAfter = after.length > 0 && !(await Promise.all(after.map(isKept))).includes(false);
+  if (!hasAfter && ops[0]?.skipped === true)
+    throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
   return {
     ...{ task, args: {}, queue, priority, uses: uses as EnqueueRequest['uses'], exclusive, timeoutMs },
     ...(hasAfter && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
@@ -154,28 +157,48 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
       order: { command, environment: { inherited: kept.inherited, ...changed(kept, changes) }, stdin },
       notes: [],
     };
-  const notes = command.given === undefined ? ['warning: if the job had --env or --stdin, they are not kept'] : [];
-  const env = changed(restoredFlags(command, namesOf(changes), stdin !== undefined), changes);
+  if (command.given === undefined) {
+    const advice = `submit it again, with any that it needs: reelhost submit -- ${commandLine(command.argv)}`;
+    throw usage(`a release before 0.4.0 did not record whether it had variables or input; ${advice}`);
+  }
+  const { flags: restored, notes } = restoredFlags(command.argv, command.given, namesOf(changes), stdin !== undefined);
+  const env = changed(restored, changes);
   const [program = ''] = command.argv;
   const problem = program.includes('/') ? null : whyNoProgram(program, env);
   if (problem !== null) throw usage(`it gets this shell's environment, and ${problem}`);
   return { order: { command, environment: commandEnvironment(env, (text) => void notes.push(text)), stdin }, notes };
 }
 
-/** The `--env` of a command that has succeeded, without the `replaced` names. */
-function restoredFlags({ given }: OrderedCommand, replaced: readonly string[], hasStdin: boolean): EnvFlags {
-  const named = (given?.named ?? []).filter((name) => !replaced.includes(name));
-  const templates = Object.entries(given?.templates ?? {}).filter(([name]) => !replaced.includes(name));
+/**
+ * The `--env` of a command that has succeeded, without the `replaced` names. Terminals differ in many variables, so an
+ * inherited one that this shell lacks is an error only if the command line reads it.
+ */
+function restoredFlags(
+  argv: readonly string[],
+  given: NonNullable<OrderedCommand['given']>,
+  replaced: readonly string[],
+  hasStdin: boolean,
+): { readonly flags: EnvFlags; readonly notes: string[] } {
+  const named = given.named.filter((name) => !replaced.includes(name));
+  const templates = Object.entries(given.templates).filter(([name]) => !replaced.includes(name));
+  const covered = new Set([...replaced, ...named, ...Object.keys(given.templates)]);
+  const unset = given.inherited.filter((name) => process.env[name] === undefined && !covered.has(name));
+  const read = new Set(Array.from(argv.join(' ').matchAll(/\$\{?(\w+)/g), ([, name]) => name));
   const lost = [
+    ...unset.filter((name) => read.has(name)),
     ...named.filter((name) => process.env[name] === undefined),
     ...templates.filter(([, value]) => value === null).map(([name]) => name),
   ];
   const needed = [
     ...lost.map((name) => `--env ${name}=VALUE`),
-    ...(given?.hasStdin && !hasStdin ? ['--stdin FILE'] : []),
+    ...(given.hasStdin && !hasStdin ? ['--stdin FILE'] : []),
   ];
   if (needed.length > 0) throw usage(`variables and input are not kept after a success; add: ${needed.join(' ')}`);
-  return readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]);
+  return {
+    flags: readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]),
+    notes:
+      unset.length === 0 ? [] : [`warning: the first run had variables that this shell lacks: ${unset.join(', ')}`],
+  };
 }
 
 function changed(before: EnvFlags, changes: EnvFlags): EnvFlags {

@@ -34,6 +34,8 @@ export interface OrderedCommand {
   readonly retries?: number | undefined;
   /** What `rerun` must know once the other files are gone. Absent before 0.4.0. */
   readonly given?: {
+    /** The names of the submitter's own variables. */
+    readonly inherited: readonly string[];
     /** The names of `--env NAME`. */
     readonly named: readonly string[];
     /** From `--env NAME=VALUE`. Null unless the value is a placeholder, because any other may be a secret. */
