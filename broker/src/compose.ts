@@ -68,7 +68,7 @@ export async function serveLocked(
   const { journal } = opened;
   if (opened.setAside !== null) log.error({ event: 'journal.set_aside', path: opened.setAside });
   if (opened.lost !== null) log.error({ event: 'journal.lost', path: opened.path, ...opened.lost });
-  const directories = new SessionDirectories(stateDirectory);
+  const directories = new SessionDirectories(stateDirectory, hostReserveBytes);
   const orders: CommandOrders = new CommandOrders(stateDirectory, journal, log, () => engine.view);
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
   const engine = createEngine(settings, opened, directories, {
@@ -314,6 +314,7 @@ export function createEngine(
     hostClockMs: Number(process.hrtime.bigint() / 1000n) / 1000 - now().mono,
     ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),
+    hasPins: (sessionId: string) => directories.hasPins(sessionId),
   };
   const identity = { version: ownVersion(import.meta.url), instance, generation, sessionsDir: directories.root };
   return new Engine(settings, identity, journal, world, new SystemEntropy(), nextSeq, now());

@@ -66,6 +66,8 @@ export class Effects {
         return this.parts.output?.write(effect);
       case 'removeSessionDirectory':
         return this.#removeDirectory(effect.sessionId);
+      case 'unpinSession':
+        return this.#unpin(effect.sessionId, effect.jobId);
       case 'closeOrder':
         return this.parts.orders?.close(effect.jobId);
       case 'removeJobFiles':
@@ -82,6 +84,16 @@ export class Effects {
     const connection = this.parts.open.get(to);
     if (connection?.queue(text) === true) this.#dirty.add(connection);
     return connection;
+  }
+
+  #unpin(sessionId: string, jobId: string): void {
+    this.parts.directories
+      .unpin(sessionId)
+      .then(
+        () => null,
+        (error: NodeJS.ErrnoException) => error.code ?? error.name,
+      )
+      .then((errorCode) => this.parts.take({ kind: 'sessionUnpinned', sessionId, jobId, errorCode }));
   }
 
   #removeDirectory(sessionId: string): void {

@@ -33,6 +33,10 @@ export class CoreBench {
   readonly programs = new Set<string>();
   /** Ids of the session directories that were made. */
   readonly directories = new Set<string>();
+  /** Ids of the sessions that have pinned sources. */
+  readonly pinned = new Set<string>();
+  /** The copies that the core has asked for. Call one to end it, with the code of an error or null. */
+  readonly unpins: ((errorCode: string | null) => void)[] = [];
   /** Whether directories cannot be made at present. */
   noDirectories = false;
   /** Ids that a process of the owner has claimed. */
@@ -233,6 +237,13 @@ export class CoreBench {
       this.#deliver(effect.to, effect.head + (effect.job.args ?? this.#journal.readArgs(effect.job)) + effect.tail);
     } else if (effect.kind === 'log') this.events.push({ event: effect.event, ...effect.fields });
     else if (effect.kind === 'closeOrder') this.closedOrders.push(effect.jobId);
+    else if (effect.kind === 'unpinSession') {
+      this.unpins.push((errorCode) => {
+        if (errorCode === null) this.pinned.delete(effect.sessionId);
+        this.#take({ ...effect, kind: 'sessionUnpinned', errorCode });
+        this.turn();
+      });
+    }
   }
 
   #deliver(to: number, text: string): void {
@@ -265,6 +276,7 @@ export class CoreBench {
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       policy: this.policy,
       reloadPolicy: () => this.policy,
+      hasPins: (sessionId: string) => this.pinned.has(sessionId),
       makeDirectory: (sessionId: string) => {
         if (this.noDirectories) throw new Error('no directory can be made');
         this.directories.add(sessionId);

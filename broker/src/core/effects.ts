@@ -43,6 +43,8 @@ export type Effect =
   | { readonly kind: 'closeOrder'; readonly jobId: string }
   /** Removes the output and the command files of a job that `remove` has dropped. */
   | { readonly kind: 'removeJobFiles'; readonly jobId: string }
+  /** Turns pinned sources into copies and reports `sessionUnpinned`. */
+  | { readonly kind: 'unpinSession'; readonly sessionId: string; readonly jobId: string }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }
   | {

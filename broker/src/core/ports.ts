@@ -44,6 +44,8 @@ export interface World {
   reloadPolicy(): HostPolicy | string;
   /** Makes the directory of a session. One that is there already is kept. @throws the error of the file system */
   makeDirectory(sessionId: string): void;
+  /** Whether an executor has pinned cached sources in the session. */
+  hasPins(sessionId: string): boolean;
   /** Whether a process of the host's owner has announced a `retry` of this job, or this schedule order. It counts once. */
   takeClaim(jobId: string): boolean;
   /** Gives a job a durable copy of its schedule's order. After a failure the job has none, and fails with `no_order`. */

@@ -21,6 +21,7 @@ import { spaceMeasured } from './peers/registry.js';
 import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
+import { sessionUnpinned } from './sessions/pins.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
 import { clientLeft } from './sharing/client-holds.js';
 import { readGate, renewTerms } from './sharing/policy.js';
@@ -44,6 +45,12 @@ export type Input =
   | ({ readonly kind: 'unusable'; readonly from: ConnectionId } & UnusableRequest)
   /** The connection broke the protocol and must end. */
   | { readonly kind: 'fault'; readonly from: ConnectionId; readonly code: ErrorCode; readonly message: string }
+  | {
+      readonly kind: 'sessionUnpinned';
+      readonly sessionId: string;
+      readonly jobId: string;
+      readonly errorCode: string | null;
+    }
   | { readonly kind: 'directoryRemoved'; readonly sessionId: string }
   /** New work is refused from now on, or no longer (null). */
   | { readonly kind: 'degraded'; readonly degraded: Degraded | null }
@@ -98,6 +105,8 @@ export class Engine {
         return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
       case 'gateChanged':
         return readGate(core);
+      case 'sessionUnpinned':
+        return sessionUnpinned(core, input.sessionId, input.jobId, input.errorCode);
       case 'directoryRemoved':
         return directoryRemoved(core, input.sessionId);
       case 'spaceMeasured':

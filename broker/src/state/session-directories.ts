@@ -2,18 +2,32 @@
  * The directories of sessions: `<state>/sessions/<id>`, mode 0700. Made when a session is opened, removed when it is
  * closed, orphans swept at start. An executor may add a folder of pins beside one, which goes with it.
  */
-import { chmodSync, readdirSync, realpathSync, renameSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { chmodSync, constants, existsSync, readdirSync, realpathSync, renameSync } from 'node:fs';
+import { copyFile, rename, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { PIN_FOLDER_SUFFIX, pinFolderOf } from '@reelhost/daemon/internal';
+import {
+  diskSpace,
+  flushFile,
+  flushFolder,
+  listPins,
+  PIN_FOLDER_SUFFIX,
+  pinFolderOf,
+  SourceCacheFolder,
+} from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 
 export class SessionDirectories {
   /** Absolute path of the folder they are all in. */
   readonly root: string;
   readonly #trash: string;
+  readonly #cache: SourceCacheFolder;
 
-  constructor(stateDirectory: string) {
+  constructor(
+    stateDirectory: string,
+    private readonly hostReserveBytes = 0,
+  ) {
+    this.#cache = new SourceCacheFolder(stateDirectory);
     makePrivateFolder(join(stateDirectory, 'sessions'));
     this.root = realpathSync(join(stateDirectory, 'sessions'));
     chmodSync(this.root, 0o700);
@@ -30,6 +44,34 @@ export class SessionDirectories {
     // A flush would block the broker. The executor that writes there flushes the name.
     makePrivateFolder(path, { flush: false });
     chmodSync(path, 0o700);
+  }
+
+  hasPins(sessionId: string): boolean {
+    return existsSync(pinFolderOf(this.pathOf(sessionId)));
+  }
+
+  /**
+   * Replaces each link to a pin by a copy. No job of the session may run. A crash leaves every name whole.
+   * @throws the error of the file system; ENOSPC also if a copy would take the host's reserve
+   */
+  async unpin(sessionId: string): Promise<void> {
+    const path = this.pathOf(sessionId);
+    // Among the pins, whatever a crash leaves is removed like an unused pin.
+    const copy = join(pinFolderOf(path), 'copy');
+    for (const [name, pin] of await listPins(path, Number.POSITIVE_INFINITY)) {
+      await removeTree(copy);
+      const { size } = await stat(pin);
+      await this.#cache.makeRoom(this.hostReserveBytes, size);
+      if ((await diskSpace(path)).freeBytes - size < this.hostReserveBytes)
+        throw Object.assign(new Error('no space left for a copy'), { code: 'ENOSPC' });
+      await copyFile(pin, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+      await flushFile(copy);
+      await rename(copy, join(path, name));
+      await flushFolder(dirname(join(path, name)));
+      // The cache can now evict the entry, to make room for the next copy.
+      await removeTree(pin);
+    }
+    await removeTree(pinFolderOf(path));
   }
 
   /** Removes a directory with all that is in it. What cannot be removed stays for the next sweep. */

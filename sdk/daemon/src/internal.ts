@@ -4,6 +4,7 @@ export * from './contracts/command-order.js';
 export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/order-claims.js';
+export * from './contracts/pins.js';
 export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';

@@ -13,6 +13,7 @@ import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../m
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
+import { awaitCopies } from '../sessions/pins.js';
 import { Budget } from '../sharing/budget.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
@@ -79,8 +80,10 @@ function runRound(core: Core): void {
     core.lanes.drop(lane);
     if (secrets === 'missing') awaitSecrets(core, job);
     else if (peer.extension || fitsPlainWorker(core, job, secrets)) {
-      start(core, job, peer, secrets, needs);
-      budget.take(needs);
+      if (!awaitCopies(core, job, peer)) {
+        start(core, job, peer, secrets, needs);
+        budget.take(needs);
+      }
     } else {
       core.lanes.insert(job, { ...lane.route, large: true });
       core.dispatchWanted = true;

@@ -17,6 +17,8 @@ export class Session {
   /** The current job. It stays here until its execution has ended too. */
   running: Job | null = null;
   runningExecution: StoredExecution | null = null;
+  /** Set while its pinned sources are copied: the last job that had to wait for that. */
+  awaitsCopies: Job | null = null;
   /** Answers the requests that wait for the end of the session. */
   readonly closers: (() => void)[] = [];
   graceTimer: Timer | null = null;

@@ -90,7 +90,7 @@ function beginClosing(core: Core, session: Session, graceMs: number): void {
 /** Removes the directories of closing sessions without running work. Runs at the end of each turn. */
 export function continueClosing(core: Core): void {
   for (const session of core.closing) {
-    if (isBusy(session)) continue;
+    if (isBusy(session) || session.awaitsCopies !== null) continue;
     core.closing.delete(session);
     session.graceTimer?.cancel();
     core.effects.push({ kind: 'removeSessionDirectory', sessionId: session.id });

@@ -5,7 +5,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { listPins } from '@reelhost/session-ops/internal';
+import { listPins } from '@reelhost/daemon/internal';
 import { Command, CommanderError, Option } from 'commander';
 import { judgeArgv } from './argv-judge.js';
 import type { ArgvVerdict } from './core/argv/check.js';

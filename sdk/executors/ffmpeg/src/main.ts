@@ -119,6 +119,8 @@ function attributesOf(toolchain: Toolchain, gpu: GpuSettings): JsonObject {
     fontsetVersion: TEXT_FILTERS.every((name) => filters.includes(name)) ? FONTSET_VERSION : '0',
     sandbox: sandbox.name,
     sandboxNetwork: sandbox.network,
+    // Otherwise the broker copies a session's pinned sources before each op.
+    knowsPins: true,
     ...(reason !== '' && { sandboxMissing: { reason, fix: sandboxAdvice() } }),
     encoders,
     filters,

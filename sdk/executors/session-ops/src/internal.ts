@@ -1,6 +1,5 @@
 /** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
-export { listPins } from './session/pins.js';
 export { unpin } from './session/unpin.js';
 export { readWhole, writeWhole } from './session/whole-file.js';

@@ -5,7 +5,7 @@
  */
 
 import { basename } from 'node:path';
-import { flushTree, watchChanges } from '@reelhost/daemon/internal';
+import { flushTree, listPins, releaseUnusedPins, watchChanges } from '@reelhost/daemon/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import type { OpRun, OpTable, Services } from './ops/op.js';
@@ -13,7 +13,6 @@ import { publish, stage } from './ops/transfer-ops.js';
 import { holdAware } from './process/work-hold.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
 import { folderFiles, takeOverFolder } from './session/folder-files.js';
-import { listPins, releaseUnusedPins } from './session/pins.js';
 import { checkSessionDir } from './session/session-path.js';
 import { unpin } from './session/unpin.js';
 

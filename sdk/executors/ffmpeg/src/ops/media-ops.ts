@@ -3,11 +3,11 @@
  * validator looks at the files as they are now, not as they were staged.
  */
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { pinFolderOf } from '@reelhost/daemon/internal';
+import { listPins, pinFolderOf } from '@reelhost/daemon/internal';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { listPins, unpin } from '@reelhost/session-ops/internal';
+import { unpin } from '@reelhost/session-ops/internal';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
 import {
   MAX_TIMEOUT_SEC,

@@ -1,9 +1,9 @@
 /** The ops that look at files of the session: `read`, `stat`, `list`, and `close`, which removes them all. */
 import type { TreeEntry } from '@reelhost/daemon/folder-tree';
+import { walkSession } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { MAX_DEPTH } from '../session/disk-usage.js';
-import { walkSession } from '../session/pins.js';
 import { resolveSessionPath } from '../session/session-path.js';
 import { readWhole } from '../session/whole-file.js';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, parseArgs } from './op.js';

@@ -9,10 +9,9 @@ import { randomUUID } from 'node:crypto';
 import { rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree, type TreeEntry } from '@reelhost/daemon/folder-tree';
-import { diskSpace, settleDisk } from '@reelhost/daemon/internal';
+import { diskSpace, MAX_DEPTH, settleDisk, walkSession } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
-import { MAX_DEPTH, walkSession } from './pins.js';
 import { RESERVED_PREFIX } from './session-path.js';
 
 /** The bounds of one session. `fileBytes` is that of a single file. */

@@ -7,11 +7,18 @@ import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { copyFile, type FileHandle, open, rename, symlink, truncate, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
-import { diskSpace, flushFile, flushFolder, pinFolderOf } from '@reelhost/daemon/internal';
+import {
+  diskSpace,
+  flushFile,
+  flushFolder,
+  newPinPath,
+  pinFolderOf,
+  pinLinkText,
+  releaseUnusedPins,
+} from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { TaskError } from '@reelhost/sdk';
 import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
-import { newPinPath, pinLinkText, releaseUnusedPins } from './pins.js';
 import type { IncomingFile, NewPin, OutgoingFile, SessionFiles } from './session-files.js';
 import {
   RESERVED_PREFIX,

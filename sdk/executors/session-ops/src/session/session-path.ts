@@ -5,9 +5,8 @@
  */
 import { lstat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, normalize } from 'node:path';
-import { PIN_FOLDER_SUFFIX } from '@reelhost/daemon/internal';
+import { PIN_FOLDER_SUFFIX, type Pin, pinAt } from '@reelhost/daemon/internal';
 import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
-import { type Pin, pinAt } from './pins.js';
 
 /** Temporary files of transfers begin with this; an op may not name them. */
 export const RESERVED_PREFIX = '.part-';

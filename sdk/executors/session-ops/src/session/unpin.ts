@@ -1,8 +1,9 @@
 /** Turns pinned sources into the session's own files, for a program that may write them or cannot be confined. */
+
+import { releaseUnusedPins } from '@reelhost/daemon/internal';
 import { abortReason, type OpRun } from '../ops/op.js';
 import { BLOCK_BYTES } from '../transfer/blocks.js';
 import { hostDiskFull } from './disk-usage.js';
-import { releaseUnusedPins } from './pins.js';
 import { writeAll } from './whole-file.js';
 
 /** @throws TaskError disk_full, or the reason of the op's signal */

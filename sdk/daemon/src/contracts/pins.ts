@@ -3,14 +3,15 @@
  * the session that a sandbox shows read-only. The staged name is a relative symbolic link to the pin.
  *
  * That link is the only record, so it survives a restart and can be renamed or removed like a file. Code that does not
- * know pins refuses it, like any symbolic link.
+ * know pins refuses it, like any symbolic link, so the broker makes copies for such an executor.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readlinkSync, type Stats } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { type TreeBounds, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
-import { flushTree, pinFolderOf } from '@reelhost/daemon/internal';
+import { type TreeBounds, type TreeEntry, walkTree } from '../fs/folder-tree.js';
+import { flushTree } from '../fs/program-output.js';
+import { pinFolderOf } from './state-dir.js';
 
 /** Deeper than any path that an op can name. */
 export const MAX_DEPTH = 512;

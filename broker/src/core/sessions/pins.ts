@@ -1,0 +1,39 @@
+/**
+ * A pinned source is a symbolic link, which the workspace of every SDK refuses. So before a job of a session goes to an
+ * executor that does not know pins, the broker turns them into copies. No job of the session starts meanwhile.
+ */
+import { conclude, jobDue } from '../jobs/settlement.js';
+import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { type Core, log } from '../state.js';
+
+/** Holds a job that has left its lane, if it must wait for copies. @returns whether it does */
+export function awaitCopies(core: Core, job: Job, peer: Peer): boolean {
+  const session = core.sessions.get(job.definition.sessionId ?? '');
+  if (session === undefined) return false;
+  if (session.awaitsCopies === null) {
+    if (endsSession(job) || knowsPins(peer, session.task) || !core.world.hasPins(session.id)) return false;
+    core.effects.push({ kind: 'unpinSession', sessionId: session.id, jobId: job.id });
+  }
+  session.awaitsCopies = job;
+  moveJob(job, 'scheduled');
+  return true;
+}
+
+/** `jobId` needed the copies. It may have been cancelled since, and another job may wait in its place. */
+export function sessionUnpinned(core: Core, sessionId: string, jobId: string, errorCode: string | null): void {
+  if (errorCode !== null) log(core, 'warn', 'session.unpin_failed', { sessionId, code: errorCode });
+  const session = core.sessions.get(sessionId);
+  if (session === undefined) return;
+  const job = session.awaitsCopies;
+  session.awaitsCopies = null;
+  if (job?.state !== 'scheduled') return;
+  if (errorCode === null || job.id !== jobId) return jobDue(core, job);
+  const type = errorCode === 'ENOSPC' || errorCode === 'EDQUOT' ? 'disk_full' : 'internal_error';
+  const message = `the session's cached sources could not be copied for this op (${errorCode})`;
+  conclude(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
+}
+
+function knowsPins(peer: Peer, task: string): boolean {
+  return (JSON.parse(peer.tasks.get(task)?.attributes.text ?? '{}') as { knowsPins?: unknown }).knowsPins === true;
+}
