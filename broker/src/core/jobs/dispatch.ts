@@ -13,7 +13,6 @@ import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../m
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
-import { awaitCopies } from '../sessions/pins.js';
 import { Budget } from '../sharing/budget.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
@@ -27,6 +26,7 @@ import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
 import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from './job-view.js';
 import { inheritForeign, markForeign } from './ownership.js';
+import { awaitCopies } from './pinned-sources.js';
 import { jobDue } from './settlement.js';
 import { awaitSecrets } from './submission.js';
 

@@ -2,10 +2,11 @@
  * A pinned source is a symbolic link, which the workspace of every SDK refuses. So before a job of a session goes to an
  * executor that does not know pins, the broker turns them into copies. No job of the session starts meanwhile.
  */
-import { conclude, jobDue } from '../jobs/settlement.js';
+
 import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log } from '../state.js';
+import { conclude, jobDue } from './settlement.js';
 
 /** Holds a job that has left its lane, if it must wait for copies. @returns whether it does */
 export function awaitCopies(core: Core, job: Job, peer: Peer): boolean {
