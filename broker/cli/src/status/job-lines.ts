@@ -21,7 +21,7 @@ const MIN_WIDTH = 24;
 /** A longer name does not widen the other rows. */
 const MAX_PADDED_WIDTH = 100;
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
-const WAITING = ['available', 'retryable', 'scheduled'];
+export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
 /** Nothing without a broker. `columns` is infinite off a terminal, where nothing is cut. */
 export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()): string[] {
@@ -43,7 +43,7 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
 }
 
 export function waitingCount({ stats }: BrokerStatus): number {
-  return WAITING.reduce((sum, state) => sum + (stats?.journal.jobs[state] ?? 0), 0);
+  return WAITING_STATES.reduce((sum, state) => sum + (stats?.journal.jobs[state] ?? 0), 0);
 }
 
 export function failedText(failedToday: number): string {

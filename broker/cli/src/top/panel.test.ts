@@ -32,6 +32,16 @@ function play(first, inputs, size = { columns: 80, rows: 24 }) {
 }
 
 describe('keys', () => {
+  it('are not offered without a keyboard', () => {
+    const lines = render(openPanel(snapshot({}), { columns: 80, rows: 24 }, false), colorsFor({}, false));
+    expect(lines.at(-1)).toMatch(/^Ctrl-C quit/);
+  });
+
+  it('ask with both ends of a long name', () => {
+    const long = { ...a, name: `train ${'--option value '.repeat(20)}--seed 17` };
+    expect(play({ waiting: [long] }, ['j', 'c']).screen).toMatch(/Cancel a0+, train .*\n….*--seed 17\? \[y\/N\]/);
+  });
+
   it.each([
     [['c', 'y'], []],
     [['down', 'c'], []],

@@ -34,6 +34,8 @@ export interface Size {
 
 export interface Panel {
   readonly size: Size;
+  /** False if standard input is no terminal. */
+  readonly hasKeys: boolean;
   readonly snapshot: Snapshot;
   /** The snapshot's lists. A selected job that has left them keeps its place. */
   readonly lists: Lists;
@@ -61,8 +63,8 @@ const MAX_PRIORITY_CHARS = 8;
 const RESULT_SHOWN_MS = 20_000;
 const HOST = 'host';
 
-export function openPanel(snapshot: Snapshot, size: Size): Panel {
-  return { size, snapshot, lists: snapshot, selection: null, prompt: null, message: null, output: null };
+export function openPanel(snapshot: Snapshot, size: Size, hasKeys = true): Panel {
+  return { size, hasKeys, snapshot, lists: snapshot, selection: null, prompt: null, message: null, output: null };
 }
 
 export function selectedJob({ lists, selection }: Panel): JobRow | undefined {

@@ -1,4 +1,6 @@
 /** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
+import { stateDirOf } from '@reelhost/daemon/internal';
+import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
@@ -19,7 +21,7 @@ import type { PathOptions } from '../config/paths.js';
 import { resultText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
-import { waitingCount } from '../status/job-lines.js';
+import { WAITING_STATES, waitingCount } from '../status/job-lines.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 
@@ -77,13 +79,27 @@ export class SnapshotReader {
   #lists = NO_LISTS;
   #failures = { version: '', jobs: [] as readonly JobRow[] };
 
+  #located: PathOptions | undefined;
+
   constructor(private readonly options: PathOptions) {}
+
+  /** Where the host on the screen is. Pauses and output travel through its state directory, not its socket. */
+  get places(): PathOptions {
+    return this.#located ?? this.options;
+  }
 
   /** A host that is down, or goes down meanwhile, does not throw. */
   async read(query: SnapshotQuery): Promise<Snapshot> {
-    const host = await readHostStatus(this.options);
+    let host = await readHostStatus(this.places);
     if (host.broker.answers) {
-      const read = (client: BrokerClient): Promise<Lists> => this.#readLists(client, host, query);
+      const read = async (client: BrokerClient): Promise<Lists> => {
+        const stateDir = stateDirOf(client.terms) ?? host.stateDir;
+        if (this.options.stateDir === undefined && stateDir !== host.stateDir) {
+          this.#located = { socket: host.socket, stateDir };
+          host = await readHostStatus(this.#located);
+        }
+        return this.#readLists(client, host, query);
+      };
       this.#lists = await askBroker(host.socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
         if (error instanceof BrokerError) return this.#lists;
         throw error;
@@ -138,13 +154,20 @@ async function readQueue(
   if (total === 0) return { rows: [], unlisted: 0 };
   const { data } = await inspect(client, 'jobs', { state: 'waiting', limit }).catch(async (error: unknown) => {
     if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
-    // A broker before 0.4.0 lists only the newest.
-    return { data: (await inspect(client, 'jobs', { state: 'available', limit })).data.toReversed() };
+    return { data: await readNewestWaiting(client, limit) };
   });
   const rows = withCommandTitles(client, data)
     .filter((job) => wholeOf(job) === undefined)
     .map((job) => ({ ...rowOf(entryOf([job]), host), priority: job.priority ?? 0 }));
   return { rows, unlisted: Math.max(0, total - data.length) };
+}
+
+/** A broker before 0.4.0 lists only the newest jobs of one state. */
+async function readNewestWaiting(client: BrokerClient, limit: number): Promise<JobView[]> {
+  const pages = await Promise.all(WAITING_STATES.map((state) => inspect(client, 'jobs', { state, limit })));
+  return pages
+    .flatMap(({ data }) => data.toReversed().sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0)))
+    .slice(0, limit);
 }
 
 /** By the gateway's job id. The running op tells only its own start. */

@@ -1,5 +1,5 @@
 /** `top` in tmux, on one real host. The cases build on each other. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Tmux } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -77,6 +77,21 @@ describe.skipIf(!requires('program:tmux'))('`top` in a terminal', () => {
     await tmux.press('P', 'y');
     await tmux.shows(/suspended.*holds gpu a/);
     await tmux.press('u');
+    await tmux.shows(/reelhost {2}healthy[\s\S]*resumed/);
+  });
+
+  it('acts on the host of --socket, not on the one of the default state directory', async () => {
+    owner.write('other/state/keep');
+    await tmux.press('q');
+    await expectRestored();
+    await tmux.press(`NO_COLOR=1 REELHOST_HOME=other reelhost top --socket ${owner.places.socket}`, 'Enter');
+    await tmux.shows(/q quit/);
+    await tmux.press('p');
+    await tmux.shows(/reelhost {2}paused/);
+    expect(readdirSync(join(owner.dir, 'other/state'))).toEqual(['keep']);
+    await tmux.press('Down', 'o');
+    await tmux.shows(/99%\nlater\n/);
+    await tmux.press('q', 'u');
     await tmux.shows(/reelhost {2}healthy[\s\S]*resumed/);
   });
 

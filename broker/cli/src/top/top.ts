@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { status } from '../status/status.js';
+import { formatMoment } from '../terminal/amounts.js';
 import { LiveScreen, screenSize } from '../terminal/live-screen.js';
 import { type ColorFlag, type Colors, canRedraw, colorsFor, remark } from '../terminal/terminal.js';
 import { NO_INPUT, readKeys } from './keys.js';
@@ -21,8 +22,12 @@ const OUTPUT_POLL_MS = 250;
 export async function top(options: PathOptions & { color: ColorFlag }): Promise<number> {
   if (!canRedraw(process.stdout)) return status({ ...options, watch: true });
   const reader = new SnapshotReader(options);
-  const panel = openPanel(await reader.read({ waiting: screenSize().rows }), screenSize());
-  await new Driver(panel, reader, options, colorsFor(process.stdout, options.color)).run();
+  const panel = openPanel(
+    await reader.read({ waiting: screenSize().rows }),
+    screenSize(),
+    process.stdin.isTTY === true,
+  );
+  await new Driver(panel, reader, colorsFor(process.stdout, options.color)).run();
   return ExitCode.done;
 }
 
@@ -40,7 +45,6 @@ class Driver {
   constructor(
     private panel: Panel,
     private readonly reader: SnapshotReader,
-    private readonly options: PathOptions,
     private readonly colors: Colors,
   ) {
     this.#screen = new LiveScreen({
@@ -121,8 +125,9 @@ class Driver {
     const state = selectedJob(this.panel)?.state;
     if (state !== undefined && state !== output.state) {
       output.state = state;
-      void runCommand('jobs', [output.tail.id], this.options).then(({ text }) => {
-        if (output.state === state) output.details = `[no output; the job's details follow]\n\n${text}`;
+      void runCommand('jobs', [output.tail.id], this.reader.places).then(({ text }) => {
+        if (output.state === state)
+          output.details = `[no output; the job's details as of ${formatMoment(new Date())}]\n\n${text}`;
       });
     }
     return output.details;
@@ -145,7 +150,7 @@ class Driver {
   #start({ name, args, subject }: Command): void {
     const before = this.#commands.get(subject) ?? Promise.resolve();
     const ended = before.then(async () => {
-      const message = await runCommand(name, args, this.options);
+      const message = await runCommand(name, args, this.reader.places);
       if (this.#commands.get(subject) === ended) this.#commands.delete(subject);
       if (this.#ended.signal.aborted) return remark(message.text);
       this.#apply([{ type: 'commandEnded', message }]);

@@ -1,5 +1,5 @@
 /** Lays out the panel: from its state to the lines of the screen. Pure. */
-import { cellsOf } from '../terminal/cells.js';
+import { cellsOf, lastCells } from '../terminal/cells.js';
 import { cut } from '../terminal/table.js';
 import { type Colors, folded, plain } from '../terminal/terminal.js';
 import { notices, resourceLines, titleLine } from './host-rows.js';
@@ -117,7 +117,7 @@ function footerLines(panel: Panel, colors: Colors): string[] {
             `New priority of ${prompt.job.shortId} (now ${prompt.job.priority}; higher starts first):`,
             ` ${prompt.value}_`,
           ];
-    const question = wrap(text, size.columns - end.length).slice(0, Math.min(most, detailRows));
+    const question = wrapBothEnds(text, size.columns - end.length, Math.min(most, detailRows));
     lines = question.map((line, at) => colors.bold(at === question.length - 1 ? line + end : line));
   } else if (message !== null) {
     const paint = { pending: colors.dim, result: colors.bold, error: colors.red }[message.kind];
@@ -143,7 +143,8 @@ function keyLines(panel: Panel, colors: Colors): string[] {
   return lines.map((line) => line.map(paint).join('  '));
 }
 
-function keysOf({ prompt, output, snapshot }: Panel): string[] {
+function keysOf({ hasKeys, prompt, output, snapshot }: Panel): string[] {
+  if (!hasKeys) return ['Ctrl-C quit (no other keys: standard input is no terminal)'];
   if (prompt?.type === 'confirm') return ['y yes', 'n no'];
   if (prompt?.type === 'priority') return ['0-9 edit', 'Enter set', 'Esc keep'];
   if (output !== null) return ['↑↓ scroll', 'PgUp/PgDn page', 'End follow', 'c cancel', 'r retry', 'Esc back'];
@@ -159,6 +160,13 @@ function rule(title: string, note: string, { size }: Panel, colors: Colors): str
 
 function wrap(text: string, columns: number): string[] {
   return folded(text, 0, { isTTY: true, columns }).map((line) => cut(line, Math.max(1, columns)));
+}
+
+/** Drops the middle of a text that needs more rows: similar commands tend to differ in their last arguments. */
+function wrapBothEnds(text: string, columns: number, rows: number): string[] {
+  const lines = wrap(text, columns);
+  if (lines.length <= rows || rows < 2) return lines.slice(0, rows);
+  return [...lines.slice(0, rows - 1), `…${lastCells(text, columns - 1)}`];
 }
 
 function limit(lines: readonly string[], most: number, more: string): readonly string[] {
