@@ -73,6 +73,13 @@ describe('the timeout of a restored job', () => {
     expect(h.job(job)).toMatchObject({ state: 'executing', attempt: 1, interruptions: 1 });
   });
 
+  it("does not take an executor's own stage `paused` for a suspension", () => {
+    const { h, job, connection, ids } = running();
+    h.request(connection, 'progress', { ...ids, progress: { stage: 'paused' } });
+    h.pass(4_000);
+    expect(Object.keys(h.job(job)).filter((key) => key.startsWith('suspended'))).toEqual([]);
+  });
+
   it('keeps the time that it was suspended, across restarts and after its end', () => {
     const { h, job, connection, ids } = running();
     const report = (from, stage) =>

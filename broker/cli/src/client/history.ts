@@ -24,6 +24,7 @@ export interface Progress {
   readonly stage: string | null;
   readonly percent: number | null;
   readonly detail: string | null;
+  readonly suspended?: true;
 }
 
 /** One execution: an op of a gateway's job, or the whole of a local one. Times are RFC 3339, UTC. */
@@ -309,7 +310,12 @@ function opOf({ progress, ...job }: JobView): OpEntry {
     errorType: job.errors[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
     progress: progress
-      ? { stage: progress.stage || null, percent: progress.percent, detail: progress.detail || null }
+      ? {
+          stage: progress.stage || null,
+          percent: progress.percent,
+          detail: progress.detail || null,
+          ...(since !== undefined && { suspended: true }),
+        }
       : null,
   };
 }

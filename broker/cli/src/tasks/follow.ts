@@ -85,7 +85,9 @@ export async function follow(
     cancels,
     timeoutMs,
     line: bar,
-    show: ({ stage, percent, detail }) => bar.show(percent, detail ?? stage, stage),
+    // Without `held`, `paused` is a stage like any other.
+    show: ({ stage, percent, detail, held }) =>
+      bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage),
   }).finally(() => bar.clear());
   for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);

@@ -28,7 +28,7 @@ export class ProgressLine {
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
     const isPaused = reported === 'paused';
     const stage = isPaused || reported === 'resumed' ? reported : null;
-    const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null });
+    const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null, suspended: isPaused });
     if (!this.#redraws) {
       const isDue = isPaused !== this.#toldPaused || (!isPaused && Date.now() - this.#toldAt >= TELL_EVERY_MS);
       if (this.#isHidden || !isDue) return;

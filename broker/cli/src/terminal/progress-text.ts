@@ -5,6 +5,7 @@ export interface ProgressFacts {
   readonly stage?: string | null;
   readonly percent: number | null;
   readonly detail: string | null;
+  readonly suspended?: boolean;
 }
 
 /** `████████░░░░`; empty for an unknown share. */
@@ -14,9 +15,9 @@ export function progressBar(percent: number | null, width: number): string {
 }
 
 /** `54 %   7.2x   0:12 left`. Of ffmpeg's words only the useful ones stay, and the words of others stay as they are. */
-export function progressText({ stage, percent, detail }: ProgressFacts): string {
+export function progressText({ stage, percent, detail, suspended }: ProgressFacts): string {
   if (stage === 'paused')
-    return `suspended${percent === null ? '' : ` at ${Math.floor(percent)} %`}${detail ? `: ${detail}` : ''}`;
+    return `${suspended === true ? 'suspended' : stage}${percent === null ? '' : ` at ${Math.floor(percent)} %`}${detail ? `: ${detail}` : ''}`;
   const found = (pattern: RegExp): string | undefined => pattern.exec(detail ?? '')?.[1];
   const [speed, left, time] = [found(/speed ([\d.]+)x/), found(/eta ([\d:]+)/), found(/time ([\d:.]+)/)];
   const isFfmpeg = speed !== undefined || left !== undefined || time !== undefined;

@@ -190,11 +190,21 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
   holdTimeLimit(core, execution, request.progress.held === true);
   const { job } = execution;
-  const suspension = setSuspended(job.suspension, request.progress.stage === 'paused', core.now.wall);
+  const suspension = setSuspended(job.suspension, saysSuspended(core, execution, request), core.now.wall);
   if (suspension !== job.suspension) core.records.jobs.add(job);
   job.suspension = suspension;
   const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;
   publishProgress(core, job, JSON.stringify({ ...request.progress, waiting }));
+}
+
+/**
+ * Executors choose their own stage names, so `paused` alone means nothing. An op that `[guest]` rules suspend lacks
+ * `held`, because its gateway's clock runs on.
+ */
+function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
+  return (
+    progress.stage === 'paused' && (progress.held === true || (core.isPaused && job.definition.sessionId !== null))
+  );
 }
 
 /** Handles `output`. A job that is given secrets, as those of a gateway are, could print them, so none of it is kept. */
