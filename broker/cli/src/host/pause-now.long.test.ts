@@ -100,11 +100,14 @@ describe.runIf(requires('linux'))('pause --now', () => {
     expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
   });
 
-  it('says in the output when a cancelled program needed SIGKILL', async () => {
+  it('waits for a cancelled program that runs on, whose output says that it needed SIGKILL', async () => {
     const job = await start('deaf', 'submit -- sh deaf.sh deaf');
     await pauseNow();
-    await host.reelhost(`cancel ${job.id}`);
-    await job.becomes('gone');
+    const cancelled = host.reelhost(`cancel ${job.id}`);
+    await job.becomes('running');
+    await pauseNow(' --wait');
+    expect(job.states()).toBe('gone');
+    await cancelled;
     expect((await host.reelhost(`follow ${job.id}`)).err).toContain('killed sh with SIGKILL: it was still running 5 s');
   });
 

@@ -28,6 +28,7 @@ it('sorts each job by what became of it', () => {
     { jobs: [podcast, benchmark, pull], modelRequests: 2 },
     { jobs: [pull], modelRequests: 0 },
     running,
+    1,
   );
   expect(describeEffect(effect, false).map((line) => line.replace(/^ {2}\w+ {2}/, '  '))).toEqual([
     'Suspended 1 job. Suspended jobs keep their memory, also on a GPU.',
@@ -37,6 +38,7 @@ it('sorts each job by what became of it', () => {
     'Stopped 1 job of Bencher, which will show as failed there.',
     '  benchmark',
     'Aborted 2 model requests.',
+    'Still stopping 1 cancelled job.',
     'Could not suspend 2 jobs, still running:',
     '  sudo make',
     '    no permission to suspend sudo',

@@ -6,7 +6,7 @@ import { shortId, withoutDashes } from '../client/job-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
-import { askWhatRuns } from './work-left.js';
+import { askWhatRuns, stoppingJobs } from './work-left.js';
 
 /** A job that runs on after this counts as one that cannot be suspended. */
 const SUSPENDED_WITHIN_MS = 3_000;
@@ -33,6 +33,8 @@ export interface PauseEffect {
   /** Bencher's protocol has no hand-back. */
   readonly failed: readonly NamedJob[];
   readonly abortedModelRequests: number;
+  /** Jobs that are cancelled or handed back, and that their executors have not stopped yet. */
+  readonly stopping: number;
 }
 
 export async function readRemoteWork(options: PathOptions): Promise<RemoteWork> {
@@ -53,13 +55,18 @@ export async function readRemoteWork(options: PathOptions): Promise<RemoteWork> 
 export async function awaitEffect(options: PathOptions, before: RemoteWork, waitsForAll = false): Promise<PauseEffect> {
   for (const deadline = Date.now() + SUSPENDED_WITHIN_MS; ; await wait(waitsForAll ? WAIT_POLL_MS : POLL_MS)) {
     const isLast = !waitsForAll && Date.now() >= deadline;
-    const [{ activity }, remote] = await Promise.all([askWhatRuns(options), readRemoteWork(options)]);
-    const effect = effectOf(before, remote, activity?.running ?? []);
-    if (isLast || effect.notSuspended.length + remote.modelRequests === 0) return effect;
+    const [broker, remote] = await Promise.all([askWhatRuns(options), readRemoteWork(options)]);
+    const effect = effectOf(before, remote, broker.activity?.running ?? [], stoppingJobs(broker));
+    if (isLast || effect.notSuspended.length + effect.stopping + remote.modelRequests === 0) return effect;
   }
 }
 
-export function effectOf(before: RemoteWork, now: RemoteWork, running: readonly JobEntry[]): PauseEffect {
+export function effectOf(
+  before: RemoteWork,
+  now: RemoteWork,
+  running: readonly JobEntry[],
+  stopping: number,
+): PauseEffect {
   const isAmong = (jobs: readonly NamedJob[], { id }: { readonly id: string }): boolean =>
     jobs.some((job) => withoutDashes(job.id) === withoutDashes(id));
   const gone = before.jobs.filter((job) => !isAmong(now.jobs, job));
@@ -70,6 +77,7 @@ export function effectOf(before: RemoteWork, now: RemoteWork, running: readonly 
     handedBack: gone.filter(({ from }) => from === 'gateway'),
     failed: gone.filter(({ from }) => from === 'bencher'),
     abortedModelRequests: Math.max(0, before.modelRequests - now.modelRequests),
+    stopping,
   };
 }
 
@@ -79,15 +87,16 @@ function named({ id, from, what, name, ops }: JobEntry): NamedJob {
 }
 
 export function describeEffect(effect: PauseEffect, isWaiting: boolean): string[] {
-  const { suspended, notSuspended, handedBack, failed, abortedModelRequests } = effect;
+  const { suspended, notSuspended, handedBack, failed, abortedModelRequests, stopping } = effect;
   const lines = [
     ...section(suspended, (jobs) => `Suspended ${jobs}. Suspended jobs keep their memory, also on a GPU.`),
     ...section(handedBack, (jobs) => `Handed ${jobs} back to the gateway.`),
     ...section(failed, (jobs) => `Stopped ${jobs} of Bencher, which will show as failed there.`),
     ...(abortedModelRequests > 0 ? [`Aborted ${count(abortedModelRequests, 'model request')}.`] : []),
+    ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
   ];
-  if (notSuspended.length === 0) return [...lines, 'Nothing runs now.'];
+  if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, 'Nothing runs now.'];
   return [
     ...lines,
     'Containers, third-party executors and tasks with ignore_pause are not suspended.',

@@ -2,15 +2,17 @@
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
+import { isUpAlive, readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
+import { versionWarnings } from '../status/host-status.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
-import { print, printJson } from '../terminal/terminal.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 import { type Heard, pauseHost, resumeHost } from './pause-control.js';
 import { awaitEffect, describeEffect, readRemoteWork } from './pause-now.js';
-import { untilNothingRuns, workLeft } from './work-left.js';
+import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
 /** The options of `pause`. */
 export interface PauseOptions extends PathOptions {
@@ -34,10 +36,11 @@ export async function pause(options: PauseOptions): Promise<number> {
   const how = until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
   if (now) {
     const effect = await awaitEffect(options, remote, options.json === true && options.wait === true);
-    const running = effect.notSuspended.length;
+    const running = effect.notSuspended.length + effect.stopping;
     const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
     if (options.json === true) return code;
     print(...describeEffect(effect, options.wait === true), ...exemptLines(exempt));
+    if (running > 0) await warnOfOlderHost(options);
     if (options.wait !== true || running === 0) return code;
     await awaitEffect(options, remote, true);
     print('Nothing runs now.');
@@ -82,6 +85,13 @@ function answer(
   if (options.json === true) printJson({ schema: 'reelhost.pause/1', ...answered });
   else print(`${text}${because}`);
   return answered.heard === 'silent' ? ExitCode.unhealthy : ExitCode.done;
+}
+
+/** A host before 0.4.0 takes `--now` for a plain pause. */
+async function warnOfOlderHost(options: PathOptions): Promise<void> {
+  const up = readUpStatus(runningHost(options).stateDir);
+  for (const { message, fix } of versionWarnings(await askWhatRuns(options), up && { ...up, alive: isUpAlive(up) }))
+    remark(`${message}, and may not support --now; ${fix}`);
 }
 
 function exemptLines(exempt: readonly string[]): string[] {

@@ -31,6 +31,11 @@ export async function askWhatRuns(options: PathOptions): Promise<BrokerStatus> {
   return broker;
 }
 
+/** A cancelled job is in no list, but it takes a slot until its executor has stopped it. */
+export function stoppingJobs({ connected }: BrokerStatus): number {
+  return connected.reduce((sum, { inFlight, jobs }) => sum + Math.max(0, inFlight - jobs.length), 0);
+}
+
 /** Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come. */
 export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const { stateDir } = runningHost(options);
@@ -38,8 +43,9 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const { activity } = broker;
   const running = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
-  // A job that was cancelled or timed out works on until its executor has stopped it.
-  const stopping = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
+  // A job may have started between the two questions to the broker.
+  const unlisted = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
+  const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
   const { percent = null, detail = null } = job?.ops.at(-1)?.progress ?? {};
   const { alive, model } = await readBridgeStatus(stateDir);
@@ -47,9 +53,13 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
   const what =
     (job && cut(job.what, TITLE_CHARS)) ??
     held[0]?.jobType ??
-    stopping[0]?.task ??
+    unlisted[0]?.task ??
+    (stopping > 0 ? 'a cancelled job' : undefined) ??
     (relayed > 0 ? 'model request' : undefined);
-  return { jobs: ids.size + stopping.length + relayed, first: what === undefined ? null : { what, percent, detail } };
+  return {
+    jobs: ids.size + unlisted.length + stopping + relayed,
+    first: what === undefined ? null : { what, percent, detail },
+  };
 }
 
 /** Shows how far the rest is, and returns when nothing is left. */
