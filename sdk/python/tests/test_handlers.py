@@ -204,7 +204,7 @@ class Programs(unittest.TestCase):
                 {},
                 "sh ended with code 1: no such stream",
             ),
-            (["sh", "-c", "kill -9 $$"], {}, "sh was ended by SIGKILL: it said nothing"),
+            (["sh", "-c", "kill -9 $$"], {}, "sh was ended by SIGKILL: it printed nothing"),
             (["./no-such-program"], {}, "no-such-program cannot be started: No such file or directory"),
             (["yes"], {"max_output": 1000}, "yes wrote more than 1000 bytes"),
         ):

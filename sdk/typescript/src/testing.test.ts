@@ -118,7 +118,7 @@ describe('a program of a job', () => {
       node('console.error("first\\nno such codec"); process.exit(3)'),
       'ended with code 3: no such codec',
     ],
-    ['a signal', node('process.kill(process.pid, "SIGKILL")'), 'was ended by SIGKILL: it said nothing'],
+    ['a signal', node('process.kill(process.pid, "SIGKILL")'), 'was ended by SIGKILL: it printed nothing'],
     [
       'too much output',
       node('process.stdout.write("x".repeat(2000)); setInterval(() => {}, 9)'),

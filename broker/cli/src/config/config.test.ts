@@ -106,8 +106,6 @@ describe('the configuration of up', () => {
   });
 
   it('refuses a file that does not exist', async () => {
-    await expect(readConfig({ ...places, config: '/nonexistent/reelhost.toml' })).rejects.toThrow(
-      /there is no such file/,
-    );
+    await expect(readConfig({ ...places, config: '/nonexistent/reelhost.toml' })).rejects.toThrow(/no such file/);
   });
 });

@@ -202,7 +202,7 @@ def run(
     if too_much.is_set():
         raise TaskError("command_failed", f"{name} wrote more than {max_output} bytes")
     if check and code != 0:
-        last = next((line.strip() for line in reversed(said.splitlines()) if line.strip()), "it said nothing")
+        last = next((line.strip() for line in reversed(said.splitlines()) if line.strip()), "it printed nothing")
         ended = f"ended with code {code}" if code > 0 else f"was ended by {signal.Signals(-code).name}"
         raise TaskError("command_failed", f"{name} {ended}: {last[:500]}")
     return Completed(code if code >= 0 else 128 - code, bytes(stdout), said)
