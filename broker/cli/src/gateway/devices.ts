@@ -62,7 +62,7 @@ function when(time: string | null): string {
 
 function stateOf({ revokedAt, connected, lastSeenAt, causes: [cause] = [], quarantine }: Device): string {
   if (revokedAt !== null) return `revoked ${when(revokedAt)}`;
-  if (!connected) return `last seen ${when(lastSeenAt)}`;
+  if (!connected) return lastSeenAt === null ? 'not connected yet' : `last seen ${when(lastSeenAt)}`;
   if (cause !== undefined) return causeText(cause);
   return quarantine ? 'quarantined' : 'connected';
 }

@@ -28,6 +28,7 @@ export interface DetailedJob extends GatewayJob {
   readonly failures: readonly (Problem & { readonly log: string | null })[];
 }
 
+const HANDED_BACK = 'handed_back';
 const MAX_NAME_WIDTH = 40;
 const MAX_REASON_WIDTH = 120;
 
@@ -61,20 +62,21 @@ export function jobLines(job: DetailedJob): string[] {
     finished: when(job.finishedAt),
   };
   const lines = Object.entries(facts).flatMap(([term, text]) => (text ? `${term.padEnd(11)}${text}` : []));
-  for (const failure of job.failures) {
+  for (const failure of job.failures.filter(({ code }) => code !== HANDED_BACK)) {
     const log = failure.log?.trimEnd().split('\n') ?? [];
     lines.push('', problemText(failure), ...log.map((line) => `  ${line}`));
   }
   return lines;
 }
 
-function stateOf({ state, cancel, finishedAt }: GatewayJob): string {
+function stateOf({ state, cancel, finishedAt, error }: GatewayJob): string {
+  if (error?.code === HANDED_BACK) return 'handed back';
   if (cancel !== null && finishedAt === null) return 'stopping';
   return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
 }
 
 function reasonOf({ error, waiting, cancel }: GatewayJob): string {
-  if (error !== null) return problemText(error);
+  if (error !== null) return error.code === HANDED_BACK ? error.message : problemText(error);
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }
 

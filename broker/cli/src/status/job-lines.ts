@@ -34,7 +34,7 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
   const facts = [
     ...(lines.length === 0 ? ['nothing runs'] : []),
     ...(waiting === 0 ? [] : [`${count(waiting, 'job')} waiting`]),
-    ...(bridge.alive ? [`${bridge.freeSlots} of ${bridge.slots} slots free`] : []),
+    ...(bridge.alive ? [`${bridge.freeSlots} of ${bridge.slots} gateway slots free`] : []),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),
     ...(failedToday === 0 ? [] : [failedText(failedToday)]),
   ].join(' · ');

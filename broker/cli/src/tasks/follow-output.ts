@@ -81,8 +81,9 @@ async function lookUp(
 ): Promise<{ stateDir: string; job: OutputJob; outcome?: JobOutcome }> {
   const { id, startedAt } = entry;
   if (!isSingleJob(entry)) {
-    const why = `its output may hold presigned URLs and is not kept; see: reelhost jobs ${shortId(entry)} --log`;
-    throw new CommandError(ExitCode.usage, `cannot follow ${shortId(entry)}: it is a session, so ${why}`);
+    const why = 'gateway jobs and other sessions keep no output, which could hold presigned URLs';
+    const hint = `for its progress, see: reelhost jobs ${shortId(entry)}`;
+    throw new CommandError(ExitCode.usage, `cannot follow ${shortId(entry)}: ${why}; ${hint}`);
   }
   const { task, state, attempt, completedAt } = await client.status(id);
   const isWaiting = completedAt === null && state !== 'executing';

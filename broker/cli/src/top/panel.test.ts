@@ -37,6 +37,11 @@ describe('keys', () => {
     expect(lines.at(-1)).toMatch(/^Ctrl-C quit/);
   });
 
+  it("do not offer to retry a gateway's job", () => {
+    const { screen } = play({ failed: [job('f', 'failed', { from: 'gateway' })] }, ['j', 'r']);
+    expect(screen).toContain('Only the server that sent f0000000 can retry it.');
+  });
+
   it('ask with both ends of a long name', () => {
     const long = { ...a, name: `train ${'--option value '.repeat(20)}--seed 17` };
     expect(play({ waiting: [long] }, ['j', 'c']).screen).toMatch(/Cancel a0+, train .*\n….*--seed 17\? \[y\/N\]/);

@@ -144,6 +144,7 @@ function pressOnJob(panel: Panel, job: JobRow, key: Key): Step {
     return confirm(panel, `${verb} ${shortId}, ${name}?`, { name: 'cancel', args: [id], subject: id });
   }
   if (key === 'r') {
+    if (job.from !== 'local') return refuse(panel, `Only the server that sent ${shortId} can retry it.`);
     if (!isOver) return refuse(panel, `${shortId} has not ended yet.`);
     return confirm(panel, `Retry ${shortId}, ${name}?`, { name: 'retry', args: [id], subject: id });
   }
