@@ -6,6 +6,7 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
 import type { HostPolicy } from '@reelhost/protocol';
 import { readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
@@ -111,7 +112,8 @@ export class HostParts {
       if (wish === 'run') this.wake(name);
       if (wish !== 'stop') continue;
       // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
-      this.#around.supervisor.standBy(name, standby.hasSandbox(executor) ? { REELHOST_SANDBOX: 'required' } : {});
+      const strength = standby.sandboxStrengthOf(executor);
+      this.#around.supervisor.standBy(name, strength > 0 ? { [MIN_SANDBOX_VARIABLE]: String(strength) } : {});
     }
   }
 

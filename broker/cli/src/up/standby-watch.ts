@@ -3,6 +3,7 @@
  * Each update has the whole state, so a lost one, or a restart of the broker, leaves no executor stopped for good.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import { sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect } from '../client/connection.js';
@@ -29,10 +30,13 @@ export class StandbyWatch {
     return standby === 'stopping' ? 'stop' : standby === 'stopped' ? 'stay' : 'run';
   }
 
-  /** Whether the executor has declared that it confines its programs. */
-  hasSandbox(executor: string): boolean {
+  /** Of the sandbox that the executor has declared. */
+  sandboxStrengthOf(executor: string): number {
     const tasks = Object.values(this.#runtimes?.find(({ name }) => name === executor)?.tasks ?? {});
-    return tasks.some(({ attributes: { sandbox = 'none' } }) => sandbox !== 'none');
+    const strengths = tasks.map(({ attributes: { sandbox: name = 'none', sandboxNetwork: network } }) =>
+      sandboxStrength({ name, network }),
+    );
+    return Math.max(0, ...strengths);
   }
 
   end(): void {

@@ -1,4 +1,6 @@
 /** Executors that stop while idle, and start for a job. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
@@ -66,6 +68,29 @@ describe.concurrent('standby', () => {
       const job = await owner.enqueue(task, { op: 'list', args: {}, session: { dir } }, { sessionId: 's' });
       expect(await owner.ended(job)).toMatchObject({ state: 'completed', attempt: 1 });
       expect(Object.keys((await ffmpegOf(owner)).tasks).sort()).toEqual(announced);
+    },
+  );
+
+  test.runIf(requires('system-ffmpeg') && requires('bubblewrap'))(
+    'a sandbox that breaks meanwhile is a fault until it works again',
+    async ({ owner }) => {
+      const install = (name: string, script: string) => owner.write(`bin/${name}`, `#!/bin/sh\n${script}\n`, 0o755);
+      install('setpriv', 'exit 1');
+      install('bwrap', 'exec bwrap "$@"');
+      const env = `env = { REELHOST_SANDBOX_PATH = "${owner.dir}/bin" }`;
+      owner.configure(`idle_stop_sec = 1\n[[executor]]\nname = "ffmpeg"\n${env}\n`);
+      const draw = (file: string) =>
+        owner.run('run', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'color', '-frames:v', '1', file);
+      expect(await draw('a.png')).toMatchObject({ code: 0 });
+      await reaches(owner, 'executor ffmpeg', 'standby');
+
+      install('bwrap', 'exit 1');
+      expect(await draw('b.png')).toMatchObject({ code: 4, err: expect.stringContaining('the sandbox cannot start') });
+      expect(existsSync(join(owner.dir, 'b.png'))).toBe(false);
+
+      install('bwrap', 'exec bwrap "$@"');
+      await eventually(async () => expect(await owner.status()).toMatchObject({ state: 'healthy' }));
+      expect((await ffmpegOf(owner)).tasks['reelbolt.video.compile.v1'].attributes.sandbox).toBe('bubblewrap');
     },
   );
 

@@ -11,3 +11,11 @@ export type ExecutorFault = {
   readonly message: string;
   readonly fix: string | null;
 };
+
+/** `up` sets it for an executor that returns from standby: the {@link sandboxStrength} below which it has a fault. */
+export const MIN_SANDBOX_VARIABLE = 'REELHOST_MIN_SANDBOX_STRENGTH';
+
+/** 0 without a sandbox, 1 if it closes the files, 2 if it closes the network too. */
+export function sandboxStrength({ name, network }: { readonly name: unknown; readonly network: unknown }): number {
+  return Number(name !== 'none') + Number(network === 'closed');
+}

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from '@reelhost/daemon';
-import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
+import { type ExecutorFault, MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import type { JsonObject } from '@reelhost/sdk';
 import { list } from '@reelhost/session-ops/ops/file-ops';
@@ -19,7 +19,7 @@ import { sandboxAdvice } from './probe/advice.js';
 import { brokenFilterText } from './probe/capabilities.js';
 import { ProbeMemory } from './probe/probe-memory.js';
 import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
-import { programFault, ToolchainWatch } from './toolchain-watch.js';
+import { programFault, type ToolchainListener, ToolchainWatch } from './toolchain-watch.js';
 import { isHostTaken } from './whole-host.js';
 
 /** The executor as session-ops serves it. */
@@ -62,9 +62,8 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     gpu,
   };
   const first = await openToolchain({ ...request, memory: new ProbeMemory(scratch) });
-  logToolchain(first, gpu, log);
   const subject = ({ code }: ExecutorFault): string => (code === 'sandbox_unavailable' ? 'sandbox' : 'ffmpeg');
-  const watch = new ToolchainWatch(first, request, {
+  const listener: ToolchainListener = {
     isHostTaken: () => isHostTaken(options.socket),
     faulted(fault) {
       const program = fault.code.replace('_unavailable', '');
@@ -77,7 +76,10 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
       log.info({ event, ffmpegVersion: toolchain.programs.version, sandbox: toolchain.sandbox.name });
       host.offer(attributesOf(toolchain, gpu));
     },
-  });
+  };
+  const watch = new ToolchainWatch(first, request, listener, Number(process.env[MIN_SANDBOX_VARIABLE]) || 0);
+  const { fault } = watch;
+  if (fault === undefined) logToolchain(first, gpu, log);
   const services: MediaOwnServices = {
     ...first,
     gpu,
@@ -87,7 +89,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     findFault: () => watch.check(),
     prepare: () => watch.prepare(),
   };
-  return { services, attributes: attributesOf(first, gpu), close: () => watch.close() };
+  return { services, ...(fault ? { fault } : { attributes: attributesOf(first, gpu) }), close: () => watch.close() };
 }
 
 async function prepare(services: MediaOwnServices): Promise<void> {

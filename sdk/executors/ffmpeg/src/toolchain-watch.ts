@@ -7,7 +7,7 @@
  */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
+import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { openScratch } from '@reelhost/session-ops/process/scratch';
 import { sandboxAdvice } from './probe/advice.js';
@@ -40,15 +40,24 @@ export class ToolchainWatch {
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  /** `request` must have no probe memory: a remembered self-test proves nothing after a fault. */
+  /**
+   * `request` must have no probe memory: a remembered self-test proves nothing after a fault.
+   * @param minStrength that of the sandbox which the executor had before it went on standby
+   */
   constructor(
     private toolchain: Toolchain,
     private readonly request: ToolchainRequest,
     private readonly listener: ToolchainListener,
+    private readonly minStrength = 0,
   ) {
     this.#scratch = request.scratch;
     this.#scratchFiles = readdirSync(request.scratch);
     this.#checkIn(FIRST_CHECK_MS);
+    this.#accepts(toolchain);
+  }
+
+  get fault(): ExecutorFault | undefined {
+    return this.#fault;
   }
 
   /** Call before a job. Starts no process while all is well. @returns the fault that keeps the job from running */
@@ -116,13 +125,19 @@ export class ToolchainWatch {
     this.report(outside === undefined ? sandboxFault(inside) : programFault('ffmpeg', outside));
   }
 
+  /** Reports a fault if its sandbox is weaker than an earlier one. */
+  #accepts(found: Toolchain): boolean {
+    const needed = Math.max(this.minStrength, sandboxStrength(this.toolchain.sandbox));
+    if (sandboxStrength(found.sandbox) >= needed) return true;
+    this.report(sandboxFault(sandboxReasons(found).join('; ')));
+    return false;
+  }
+
   async #reopen(): Promise<void> {
     if (!this.#ownsScratch()) this.#scratch = await openScratch('ffmpeg');
     const mode = this.request.mode === 'off' ? 'off' : 'auto';
     const found = await openToolchain({ ...this.request, scratch: this.#scratch, mode });
-    if (strengthOf(found.sandbox) < strengthOf(this.toolchain.sandbox)) {
-      return this.report(sandboxFault(sandboxReasons(found).join('; ')));
-    }
+    if (!this.#accepts(found)) return;
     const ended = this.#fault;
     this.toolchain = found;
     this.#scratchFiles = readdirSync(this.#scratch);
@@ -150,8 +165,4 @@ function sandboxFault(
 function faultOf(error: Error): ExecutorFault {
   if (error instanceof ProgramsMissing) return programFault('ffmpeg', error.message);
   return sandboxFault(error.message, 'check that the temporary folder exists and has free space');
-}
-
-function strengthOf({ name, network }: Sandbox): number {
-  return Number(name !== 'none') + Number(network === 'closed');
 }

@@ -68,6 +68,8 @@ export interface Opened<Own extends object> {
   readonly services: Own;
   /** Facts about the tasks, for the gateway and for `reelhost status`. */
   readonly attributes?: JsonObject;
+  /** It starts with this fault, and offers its tasks later. */
+  readonly fault?: ExecutorFault;
   close?(): Promise<void> | void;
 }
 
@@ -174,6 +176,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       onEvent: (event, fields) => log.debug({ event, ...fields }),
       tasks: defineAll(attributes),
     });
+    if (opened?.fault !== undefined) offer(undefined, opened.fault);
     const facts = Object.entries(attributes).filter(([, value]) => typeof value !== 'object');
     await untilStopped(executor, log, { concurrency: options.concurrency, ...Object.fromEntries(facts) });
   } finally {
