@@ -39,3 +39,9 @@ test('an abort ends the shell, and the next call gets another', async () => {
 test('a shell that dies does not count as a success', async () => {
   expect((await new ScriptPool().run('kill -9 $$', [])).exitCode).toBeNull();
 });
+
+test('a shell that was killed while idle does not fail the next call', async () => {
+  const { run } = new ScriptPool();
+  process.kill(Number((await run(PID, ['0'])).stderr), 'SIGKILL');
+  expect((await run(PID, ['0'])).exitCode).toBe(0);
+});

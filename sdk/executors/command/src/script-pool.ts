@@ -1,7 +1,7 @@
 /**
  * Runs our shell scripts as `runScript` does, but keeps each shell for a moment. A fork of Node costs more than the
  * flush of a quick job; a fork of the shell costs almost nothing. A shell serves one call at a time, so a hung mount
- * still blocks only its caller.
+ * still blocks only its caller. A script must be safe to run twice.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -34,10 +34,13 @@ export class ScriptPool {
     if (request.length > MAX_REQUEST_CHARACTERS || args.some((argument) => /[\n\0]/.test(argument)))
       return runScript(script, args, signal);
     signal?.throwIfAborted();
-    const shell = [...this.#idle].find((each) => each.script === script && each.isAlive) ?? new Shell(script);
+    const kept = [...this.#idle].find((each) => each.script === script && each.isAlive);
+    const shell = kept ?? new Shell(script);
     this.#idle.delete(shell);
     clearTimeout(shell.idleTimer);
     const end = await shell.ask(request, signal);
+    // It may have been killed while it was idle, which is no failure of the script.
+    if (end.exitCode === null && kept !== undefined) return runScript(script, args, signal);
     this.#idle.add(shell);
     shell.idleTimer = setTimeout(() => {
       this.#idle.delete(shell);
