@@ -80,8 +80,8 @@ function outputsOf({ outputs, noOutputs }: CommandFlags, cwd: string): string[] 
 /** @throws CommandError usage if the job of a task is given outputs */
 export function refuseOutputs({ outputs, noOutputs }: CommandFlags): void {
   if (outputs === undefined && !noOutputs) return;
-  const flag = noOutputs ? '--no-outputs' : '--outputs';
-  throw new CommandError(ExitCode.usage, `${flag} is for a command, after "--"; a [[task]] has the key "outputs"`);
+  const flag = noOutputs ? '--no-outputs is' : '--outputs takes one file each time, and is';
+  throw new CommandError(ExitCode.usage, `${flag} for a command, after "--"; a [[task]] has the key "outputs"`);
 }
 
 function ownOomScore(): number | undefined {

@@ -77,7 +77,7 @@ async function flush(
       if (process.platform === 'darwin') await flushFile(path);
     } else if (problem !== undefined) {
       // A typo in the declaration must not cost the real output.
-      warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is`);
+      warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
       others.push(path, ...words);
     } else if (exitCode === NEEDS_FILE_SYSTEM || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line)))
       others.push(path);
