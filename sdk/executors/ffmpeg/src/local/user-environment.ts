@@ -7,8 +7,7 @@ import type { ArgvAllowance } from '../core/argv/check.js';
 type Variables = Readonly<Record<string, string | undefined>>;
 
 const TEXT_FILTERS: ReadonlySet<string> = new Set(['drawtext', 'subtitles', 'ass', 'showcqt']);
-/** Two decoders draw text as well: librsvg, and libaribcaption with this option. */
-const SVG = /\.svgz?$/i;
+/** The decoder libaribcaption draws text with this option. */
 const CAPTION_OPTION = 'sub_type';
 const FONTCONFIG_TIMEOUT_MS = 30_000;
 const MAX_FONT_LIST_BYTES = 16 * 1024 * 1024;
@@ -22,10 +21,9 @@ export function userVariables(own: Variables | undefined, ffmpeg: string): Varia
 }
 
 /** Goes by the parsed command: a word such as `ass` is also the name of a format, a codec or a file. */
-export function drawsText({ filters, inputs, model }: ArgvAllowance): boolean {
+export function drawsText({ filters, model }: ArgvAllowance): boolean {
   return (
     filters.some((name) => TEXT_FILTERS.has(name)) ||
-    inputs.some((path) => SVG.test(path)) ||
     model.files.some(({ options }) => options.some(({ name }) => name === CAPTION_OPTION))
   );
 }
