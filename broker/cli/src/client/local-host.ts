@@ -84,6 +84,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     } else if (starting === undefined) {
       // Here the user sees the whole error.
       if (existsSync(host.config)) await (await import('../config/local-config.js')).readLocalConfig(host);
+      else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${host.config}`);
       note('starting a host; it stops when it is idle');
       starting = startHost(host, options.needsFfmpeg === false);
     }

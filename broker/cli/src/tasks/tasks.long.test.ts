@@ -70,6 +70,17 @@ describe('job commands', { timeout: 180_000 }, () => {
     expect((await submit('other.toml')).err).toMatch(/uses \S+config\.toml, not \S+other\.toml; .*reelhost stop/);
   });
 
+  it('warn when they start a host and the named configuration is missing', async ({ onTestFinished }) => {
+    const other = new User('');
+    onTestFinished(() => other.leave(), 90_000);
+    expect(
+      await other.spawn('env', 'REELHOST_CONFIG=typo.toml', 'reelhost', 'submit', '--', 'true').ended,
+    ).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/REELHOST_CONFIG names a missing file: \S*typo\.toml/),
+    });
+  });
+
   it('report a batch in order, and retry its failures', async () => {
     user.write('batch.jsonl', [file('b.txt'), '', file('a.txt')].join('\n'));
     const { code, out } = await user.run('submit', 'show', '--jsonl', 'batch.jsonl', '--wait');
