@@ -73,7 +73,7 @@ export function readFlags(argv: readonly string[]): Flags {
     .addOption(new Option('--log-level <level>', 'minimum log level').choices(LOG_LEVELS).default('info'))
     .addHelpText(
       'after',
-      '\nWhile it runs:\n  reelhost gateway invite          invite a host to join\n  reelhost gateway devices         list the hosts that joined\n  reelhost gateway revoke DEVICE   revoke access for a host\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
+      '\nWhile it runs:\n  reelhost gateway invite          invite a host to join\n  reelhost gateway devices         list the hosts that joined\n  reelhost gateway test            run a sample encode on a runner\n  reelhost gateway revoke DEVICE   revoke access for a host\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
     )
     .exitOverride();
   command.parse([...argv], { from: 'user' });

@@ -62,7 +62,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'follow',
-      "Print a job's output, live; exit 1 if it fails or redirected output has a gap.",
+      "Print a job's output, live or later. Exit 1 if the job fails, or if the output is redirected and part of it was dropped.",
       '  $ reelhost follow c4915e20\n  $ reelhost follow --lines 20',
     )
     .argument('[id]', 'the job (default: the running job that started last, or else the latest job)')
@@ -213,13 +213,17 @@ function collect(value: string, before: string[] = []): string[] {
 
 function withTask(command: Command, task = '<task>'): Command {
   // Not a negation: commander would let the last of the two flags win.
-  const noOutputs = new Option('--no-outputs', 'for a command: flush nothing before it succeeds').conflicts('outputs');
+  const noOutputs = new Option('--no-outputs', 'do not sync what a command wrote to disk').conflicts('outputs');
   noOutputs.negate = false;
   return withJobFlags(command)
     .argument(task, 'a [[task]] of the configuration, or a task of an executor')
     .argument('[args...]', 'key=text, key:=JSON, or one JSON object; - reads that from standard input')
     .option('--retries <number>', 'retries after a failure (default: the task setting, or 0)', parseInteger)
     .option('--queue <name>', "the broker's queue to put it in")
-    .option('--outputs <file>', 'for a command: flush only this, not its file system; may be repeated', collect)
+    .option(
+      '--outputs <file>',
+      'sync only this output of a command to disk, not the whole file system; may be repeated',
+      collect,
+    )
     .addOption(noOutputs);
 }

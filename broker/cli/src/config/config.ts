@@ -143,6 +143,6 @@ function describe(issue: z.core.$ZodIssue): string {
   const [cause = issue] = issue.code === 'invalid_key' ? issue.issues : [];
   const message = cause.message
     .replace(/^Invalid input: (.*), received undefined$/, 'is missing; $1')
-    .replace(/^Invalid input: expected (number|boolean), received string$/, 'must be a $1; remove the quotes');
+    .replace(/^Invalid input: expected (number|boolean), received string$/, 'must be a $1, without quotes');
   return `${path === '' ? 'the file' : path}: ${message}`;
 }

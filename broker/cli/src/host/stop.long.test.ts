@@ -50,7 +50,7 @@ it('tells how far the work is, waits for its end, and ends the host', async () =
 
   expect(reelhost('stop', '--wait', ...at)).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/^reelhost stops\nstopped after /),
+    out: expect.stringMatching(/^reelhost is stopping\nstopped after /),
   });
   expect(await up.ended).toBe(0);
   expect(reelhost('stop', ...at)).toMatchObject({ code: 3, err: expect.stringContaining('nothing runs here') });

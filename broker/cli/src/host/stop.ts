@@ -39,7 +39,7 @@ export async function stop(options: StopOptions): Promise<number> {
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
   if (patience === 'none') signalUp(up, 'SIGTERM');
   if (options.json !== true) {
-    if (patience === 'none') print('reelhost stops');
+    if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited), ...(continues ? [CONTINUES] : []));
   }
@@ -66,7 +66,7 @@ async function localJobs(
 
 function announcement(awaited: number, limited: number): string[] {
   return [
-    `reelhost stops${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
+    `reelhost is stopping${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
     ...(limited === 0
       ? []
       : [`${count(limited, 'job')} may run for stop_sec more, and will otherwise start over at the next start`]),

@@ -9,7 +9,8 @@ import { cut } from '../terminal/table.js';
 import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
-export const NO_HOST = 'No host is running. Waiting jobs start with your next "run" or "submit", or with: reelhost up';
+export const NO_HOST =
+  'No host is running. Waiting jobs start with your next "run" or "submit", or with "up" if you have a configuration.';
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
 
 /** Without a host nothing runs, although the journal says so. */

@@ -57,7 +57,7 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
     const first = await owner.enqueue('stt', { name: 'first', until: 'end', sleep: 7 });
     const second = await owner.enqueue('stt', { name: 'second' });
     await eventually(() => expect(owner.runs()).toEqual(['first']));
-    expect(await owner.ok('stop', ...flags)).toBe('reelhost stops; it finishes 1 job first');
+    expect(await owner.ok('stop', ...flags)).toBe('reelhost is stopping; it finishes 1 job first');
     await up.says('up.part_drains');
     expect((await owner.run('status')).out).toContain(
       `executor stt takes no new job, and finishes stt ${first.slice(0, 8)}`,
