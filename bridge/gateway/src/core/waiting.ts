@@ -25,6 +25,10 @@ export interface Waiting {
   readonly movedAt: string | null;
 }
 
+/** A gateway does not know why a runner with a free slot rejects a job. This is the cause that lasts. */
+const HAS_FREE_SLOT =
+  'a matching runner has a free slot; a host may decline a job, as it does for 2 minutes after its owner cancels it';
+
 export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: readonly Candidate[]): Waiting {
   const { jobType } = lane;
   const offering = candidates.filter(
@@ -45,12 +49,14 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
     const obstacles = [...new Set(allowed.map(({ obstacle }) => obstacle))].slice(0, 4);
     return blocked('unavailable', `every matching runner is ${obstacles.join(' or ')}`);
   }
+  const freeSlots = ready.reduce((sum, one) => sum + one.freeSlots, 0);
+  const busy = ready.length === 1 ? 'the matching runner is busy' : `${ready.length} matching runners are busy`;
   return {
     reason: 'busy',
-    message: ready.length === 1 ? 'the matching runner is busy' : `${ready.length} matching runners are busy`,
+    message: freeSlots === 0 ? busy : HAS_FREE_SLOT,
     unmet: null,
     runners: ready.length,
-    freeSlots: ready.reduce((sum, { freeSlots }) => sum + freeSlots, 0),
+    freeSlots,
     movedAt:
       ready
         .flatMap(({ startedAt }) => startedAt ?? [])

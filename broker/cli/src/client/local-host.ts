@@ -103,8 +103,8 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     // Its executor takes no local job while the host may not work. The job waits at the broker.
     const gate = readGate(host.stateDir);
     if (!gate.isOpen) {
-      const exception = options.needsFfmpeg === false ? ' unless their task has ignore_pause' : '';
-      note(`new jobs wait${exception}, because this host is not taking work. It is ${describeGate(gate)}`);
+      const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
+      note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
       return client;
     }
     if (options.needsFfmpeg === false) return client;
