@@ -65,7 +65,12 @@ export type WorkOrder =
   /** Asks for a sign of life on behalf of an assignment. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
   | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string; readonly names: JobNames }
-  | { readonly kind: 'closeSession'; readonly localId: string; readonly graceMs: number }
+  | {
+      readonly kind: 'closeSession';
+      readonly localId: string;
+      readonly graceMs: number;
+      readonly reason?: string | undefined;
+    }
   | {
       readonly kind: 'enqueueOp';
       readonly ref: OpRef;

@@ -119,7 +119,7 @@ export class BrokerLink {
       case 'openSession':
         return void this.#openSession(order);
       case 'closeSession':
-        return void this.#closeSession(order.localId, order.graceMs);
+        return void this.#closeSession(order.localId, order.graceMs, order.reason);
       case 'enqueueOp':
         return this.#enqueueInTurn(order);
       case 'cancelOp':
@@ -244,7 +244,7 @@ export class BrokerLink {
     }
   }
 
-  async #closeSession(localId: string, graceMs: number): Promise<void> {
+  async #closeSession(localId: string, graceMs: number, reason?: string): Promise<void> {
     if (this.#client === null) return;
     let gone = false;
     try {
@@ -252,7 +252,7 @@ export class BrokerLink {
       // Another bridge has a session of this name: there is nothing of ours to close.
       gone =
         !this.#owners.includes((data as Inspected)?.labels?.owner) ||
-        (await this.#client.closeSession(localId, { graceMs })).stopped;
+        (await this.#client.closeSession(localId, { graceMs, reason })).stopped;
     } catch (error) {
       gone = codeOf(error) === 'session_not_found';
     }

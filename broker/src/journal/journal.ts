@@ -172,7 +172,7 @@ export class Journal implements Archive {
        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
        ON CONFLICT (id) DO UPDATE SET state = excluded.state, runtime_id = excluded.runtime_id, runtime_pid = excluded.runtime_pid,
        closed_at = excluded.closed_at, lost_at = excluded.lost_at, stopped = excluded.stopped,
-       runtime_identity = excluded.runtime_identity, runtime_mark = excluded.runtime_mark`,
+       runtime_identity = excluded.runtime_identity, runtime_mark = excluded.runtime_mark, labels = excluded.labels`,
     ).run(
       id,
       task,

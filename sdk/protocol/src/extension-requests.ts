@@ -139,6 +139,8 @@ function readOpenSession(envelope: Envelope, { maxNameBytes }: RequestLimits): R
   return accept({ type: 'open_session', request_id, session_id, task, labels: labels as Record<string, string> });
 }
 
+const MAX_CLOSE_REASON_BYTES = 64;
+
 function readCloseSession(envelope: Envelope, { sessionGraceMs, maxSessionGraceMs }: RequestLimits): RequestResult {
   const session_id = sessionId(envelope);
   if (session_id === undefined) return refuse('invalid_session', BAD_SESSION_ID);
@@ -146,7 +148,10 @@ function readCloseSession(envelope: Envelope, { sessionGraceMs, maxSessionGraceM
   if (typeof grace_ms !== 'number' || !Number.isInteger(grace_ms) || grace_ms < 0 || grace_ms > maxSessionGraceMs) {
     return refuse('invalid_session', `grace_ms must be a whole number in 0..${maxSessionGraceMs}`);
   }
-  return accept({ type: 'close_session', request_id: envelope.requestId, session_id, grace_ms });
+  const reason = envelope.value('reason');
+  // Releases before 0.4.0 ignore this member, so no value of it is an error.
+  const kept = isBoundedText(reason, MAX_CLOSE_REASON_BYTES) && { reason };
+  return accept({ type: 'close_session', request_id: envelope.requestId, session_id, grace_ms, ...kept });
 }
 
 function readOutput(envelope: Envelope): RequestResult {

@@ -225,7 +225,7 @@ export type Request =
       readonly task: string;
       readonly labels: Readonly<Record<string, string>>;
     })
-  | (Base<'close_session'> & { readonly session_id: string; readonly grace_ms: number })
+  | (Base<'close_session'> & { readonly session_id: string; readonly grace_ms: number; readonly reason?: string })
   | (Base<'watch'> & { readonly job_ids: readonly string[] })
   | (Base<'interrupted'> & ExecutionRef)
   | (Base<'progress'> & ExecutionRef & { readonly progress: ProgressReport })

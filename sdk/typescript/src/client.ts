@@ -304,13 +304,13 @@ export class BrokerClient implements ConnectionOwner {
     return readSession(await this.#extended('open_session', { session_id: sessionId, task, labels }));
   }
 
-  /** Closes a session and removes its directory. @throws BrokerError */
+  /** Closes a session and removes its directory. `reason` becomes its label `closeReason`. @throws BrokerError */
   async closeSession(
     sessionId: string,
-    options: { readonly graceMs?: number | undefined } = {},
+    options: { readonly graceMs?: number | undefined; readonly reason?: string | undefined } = {},
   ): Promise<{ readonly session: SessionInfo; readonly stopped: boolean }> {
-    const { graceMs } = options;
-    const fields = { session_id: sessionId, grace_ms: graceMs };
+    const { graceMs, reason } = options;
+    const fields = { session_id: sessionId, grace_ms: graceMs, reason };
     const reply = await this.#extended('close_session', fields, {
       patient: true,
       extraMs: graceMs ?? DEFAULT_CLOSE_GRACE_MS,

@@ -12,7 +12,7 @@ import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobView, StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
-import { textOf, timeOf } from './json-fields.js';
+import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
@@ -70,6 +70,8 @@ export interface JobEntry {
   readonly isIdle?: true;
   /** It is running, and its processes are suspended. */
   readonly suspended?: true;
+  /** It is cancelled here, and its gateway has it again. */
+  readonly handedBack?: true;
   readonly ops: readonly OpEntry[];
 }
 
@@ -94,6 +96,8 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
+/** The `closeReason` of a session whose job went back to the gateway. */
+export const HANDED_BACK_REASON = 'handed_back';
 export const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
@@ -197,6 +201,21 @@ export async function readSession(client: Broker, sessionId: string): Promise<Jo
   return entryOf((await jobsOf(client, sessionId)).filter((job) => job.session_id === sessionId));
 }
 
+/** The sessions that were handed back at `since` (Unix milliseconds) or later. */
+export async function handedBackSessions(client: Broker, since: number): Promise<Fields[]> {
+  const found: Fields[] = [];
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    // `id` also matches the beginning of any label.
+    const page = await inspect(client, 'sessions', { id: HANDED_BACK_REASON, limit: PAGE, cursor });
+    for (const session of page.data.map(fieldsOf)) {
+      const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
+      if (isRecent && fieldsOf(session['labels'])['closeReason'] === HANDED_BACK_REASON) found.push(session);
+    }
+    cursor = page.nextCursor;
+  }
+  return found;
+}
+
 export function hasFailedWithDependency({ ops }: JobEntry): boolean {
   return ops[0]?.errorType === 'dependency_failed';
 }
@@ -249,8 +268,9 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   const failed = counted.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => counted.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
+  const handedBack = remote?.['closeReason'] === HANDED_BACK_REASON;
   // Between two ops nothing runs, and the job goes on all the same.
-  const state = found !== 'waiting' && session?.state === 'open' ? 'running' : found;
+  const state = handedBack ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
   const isOver = state !== 'running' && state !== 'waiting';
   return {
     id: jobId ?? (session_id || id),
@@ -271,8 +291,9 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
           .sort()
           .at(-1) ?? null)
       : null,
-    reason: failed.at(-1)?.reason ?? null,
+    reason: handedBack ? 'handed back to the gateway' : (failed.at(-1)?.reason ?? null),
     failedOps: failed.length,
+    ...(handedBack && { handedBack }),
     ...(jobs.some((job) => job.suspended_since !== undefined) && { suspended: true }),
     ops,
   };
@@ -309,14 +330,16 @@ function opOf({ progress, ...job }: JobView): OpEntry {
     suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
     errorType: job.errors[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
-    progress: progress
-      ? {
-          stage: progress.stage || null,
-          percent: progress.percent,
-          detail: progress.detail || null,
-          ...(since !== undefined && { suspended: true }),
-        }
-      : null,
+    // The end of a suspension is the last report of a silent program, and says nothing about its progress.
+    progress:
+      progress && (progress.stage !== 'resumed' || progress.percent !== null || progress.detail)
+        ? {
+            stage: progress.stage || null,
+            percent: progress.percent,
+            detail: progress.detail || null,
+            ...(since !== undefined && { suspended: true }),
+          }
+        : null,
   };
 }
 

@@ -6,6 +6,7 @@ import { remark } from '../terminal/terminal.js';
 import { type Broker, inspect } from './connection.js';
 import {
   entryOf,
+  handedBackSessions,
   inBatches,
   type JobEntry,
   type JobState,
@@ -143,6 +144,11 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       // Only finished jobs are sorted by that time.
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
+  }
+  // A job that was handed back between two ops has no cancelled op.
+  if (states.includes('cancelled')) {
+    const sessions = await handedBackSessions(client, since);
+    keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
   }
   // Between two ops a session has no running job.
   for (let cursor: string | null | undefined; isLive && cursor !== null; ) {

@@ -79,6 +79,7 @@ describe.runIf(requires('linux'))('pause --now', () => {
     expect(job.states()).toBe('stopped');
     expect((await host.reelhost('pause')).out).toContain('Suspended jobs continue');
     await job.becomes('running');
+    await until(async () => / running$/m.test((await host.reelhost('jobs --state running')).out), PATIENT);
     job.end();
     await job.becomes('gone');
   });

@@ -8,6 +8,7 @@ import { withBroker } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { inspect } from '../client/connection.js';
 import {
+  HANDED_BACK_REASON,
   hasFailedWithDependency,
   inBatches,
   type JobEntry,
@@ -140,7 +141,7 @@ async function cancelJob(
   if (answer === 'ending') return refused('it has just ended');
   if (answer === 'handedBack') {
     // The bridge has closed the session. Closing it again waits for its program.
-    const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job);
+    const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, HANDED_BACK_REASON);
     const text = stopped
       ? 'is stopped here and handed back to the gateway'
       : 'is handed back to the gateway once its program has stopped';
@@ -177,7 +178,11 @@ function consequenceOf({ from }: JobEntry, answer: HandBack | undefined): string
   return answer === 'ignored' ? '; the bridge did not confirm a hand-back, so the job may fail at the gateway' : '';
 }
 
-async function closeSession(client: BrokerClient, { ops }: JobEntry): Promise<{ readonly stopped: boolean }> {
+async function closeSession(
+  client: BrokerClient,
+  { ops }: JobEntry,
+  reason?: string,
+): Promise<{ readonly stopped: boolean }> {
   const { data } = await inspect(client, 'job', { id: ops[0]?.id });
-  return client.closeSession(String(data.session_id));
+  return client.closeSession(String(data.session_id), { reason });
 }

@@ -33,7 +33,7 @@ export class Session {
   constructor(
     readonly id: string,
     readonly task: string,
-    readonly labels: string,
+    public labels: string,
     readonly openedAt: number,
   ) {}
 }

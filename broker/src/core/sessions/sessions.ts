@@ -60,6 +60,8 @@ export function closeSession(core: Core, peer: Peer, request: RequestOf<'close_s
     return reply(core, peer, 'session_closed', request.request_id, closedFields(core, session));
   peer.outstanding.add(request.request_id);
   session.closers.push(() => reply(core, peer, 'session_closed', request.request_id, closedFields(core, session)));
+  if (request.reason !== undefined && session.state !== 'closing')
+    session.labels = JSON.stringify({ ...JSON.parse(session.labels), closeReason: request.reason });
   beginClosing(core, session, request.grace_ms);
 }
 

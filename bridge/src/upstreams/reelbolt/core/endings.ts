@@ -65,7 +65,8 @@ export function endJob(
   keepJob(turn, job);
   const how = terminal.type === 'complete' ? terminal.outcome : terminal.code;
   log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how });
-  if (job.session !== null && isActive) tearDown(turn, job.jobId, job.session.localId, limits.killMs);
+  const reason = how === HANDED_BACK ? how : undefined;
+  if (job.session !== null && isActive) tearDown(turn, job.jobId, job.session.localId, limits.killMs, reason);
 }
 
 function openOps({ session, op, parked }: Assignment): AskedOp[] {
@@ -212,6 +213,6 @@ export function retryTeardowns(turn: Turn, all: boolean): void {
     const graceMs = Math.min(teardown.graceMs, CLEAN_MARGIN_MS);
     teardown.tries += 1;
     teardown.retryAt = turn.now + graceMs + TEARDOWN_RETRY_MS;
-    turn.orders.push({ kind: 'closeSession', localId: teardown.localId, graceMs });
+    turn.orders.push({ kind: 'closeSession', localId: teardown.localId, graceMs, reason: teardown.reason });
   }
 }

@@ -21,7 +21,7 @@ describe('at our gateway', () => {
   ])('the owner %s: fail follows when the work has stopped, and the op gets no answer', (why, inputs) => {
     const rig = named().held().running('op-1').mark();
     for (const input of inputs) rig.input(input);
-    expect(rig.did('closeSession')).toMatchObject([{ localId: SESSION }]);
+    expect(rig.did('closeSession')).toMatchObject([{ localId: SESSION, reason: 'handed_back' }]);
     expect(ends(rig.advance(1_000))).toEqual([]);
     expect(ends(rig.sessionGone())[0]).toBe('fail');
     expect(rig.of('fail')).toMatchObject([
@@ -77,7 +77,7 @@ describe("at ReelBolt's gateway", () => {
 
   it('pause --now sends drain and bye, nothing about the job, and dials again when the pause ends', () => {
     const rig = new Rig().atReelBolt().held().running('op-1').mark().input(pauseNow);
-    expect(rig.did('closeSession')).toHaveLength(1);
+    expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
     rig.sessionGone().closed(1000).advance(100_000);
     expect(rig.types).toEqual(['drain', 'bye']);
     expect(rig.of('drain')).toMatchObject([{ payload: { reason: 'paused_by_user' } }]);

@@ -41,7 +41,7 @@ export function handBackWhilePaused(turn: Turn): void {
     for (const job of jobs) handBack(turn, job, "the host's owner paused the host");
     return;
   }
-  for (const job of jobs) loseJob(turn, job, 'paused_by_user');
+  for (const job of jobs) loseJob(turn, job, 'paused_by_user', HANDED_BACK);
   declineAll(turn, { reason: 'paused_by_user', message: 'paused by the user' });
   announceDrain(turn);
   leave(turn, 'shutdown', 0);

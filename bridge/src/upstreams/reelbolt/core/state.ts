@@ -162,6 +162,8 @@ export type Teardown = {
   readonly localId: string;
   readonly jobId: string;
   readonly graceMs: number;
+  /** The broker keeps it for the host's history. */
+  readonly reason: string | undefined;
   retryAt: number;
   tries: number;
 };

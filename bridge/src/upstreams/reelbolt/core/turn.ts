@@ -81,11 +81,24 @@ export function sendTerminal(turn: Turn, job: Assignment, terminal: Terminal): v
 }
 
 /** Closes a session at the broker with its op and its directory. Of two requests the shorter grace wins. */
-export function tearDown({ state, now, orders }: Turn, jobId: string, localId: string, graceMs: number): void {
+export function tearDown(
+  { state, now, orders }: Turn,
+  jobId: string,
+  localId: string,
+  graceMs: number,
+  reason?: string,
+): void {
   const known = state.teardowns.get(localId);
   if (known !== undefined && known.graceMs <= graceMs) return;
-  state.teardowns.set(localId, { localId, jobId, graceMs, tries: 0, retryAt: now + graceMs + TEARDOWN_RETRY_MS });
-  orders.push({ kind: 'closeSession', localId, graceMs });
+  state.teardowns.set(localId, {
+    localId,
+    jobId,
+    graceMs,
+    reason,
+    tries: 0,
+    retryAt: now + graceMs + TEARDOWN_RETRY_MS,
+  });
+  orders.push({ kind: 'closeSession', localId, graceMs, reason });
 }
 
 /** A request to close a session is repeated after this time without success. */
