@@ -1,8 +1,11 @@
 /** `reelhost pause --now`: checks what became of the running work, and says so. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { jobTypeOfTask } from '@reelhost/sdk';
 import { BRIDGES, readBridgeStatus } from '../client/bridge-status.js';
-import type { JobEntry } from '../client/history.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
+import { handedBackSessions, type JobEntry } from '../client/history.js';
 import { shortId, withoutDashes } from '../client/job-ids.js';
+import { fieldsOf, textOf } from '../client/json-fields.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
@@ -59,6 +62,25 @@ export async function awaitEffect(options: PathOptions, before: RemoteWork, wait
     const effect = effectOf(before, remote, broker.activity?.running ?? [], stoppingJobs(broker));
     if (isLast || effect.notSuspended.length + effect.stopping + remote.modelRequests === 0) return effect;
   }
+}
+
+/** A bridge's status file lags, so it may never have listed a job that it had just accepted. The broker has its session. */
+export async function withLateHandBacks(
+  options: PathOptions,
+  known: readonly NamedJob[],
+  since: number,
+): Promise<NamedJob[]> {
+  const { socket } = runningHost(options);
+  const sessions = await askBroker(socket, ANSWER_WITHIN_MS, (client) => handedBackSessions(client, since)).catch(
+    () => [],
+  );
+  const late = sessions.flatMap(({ labels, task }): NamedJob[] => {
+    const { jobId, name } = fieldsOf(labels);
+    const id = textOf(jobId);
+    if (id === null || known.some((job) => withoutDashes(job.id) === withoutDashes(id))) return [];
+    return [{ id, from: 'gateway', what: textOf(name) ?? jobTypeOfTask(String(task)) ?? String(task) }];
+  });
+  return [...known, ...late];
 }
 
 export function effectOf(

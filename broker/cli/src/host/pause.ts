@@ -2,6 +2,7 @@
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
+import { locateNamedHost } from '../client/locate-host.js';
 import { isUpAlive, readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -11,7 +12,7 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type Heard, pauseHost, resumeHost } from './pause-control.js';
-import { awaitEffect, describeEffect, readRemoteWork } from './pause-now.js';
+import { awaitEffect, describeEffect, readRemoteWork, withLateHandBacks } from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
 /** The options of `pause`. */
@@ -27,15 +28,18 @@ export interface PauseOptions extends PathOptions {
 }
 
 /** Takes no new work. Says when the computer is free for its owner. */
-export async function pause(options: PauseOptions): Promise<number> {
+export async function pause(given: PauseOptions): Promise<number> {
+  const options = await locateNamedHost(given);
   const { now = false } = options;
   const wasSuspended = isPausedNow(readGate(runningHost(options).stateDir));
+  const since = Date.now();
   const remote = await readRemoteWork(options);
   const { heard, until } = await pauseHost(options, { now, note: options.note, forMs: options.for });
   const exempt = exemptions(options);
   const how = until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
   if (now) {
-    const effect = await awaitEffect(options, remote, options.json === true && options.wait === true);
+    const seen = await awaitEffect(options, remote, options.json === true && options.wait === true);
+    const effect = { ...seen, handedBack: await withLateHandBacks(options, seen.handedBack, since) };
     const running = effect.notSuspended.length + effect.stopping;
     const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
     if (options.json === true) return code;
@@ -65,7 +69,8 @@ export async function pause(options: PauseOptions): Promise<number> {
 }
 
 /** Lets the host take work again. */
-export async function resume(options: PathOptions & { json?: boolean }): Promise<number> {
+export async function resume(given: PathOptions & { json?: boolean }): Promise<number> {
+  const options = await locateNamedHost(given);
   const heard = await resumeHost(options);
   const gate = readGate(runningHost(options).stateDir);
   const text = gate.isOpen ? 'resumed' : `resumed, but its [guest] rules still hold work: ${describeGate(gate)}`;

@@ -1,13 +1,14 @@
 /** Finds the `reelhost up` that a command wants to stop or change. */
 
 import { readBrokerStatus } from '../client/broker-status.js';
+import { locateNamedHost } from '../client/locate-host.js';
 import { isUpAlive, readUpStatus, type UpStatus } from '../client/status-file.js';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** @throws CommandError notRunning; unhealthy if the daemons run without a supervisor */
 export async function runningUp(options: PathOptions): Promise<RunningHost & { readonly up: UpStatus }> {
-  const host = runningHost(options);
+  const host = runningHost(await locateNamedHost(options));
   const up = readUpStatus(host.stateDir);
   if (up !== null && isUpAlive(up)) return { ...host, up };
   if ((await readBrokerStatus(host.socket)).answers) {

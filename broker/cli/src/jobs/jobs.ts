@@ -43,10 +43,10 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   }
   const [first] = found;
   if (first === undefined) {
-    const when = since === undefined ? 'yet' : `since ${formatMoment(since)}`;
+    const when = since === undefined ? '' : ` since ${formatMoment(since)}`;
     const states = filter.states?.join();
     const hasOthers = filter.tasks !== undefined || (states !== undefined && states !== 'failed');
-    print(hasOthers ? 'no job matches' : `no job has ${states ?? 'run'} ${when}`);
+    print(hasOthers ? 'no job matches' : `no ${states === undefined ? '' : 'failed '}jobs in the history${when}`);
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);

@@ -10,6 +10,7 @@ import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import { isFields, numberOf, textOf } from '../client/json-fields.js';
+import { locateHost } from '../client/locate-host.js';
 import { unconnected, upTroubles, upWarnings } from '../client/part-troubles.js';
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
@@ -52,12 +53,16 @@ const WAL_WARNING_SHARE = 1 / 4;
 
 /** Asks all sources. Missing parts do not throw. */
 export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
-  const { socket, stateDir, hint } = runningHost(options);
-  const [broker, bridge, bencher, sharing] = await Promise.all([
+  const { socket } = runningHost(options);
+  const [broker, sharing, located] = await Promise.all([
     readBrokerStatus(socket),
+    readSharing(socket),
+    locateHost(options),
+  ]);
+  const { stateDir, hint } = runningHost(located);
+  const [bridge, bencher] = await Promise.all([
     readBridgeStatus(stateDir),
     readBridgeStatus(stateDir, Date.now(), 'bencher'),
-    readSharing(socket),
   ]);
   const written = readUpStatus(stateDir);
   const up = written === null ? null : { ...written, alive: isProcessAlive(written.pid) };

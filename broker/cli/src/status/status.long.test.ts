@@ -33,6 +33,17 @@ describe('a host without a gateway', () => {
     expect({ out, code }).toEqual({ out: 'ok\n', code: 0 });
   });
 
+  it('is found, paused and resumed by its socket alone', async () => {
+    await startHost();
+    const { socket, stateDir } = look();
+    expect(JSON.parse(reelhost('status', '--json', '--socket', socket).out)).toMatchObject({ stateDir });
+    expect(reelhost('pause', '--socket', socket).code).toBe(0);
+    expect(look().work.isOpen).toBe(false);
+    expect(reelhost('resume', '--socket', socket).code).toBe(0);
+    expect(look().work.isOpen).toBe(true);
+    expect(reelhost('jobs', '--socket', socket).out).toBe('no jobs in the history\n');
+  });
+
   it('is healthy without `up` as well, until a bridge has run there', async () => {
     const socket = join(dir, 'b.sock');
     const broker = spawn(process.execPath, [REELHOST, 'broker', '--socket', socket, '--state-dir', join(dir, 'state')]);

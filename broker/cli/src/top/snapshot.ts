@@ -1,5 +1,4 @@
 /** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
-import { stateDirOf } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
@@ -17,7 +16,7 @@ import { shortId, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import { withCommandTitles } from '../client/queued-command.js';
-import type { PathOptions } from '../config/paths.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { resultText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
@@ -90,16 +89,11 @@ export class SnapshotReader {
 
   /** A host that is down, or goes down meanwhile, does not throw. */
   async read(query: SnapshotQuery): Promise<Snapshot> {
-    let host = await readHostStatus(this.places);
+    const host = await readHostStatus(this.places);
     if (host.broker.answers) {
-      const read = async (client: BrokerClient): Promise<Lists> => {
-        const stateDir = stateDirOf(client.terms) ?? host.stateDir;
-        if (this.options.stateDir === undefined && stateDir !== host.stateDir) {
-          this.#located = { socket: host.socket, stateDir };
-          host = await readHostStatus(this.#located);
-        }
-        return this.#readLists(client, host, query);
-      };
+      if (host.stateDir !== runningHost(this.places).stateDir)
+        this.#located = { socket: host.socket, stateDir: host.stateDir };
+      const read = (client: BrokerClient): Promise<Lists> => this.#readLists(client, host, query);
       this.#lists = await askBroker(host.socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
         if (error instanceof BrokerError) return this.#lists;
         throw error;
