@@ -58,7 +58,10 @@ describe('doctor', () => {
     config('[[watch]]\nfolder = "nowhere"\nout = "out"\npreset = "audio"\n');
     const { checks, code } = doctor('--config', 'up.toml');
     expect(code).toBe(0);
-    expect(checks.get('watch')).toMatchObject({ state: 'warn', message: expect.stringContaining('nowhere is not') });
+    expect(checks.get('watch')).toMatchObject({
+      state: 'warn',
+      message: expect.stringContaining('nowhere does not exist'),
+    });
   });
 
   it('finds what a start would find, and shows the device as the gateway must know it', () => {

@@ -113,7 +113,8 @@ describeWithEngine('a stopped exec', () => {
 
   it.each([
     ['timeout', 'sleep 600', 15],
-    ['disk_full', 'cat /dev/zero > big', 120],
+    // A breach kills the container at once, so the output must have left it by then.
+    ['disk_full', 'sleep 4; cat /dev/zero > big', 120],
   ])('keeps its output at %s', async (code, last, timeoutSec) => {
     const workspace = await scope.use(await openBoxKit()).open();
     const kit = scope.use(await openKit(60, workspace));
