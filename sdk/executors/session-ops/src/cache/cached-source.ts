@@ -1,6 +1,6 @@
 /** Reads an entry into a session. The session gets a copy, a reflink or a pin, never a file through which it could write. */
-import { constants, lstatSync, renameSync, rmSync, type Stats } from 'node:fs';
-import { type FileHandle, lutimes, open, truncate, writeFile } from 'node:fs/promises';
+import { constants, lstatSync, renameSync, rmSync, type Stats, truncateSync } from 'node:fs';
+import { type FileHandle, lutimes, open, writeFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -42,6 +42,11 @@ export class CachedSource {
       const { size, ino } = stats;
       const trailer = Buffer.alloc(TRAILER_BYTES);
       await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
+      // A first pin renames a new file over the entry, then truncates this one. So these bytes may not be the trailer.
+      if (inodeOf(path) !== ino) {
+        await file.close();
+        return await CachedSource.open(path);
+      }
       const facts = readTrailer(basename(path), trailer);
       if (facts === undefined) throw new DamagedEntry();
       const isApart = size === TRAILER_BYTES && facts.bytes > 0;
@@ -81,8 +86,7 @@ export class CachedSource {
     check: DigestCheck | undefined,
     onBytes: (bytes: number) => Promise<void>,
   ): Promise<void> {
-    const from = this.#contentPath();
-    const clone = from === undefined ? undefined : await target.clone?.(from, this.facts.bytes);
+    const clone = await this.#clone(target);
     const copy = clone ?? (await target.create());
     try {
       await this.#pass(clone ?? this.file, clone ? undefined : copy, check, onBytes);
@@ -90,6 +94,16 @@ export class CachedSource {
     } finally {
       await copy.close();
     }
+  }
+
+  /** A reflink is made by name, and a first pin may give that name to the trailer meanwhile. */
+  async #clone(target: Pick<TargetFile, 'clone'>): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined> {
+    const from = this.#contentPath();
+    if (from === undefined) return undefined;
+    const clone = await target.clone?.(from, this.facts.bytes);
+    if (clone === undefined || inodeOf(from) === this.stats.ino) return clone;
+    await clone.close();
+    return this.#clone(target);
   }
 
   /**
@@ -123,7 +137,8 @@ export class CachedSource {
       renameSync(trailerPath, this.path);
       await flushFolder(dirname(this.path));
     }
-    await truncate(pinPath, this.facts.bytes);
+    // A second truncation would change the modification time, which fails another job's upload of its pin.
+    if (lstatSync(pinPath).size > this.facts.bytes) truncateSync(pinPath, this.facts.bytes);
   }
 
   /** Leaves a newer entry of the same name alone. */

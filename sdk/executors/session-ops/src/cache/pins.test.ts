@@ -2,7 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import {
   appendFileSync,
+  copyFileSync,
   existsSync,
+  fstatSync,
   linkSync,
   lstatSync,
   readdirSync,
@@ -16,12 +18,14 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { Scope, until } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { list } from '../ops/file-ops.js';
 import { measure, removeGrown } from '../session/disk-usage.js';
+import { folderFiles, openFile } from '../session/folder-files.js';
 import { receivedBytes } from './new-entry.js';
 import { SourceCache } from './source-cache.js';
 import { digestOf, openCacheKit } from './source-cache.test-kit.js';
@@ -253,6 +257,53 @@ describe('an entry with its trailer, as a copying executor and 0.3.0 write it', 
       expect([sha256, statSync(path).ino, pinsOf(dir).length]).toEqual([SHA_A, ino, 1]);
     expect(kit.files().map((path) => statSync(path).size)).toEqual([512, A.length]);
     expect(kit.statuses()).toEqual([200, 304, 304, 304]);
+  });
+
+  it.each([
+    ['opens it', 1, 'before'],
+    ['has its size', 1, 'after'],
+    ['is about to detach the trailer', 3, 'after'],
+  ])('stays a hit, and keeps its time, if a job pins it while another %s', async (_name, nth, when) => {
+    await kit.stage('/a');
+    const { ino } = statSync(kit.files()[0]);
+    const handle = await open(kit.files()[0]);
+    await handle.close();
+    const { stat } = handle;
+    let [calls, first] = [0, undefined];
+    const overtake = async () => {
+      spy.mockRestore();
+      first = await kit.stage('/a', {}, restarted());
+      // An upload of this pin would fail if the time changed.
+      utimesSync(first.path, 1, 1);
+    };
+    const spy = vi.spyOn(Object.getPrototypeOf(handle), 'stat').mockImplementation(async function (...args) {
+      const isDue = fstatSync(this.fd).ino === ino && ++calls === nth;
+      if (isDue && when === 'before') await overtake();
+      const stats = await stat.apply(this, args);
+      if (isDue && when === 'after') await overtake();
+      return stats;
+    });
+    const second = await pin().finally(() => spy.mockRestore());
+    expect([kit.statuses(), first.sha256, second.sha256]).toEqual([[200, 304, 304], SHA_A, SHA_A]);
+    for (const path of [first.path, second.path, content()])
+      expect(statSync(path)).toMatchObject({ ino, size: A.length, mtimeMs: 1_000 });
+  });
+
+  it('stays a hit if a job pins it while another makes a reflink of it', async () => {
+    await kit.stage('/a');
+    const dir = kit.newSession();
+    const files = folderFiles(dir, { sessionQuotaBytes: 1 << 30, sessionMaxFiles: 100, hostReserveBytes: 0 });
+    // Like a reflink, on any file system.
+    const clone = async (from, bytes) => {
+      if (content() === undefined) await pin();
+      copyFileSync(from, join(dir, 'clone'));
+      truncateSync(join(dir, 'clone'), bytes);
+      const finish = async () => renameSync(join(dir, 'clone'), join(dir, 'in'));
+      return { ...(await openFile(join(dir, 'clone'))), finish };
+    };
+    const openFiles = () => ({ ...files, target: async (path) => ({ ...(await files.target(path)), clone }) });
+    await kit.op(dir, 'stage', { url: kit.urlOf('/a'), path: 'in' }, { services: { openFiles } });
+    expect([kit.statuses(), digestOf(readFileSync(join(dir, 'in')))]).toEqual([[200, 304, 304], SHA_A]);
   });
 
   it('is not pinned if it is damaged', async () => {
