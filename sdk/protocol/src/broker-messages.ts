@@ -236,6 +236,8 @@ export interface Execute extends Base<'execute'> {
   readonly umask?: number;
   /** Another user of a shared socket has submitted the job. */
   readonly foreign?: boolean;
+  /** The job may pin cached sources in its session. */
+  readonly may_pin?: boolean;
   readonly session_id?: string;
 }
 

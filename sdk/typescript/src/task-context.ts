@@ -24,8 +24,8 @@ export interface TaskContext {
   readonly attempt: number;
   /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
   readonly cwd?: string | undefined;
-  /** The job's queue. A broker without the extension does not send it. */
-  readonly queue?: string | undefined;
+  /** True if the job may pin cached sources in its session. Only for a task with the attribute `knowsPins`. */
+  readonly mayPin?: boolean | undefined;
   /** The submitter's umask, if it sent one. */
   readonly umask?: number | undefined;
   /** True if another user of a shared socket has submitted the job. */
@@ -83,7 +83,7 @@ export function taskContext(source: ContextSource): TaskContext {
     task: order.task,
     attempt: order.attempt ?? 1,
     cwd: order.cwd,
-    queue: order.queue,
+    mayPin: order.may_pin,
     umask: order.umask,
     isForeign: order.foreign,
     units: order.units ?? {},

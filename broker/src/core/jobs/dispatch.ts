@@ -26,7 +26,7 @@ import { beginExecution } from './executions.js';
 import { opOf } from './job-contents.js';
 import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from './job-view.js';
 import { inheritForeign, markForeign } from './ownership.js';
-import { awaitCopies } from './pinned-sources.js';
+import { awaitCopies, mayPin } from './pinned-sources.js';
 import { jobDue } from './settlement.js';
 import { awaitSecrets } from './submission.js';
 
@@ -199,6 +199,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;
     if (job.foreign === 'submitted') tail += ',"foreign":true';
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;
+    if (session !== null && mayPin(session, peer)) tail += ',"may_pin":true';
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });
 }

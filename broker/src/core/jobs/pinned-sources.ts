@@ -5,6 +5,7 @@
 
 import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import type { Session } from '../model/session.js';
 import { type Core, log } from '../state.js';
 import { conclude, jobDue } from './settlement.js';
 
@@ -33,6 +34,11 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
   const type = errorCode === 'ENOSPC' || errorCode === 'EDQUOT' ? 'disk_full' : 'internal_error';
   const message = `the session's cached sources could not be copied for this op (${errorCode})`;
   conclude(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
+}
+
+/** A local client may write to a staged file, in any queue. Only the bridge, which labels its sessions, never does. */
+export function mayPin(session: Session, peer: Peer): boolean {
+  return (JSON.parse(session.labels) as { remote?: string }).remote === 'gateway' && knowsPins(peer, session.task);
 }
 
 function knowsPins(peer: Peer, task: string): boolean {

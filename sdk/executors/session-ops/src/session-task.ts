@@ -27,9 +27,6 @@ const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publi
 /** For these, `output_too_large` is about a file and not about the answer. */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
 
-/** The queue into which the bridge puts a gateway's ops. */
-const GATEWAY_QUEUE = 'reelbolt';
-
 /** Free space for the host where the broker names none, bytes. */
 const HOST_RESERVE_BYTES = 256 * 1024 ** 2;
 
@@ -37,7 +34,7 @@ const HOST_RESERVE_BYTES = 256 * 1024 ** 2;
 export interface OpContext {
   signal: AbortSignal;
   readonly timeoutMs: number;
-  readonly queue?: string | undefined;
+  readonly mayPin?: boolean | undefined;
   progress(report: { stage: string; percent?: number; detail?: string }): void;
   /** What the broker named when it greeted this executor. */
   readonly terms?: { readonly sessionsDir: string | undefined; readonly hostReserveBytes: number };
@@ -70,8 +67,7 @@ export async function runSessionOp<S extends Services>(
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
     const cache = context.terms && services.sourceCache?.(context.terms);
-    // A local client knows the session's directory and may write to a staged file, so only a gateway's op gets a pin.
-    const canPin = (): boolean => context.queue === GATEWAY_QUEUE && services.canPin?.() === true;
+    const canPin = (): boolean => context.mayPin === true && services.canPin?.() === true;
     const run: OpRun<S> = {
       cache,
       files:

@@ -315,7 +315,7 @@ describe('an entry with its trailer, as a copying executor and 0.3.0 write it', 
 
 it('gives a local client a copy, so its own write to the staged file leaves the entry whole', async () => {
   await pin();
-  const { path } = await kit.stage('/a', {}, { ...PINNING, queue: 'default' });
+  const { path } = await kit.stage('/a', {}, { ...PINNING, mayPin: false });
   expect(lstatSync(path).isFile()).toBe(true);
   writeFileSync(path, 'edited');
   expect(digestOf(readFileSync(content()))).toBe(SHA_A);

@@ -16,7 +16,7 @@ import { SourceCache } from './source-cache.js';
 export const digestOf = (bytes: Buffer, kind = 'sha256'): string => createHash(kind).update(bytes).digest('hex');
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => unknown;
-type Variation = { signal?: AbortSignal; services?: object; ops?: OpTable; queue?: string };
+type Variation = { signal?: AbortSignal; services?: object; ops?: OpTable; mayPin?: boolean };
 
 export async function openCacheKit(scope: Scope, place?: string) {
   const stateDir = place ?? (await scope.tempDir('cache'));
@@ -87,7 +87,7 @@ export async function openCacheKit(scope: Scope, place?: string) {
         {
           signal: more.signal ?? new AbortController().signal,
           timeoutMs: 60_000,
-          queue: more.queue ?? 'reelbolt',
+          mayPin: more.mayPin ?? true,
           progress: () => undefined,
           terms: { sessionsDir, hostReserveBytes: 0 },
         },
