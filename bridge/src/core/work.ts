@@ -117,8 +117,6 @@ export type WorkEvent =
       readonly ref: OpRef;
       readonly outcome: OpOutcome;
       readonly conflict: boolean;
-      /** A client of the broker cancelled the op, or closed its session. */
-      readonly isCancelled?: boolean;
     }
   /** Null: the broker knows no such op, or it has not ended. */
   | { readonly kind: 'opRecalled'; readonly ref: OpRef; readonly outcome: OpOutcome | null };

@@ -287,10 +287,10 @@ export class BrokerLink {
     const key = keyOf(ref);
     const mark = Symbol(key);
     this.#awaited.set(key, mark);
-    const settle = (outcome: OpOutcome, conflict: boolean, isCancelled = false): void => {
+    const settle = (outcome: OpOutcome, conflict: boolean): void => {
       if (this.#awaited.get(key) !== mark) return;
       this.#awaited.delete(key);
-      this.options.emit({ kind: 'opSettled', ref, outcome, conflict, ...(isCancelled && { isCancelled }) });
+      this.options.emit({ kind: 'opSettled', ref, outcome, conflict });
     };
     const fail = (code: string, message: string, retryable: boolean): void =>
       settle({ ok: false, code, message, retryable }, false);
@@ -324,10 +324,10 @@ export class BrokerLink {
     if (handle.job?.completedAt == null) taken();
     const progress = this.#followProgress(handle, ref);
     try {
-      const outcome = await handle.outcome;
+      const outcome = outcomeOf(await handle.outcome);
       // The last progress comes before the outcome.
       await progress;
-      settle(outcomeOf(outcome), handle.conflict, outcome.state === 'cancelled');
+      settle(outcome, handle.conflict);
     } catch (error) {
       // After a passing error the order is repeated when the broker is back.
       const code = codeOf(error);

@@ -35,7 +35,7 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
     try {
       writeHostFile(stateDir, 'bridgeCancel', file);
     } catch {
-      // A full disk. The bridge also hands back a job whose op is cancelled.
+      // A full disk. The caller then cancels the running op.
       break;
     }
   }

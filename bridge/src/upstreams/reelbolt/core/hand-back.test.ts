@@ -1,13 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { statusOf } from './index.js';
-import { JOB, Rig, refOf, SESSION } from './rig.test-kit.js';
+import { JOB, Rig, SESSION } from './rig.test-kit.js';
 
 const NEXT = '00000000-0000-4000-8000-00000000000c';
 const cancel = { kind: 'ownerCancelled', jobId: JOB, epoch: 1 } as const;
 const pauseNow = { kind: 'pauseChanged', paused: true, holdsRunning: true, isPausedNow: true } as const;
 const stop = { kind: 'stopRequested', reason: 'shutdown' } as const;
-const outcome = { ok: false, code: 'cancelled', message: '', retryable: false } as const;
-const opCancelled = { kind: 'opSettled', ref: refOf('op-1'), outcome, conflict: false, isCancelled: true } as const;
 
 const named = () => new Rig().brokerUp().welcome([], { software: 'reelhost-gateway' }).answered();
 const ends = (rig: Rig) => rig.types.filter((type) => ['op.response', 'fail', 'complete', 'bye'].includes(type));
@@ -15,7 +13,6 @@ const ends = (rig: Rig) => rig.types.filter((type) => ['op.response', 'fail', 'c
 describe('at our gateway', () => {
   it.each([
     ['cancelled it', [cancel]],
-    ['cancelled it', [opCancelled]],
     ['paused', [pauseNow]],
     ['stopped', [stop, stop]],
   ])('the owner %s: fail follows when the work has stopped, and the op gets no answer', (why, inputs) => {

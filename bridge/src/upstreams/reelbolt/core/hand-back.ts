@@ -20,7 +20,7 @@ const GRACE_MS = 2_000;
 /** How long cancelled work is rejected here. ReelBolt's engine fails a step that nobody takes within 300 s. */
 const REJECT_CANCELLED_MS = 120_000;
 
-/** The owner cancelled the job, or one of its ops. */
+/** `reelhost cancel`. A broker client that cancels one op ends only that op. */
 export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
   const { state, now } = turn;
   const job = state.jobs.get(jobId);

@@ -116,7 +116,6 @@ function apply(turn: Turn, input: Input): void {
     case 'opProgressed':
       return ops.opProgressed(turn, input.ref, input.progress);
     case 'opSettled':
-      if (input.isCancelled === true) ownerCancelled(turn, input.ref.jobId, input.ref.epoch);
       return ops.opSettled(turn, input.ref, input.outcome, input.conflict);
     case 'opRecalled':
       return ops.opRecalled(turn, input.ref, input.outcome);
