@@ -97,7 +97,9 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const { why, reason } = (cancel ?? {}) as Json;
   const { code, message, class: whose } = (error ?? {}) as Json;
   if (state === 'Expired') return new JobLost(String(message ?? 'its lease has ended'));
-  if (state === 'Failed' && code === 'handed_back') return new JobHandedBack(String(message));
+  // A gateway up to 0.3.0 records a hand-back as `shutting_down`.
+  const isHandedBack = code === 'handed_back' || code === 'shutting_down';
+  if (state === 'Failed' && isHandedBack) return new JobHandedBack(String(message));
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
   // An idle session gives its place to others. Its owner did not ask for that.
   if (why === 'idle_timeout') return new JobLost('it was idle for too long');

@@ -6,6 +6,7 @@ import { Placement } from './placement.js';
 test.each([
   ['session_lost', 4],
   ['handed_back', 36],
+  ['shutting_down', 36],
 ])('work survives %s %i times', async (code, times) => {
   const placement = new Placement({ order: {} });
   const lose = () => placement.lose('why', whyOver({ state: 'Failed', error: { class: 'runner', code } }));
