@@ -144,8 +144,8 @@ export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRun
   const folder = openOrders(stateDir);
   // Only the submitter of a new job has renewed the orders of those that still wait.
   if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
-  // Two watches of one folder order the same job. A step that has lost its order is ordered again.
-  writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order), { flush: order.step === undefined });
+  // Two watches of one folder order the same job.
+  writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
 }
 
 /** Whether the next order of a new job removes the old ones. */

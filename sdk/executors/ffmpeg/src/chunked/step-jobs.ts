@@ -33,7 +33,7 @@ export interface StepEnd {
   readonly stderrTail: string;
 }
 
-/** Ends that say nothing about the command. After a power cut, the order of a step may be missing. */
+/** Ends that say nothing about the command. A step of 0.3.0 may have lost its order in a power cut. */
 const HOST_FAULT = /^(?:interrupted_too_often|executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
 /** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
 export const SIGNALLED = [137, 143, 255];
