@@ -129,4 +129,19 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect(readdirSync(join(owner.places.stateDir, 'commands'))).toEqual(['claims']);
     expect(existsSync(join(owner.places.stateDir, 'output', parent))).toBe(false);
   });
+
+  it('fails "wait --all" for a later job that is removed before the first one ends', async () => {
+    owner.configure('[commands]\nconcurrency = 2');
+    await owner.ok('reload');
+    await owner.ok('pause');
+    await submit('--', 'sh', '-c', 'until test -e gate; do sleep 0.1; done');
+    const wait = owner.start('wait', '--all');
+    await wait.says('pause');
+    await owner.ok('resume');
+    await owner.run('submit', '--no-outputs', '--wait', '--', 'false');
+    const cleaned = await owner.ok('clean');
+    owner.write('gate');
+    expect(cleaned).toBe('removed 1 job');
+    expect(await wait.ended).toMatchObject({ code: 1, err: expect.stringMatching(/\w failed[: ]/) });
+  });
 });

@@ -2,7 +2,7 @@
  * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
-import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import type { BrokerClient, ClientOptions, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
@@ -36,8 +36,13 @@ export interface FollowOptions {
 }
 
 /** Connects to the host that is to finish jobs. It starts none. @throws CommandError */
-export function awaitHost(options: PathOptions, command: string): Promise<BrokerClient> {
-  return connect(runningHost(options).socket, command, { connectTimeoutMs: HOST_WITHIN_MS }).catch((cause: unknown) => {
+export function awaitHost(
+  options: PathOptions,
+  command: string,
+  onEvent?: ClientOptions['onEvent'],
+): Promise<BrokerClient> {
+  const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...(onEvent && { onEvent }) };
+  return connect(runningHost(options).socket, command, settings).catch((cause: unknown) => {
     if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
     throw new CommandError(ExitCode.notRunning, 'no host is running, so no job can finish; start it: reelhost up', {
       cause,

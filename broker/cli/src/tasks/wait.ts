@@ -18,6 +18,7 @@ import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
+import { type Failures, watchFailures } from './failure-watch.js';
 import { awaitHost, type FollowOptions, follow } from './follow.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
@@ -70,19 +71,35 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   if (awaited.ids.length === 0) remark('no job to wait for');
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();
+  const watch = isOpen && awaited.ends === undefined ? await watchFailures(filter, startedAt, options) : undefined;
   let [code, timeoutMs]: [number, number | undefined] = [ExitCode.done, options.timeout];
   const deadline = Date.now() + (timeoutMs ?? 0);
-  while (awaited.ids.length > 0) {
-    code = (await untilEnded(awaited, options, { asRecords: true, interrupt, timeoutMs })) || code;
-    if (interrupt.aborted) return INTERRUPTED;
-    if (!isOpen || awaited.ends !== undefined) break;
-    for (const id of awaited.ids) seen.add(id);
-    const recent = { ...filter, since: startedAt };
-    // A retried job keeps the time of its submission, so only its state finds it.
-    awaited = await look(recent, ...(skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : []));
-    timeoutMs &&= Math.max(1, deadline - Date.now());
+  try {
+    while (awaited.ids.length > 0) {
+      code = (await untilEnded(awaited, options, { asRecords: true, interrupt, timeoutMs })) || code;
+      if (interrupt.aborted) return INTERRUPTED;
+      for (const id of awaited.ids) seen.add(id);
+      if (!isOpen || awaited.ends !== undefined) break;
+      const recent = { ...filter, since: startedAt };
+      // A retried job keeps the time of its submission, so only its state finds it.
+      awaited = await look(recent, ...(skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : []));
+      timeoutMs &&= Math.max(1, deadline - Date.now());
+    }
+    return watch === undefined ? code : reportRemoved(await watch.read(), seen, code);
+  } finally {
+    await watch?.close();
   }
-  return code;
+}
+
+/** Prints the failures that no search has found. @returns the exit code that counts them too */
+function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>, code: number): number {
+  const removed = [...ends.values()].filter(({ id }) => !seen.has(id));
+  for (const end of removed) printEnd(end, true);
+  if (removed.length > 0) return ExitCode.unexpected;
+  // After another failure, the unread job may be one that is already reported.
+  if (!hasUnread || code !== ExitCode.done) return code;
+  remark('a job failed or was cancelled during this wait, and has been removed');
+  return ExitCode.unexpected;
 }
 
 /** A job that fails at once is no longer unfinished when the next line of a script waits for it. */
