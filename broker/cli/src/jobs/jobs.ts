@@ -1,7 +1,7 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
 
 import { withBroker } from '../client/broker-access.js';
-import type { JobEntry, JobState } from '../client/history.js';
+import type { JobEntry } from '../client/history.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName } from '../client/job-names.js';
@@ -68,10 +68,11 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   return ExitCode.done;
 }
 
-function summary(found: readonly JobEntry[]): string {
-  const states: readonly JobState[] = ['running', 'waiting', 'done', 'failed', 'cancelled'];
+export function summary(found: readonly JobEntry[]): string {
+  const shown = found.map(({ state, suspended }) => (state === 'running' && suspended ? 'suspended' : state));
+  const states: typeof shown = ['running', 'suspended', 'waiting', 'done', 'failed', 'cancelled'];
   const parts = states.flatMap((state) => {
-    const number = found.filter((job) => job.state === state).length;
+    const number = shown.filter((each) => each === state).length;
     return number === 0 ? [] : [`${number} ${state}`];
   });
   return `${count(found.length, 'job')}: ${parts.join(', ')}`;

@@ -39,6 +39,12 @@ it('marks and names remote jobs, and cuts nothing in a pipe', () => {
   expect(facts).toContain('(reelhost jobs --failed)');
 });
 
+it.each([true, undefined])('shows a bar at the stage "paused" unless the job is suspended: %s', (suspended) => {
+  const running = [entry('a1', { suspended, ops: [{ progress: { stage: 'paused', percent: 50, suspended } }] })];
+  const [, line] = jobLines({ ...host, broker: { ...host.broker, activity: { running } } }, colors, 80);
+  expect(line).toMatch(suspended ? /[^░] {2}suspended at 50 %$/ : /░ {2}paused at 50 %$/);
+});
+
 it.each([80, 120])('fills %i columns, and no more', (columns) => {
   const widest = Math.max(...jobLines(host, colors, columns).map((line) => line.length));
   expect(widest).toBe(columns);

@@ -77,7 +77,7 @@ function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors, room: number)
   const progress = entry.ops.at(-1)?.progress ?? null;
   if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
   const facts = (width: number): string => cut(plain(progressText(progress)), Math.max(MIN_WIDTH, width));
-  if (progress.stage === 'paused') return colors.yellow(facts(room));
+  if (entry.suspended) return colors.yellow(facts(room));
   if (progress.percent === null) return facts(room);
   return `${colors.green(progressBar(progress.percent, BAR))}${GAP}${facts(room - BAR - GAP.length)}`;
 }

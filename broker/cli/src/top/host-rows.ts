@@ -21,8 +21,14 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, colors
   if (state === 'not_running') word = colors.red('not running');
   const failed = broker.activity?.failedToday ?? 0;
   const free = broker.stats?.space?.free_bytes ?? null;
+  const suspended = running.filter((job) => job.suspended).length;
+  const jobs = [
+    `${running.length - suspended} running`,
+    ...(suspended === 0 ? [] : [`${suspended} suspended`]),
+    `${waiting.length + unlisted} waiting`,
+  ];
   const facts = [
-    ...(broker.answers ? [`${running.length} running`, `${waiting.length + unlisted} waiting`] : []),
+    ...(broker.answers ? jobs : []),
     ...(failed === 0 ? [] : [failedText(failed)]),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),
   ];

@@ -94,7 +94,7 @@ function statusCell(job: JobRow, width: number): string {
   const room = Math.max(1, width - cellsOf(holds));
   const text = activityText(job);
   const barWidth = Math.min(MAX_BAR, Math.floor(width * BAR_SHARE));
-  const hasBar = progress?.percent != null && !isSuspended(job) && barWidth >= MIN_BAR && room > 2 * barWidth;
+  const hasBar = progress?.percent != null && !job.suspended && barWidth >= MIN_BAR && room > 2 * barWidth;
   if (!hasBar) return cut(text, room) + holds;
   // An encode's speed matters least.
   const facts = cellsOf(text) + barWidth < room ? text : text.replace(/ {2}[\d.]+x\b/, '');
@@ -116,12 +116,8 @@ function holdsText({ holds }: JobRow): string {
   return holds && `holds ${holds}`;
 }
 
-function isSuspended({ progress }: JobRow): boolean {
-  return progress?.stage === 'paused';
-}
-
 function paintOf(job: JobRow, colors: Colors): (text: string) => string {
-  if (job.state === 'running') return isSuspended(job) ? colors.yellow : colors.green;
+  if (job.state === 'running') return job.suspended ? colors.yellow : colors.green;
   return job.state === 'failed' ? colors.red : (text) => text;
 }
 

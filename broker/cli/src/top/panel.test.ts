@@ -140,6 +140,14 @@ describe('the screen', () => {
     expect(Math.max(...lines.map(cellsOf))).toBe(80);
   });
 
+  it('tells a suspended job from one that calls its own stage "paused"', () => {
+    const paused = { stage: 'paused', percent: 50, detail: null };
+    const held = job('r', 'running', { suspended: true, progress: { ...paused, suspended: true } });
+    const { lines, screen } = play({ running: [held, job('s', 'running', { progress: paused })] }, []);
+    expect(lines[0]).toContain('1 running · 1 suspended · 0 waiting');
+    expect(screen).toMatch(/1m15s {2}suspended at 50 %\n.*█░+ paused at 50 %/);
+  });
+
   it('uses a larger window', () => {
     const { screen } = play(busy, [], { columns: 160, rows: 50 });
     expect(screen).toContain('Waiting 1-34 of 4000');

@@ -31,6 +31,7 @@ export interface JobRow {
   readonly from: JobEntry['from'];
   readonly name: string;
   readonly state: JobState;
+  readonly suspended?: boolean;
   /** What it does, waits for, or failed with. */
   readonly status: string;
   /** When it started, plus the time that it was suspended; for a waiting job, when it was submitted. */
@@ -184,6 +185,7 @@ function rowOf(job: JobEntry, host: HostStatus): JobRow {
   return {
     ...baseRow(job, host),
     state,
+    suspended: job.suspended === true,
     status: inert(statusOf(job)),
     since: since === null ? null : Date.parse(since) + (state === 'running' ? suspendedMs : 0),
     endedAt: endedAt === null ? null : Date.parse(endedAt),
