@@ -95,6 +95,7 @@ describe.runIf(requires('python')).concurrent('a running host', () => {
       expect(shown).toContain(`held by  ${holder.slice(0, 8)}  transcribe`);
       expect(shown).toContain(`waiting  ${waiter.slice(0, 8)}  stt, priority 5`);
       expect(shown).toContain('schedule  leap: stt, next ');
+      expect(shown).toContain('executor  task transcribe, ');
       expect(await owner.ok('metrics', 'write', '-')).toContain('reelhost_resource_waiting{resource="gpu"} 1');
     });
     const before = await owner.pids();

@@ -53,11 +53,16 @@ export function sharingLines({ resources, wholeHost, schedules }: Sharing, color
     ...schedules
       .slice(0, SHOWN)
       .map(
-        ({ id, task, nextAt }) => `${colors.bold('schedule')}  ${id}: ${task}, next ${formatMoment(new Date(nextAt))}`,
+        ({ id, task, nextAt }) =>
+          `${colors.bold('schedule')}  ${id}: ${taskText(task)}, next ${formatMoment(new Date(nextAt))}`,
       ),
     ...(schedules.length > SHOWN ? [`${INDENT}and ${schedules.length - SHOWN} more: reelhost schedules`] : []),
   ];
   return lines.length === 0 ? [] : ['', ...lines];
+}
+
+function taskText(task: string): string {
+  return isCommandTask(task) ? 'command' : task;
 }
 
 function freeText({ units = [], holders }: Sharing['resources'][number]): string {
@@ -69,7 +74,7 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
 
 function demandLines({ holders, waiters, waiting }: DemandView): string[] {
   const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
-    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${isCommandTask(task) ? 'command' : task}${count > 1 ? ` ×${count}` : ''}`;
+    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${taskText(task)}${count > 1 ? ` ×${count}` : ''}`;
   const shown = waiters.slice(0, SHOWN);
   return [
     ...holders.map((holder) => {

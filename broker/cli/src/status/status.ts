@@ -1,10 +1,12 @@
 /** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { COMMAND_TASKS, isCommandTask } from '@reelhost/daemon/internal';
 import { BRIDGES, type BridgeName, type BridgeStatus } from '../client/bridge-status.js';
 import type { ExecutorStatus } from '../client/broker-status.js';
 import { listOf } from '../client/json-fields.js';
 import { describeGate } from '../client/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
+import { COMMAND_PARTS } from '../config/part.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -103,10 +105,10 @@ function describe(found: HostStatus, colors: Colors): string[] {
     lines.push('', `${colors.bold('broker')}    ${facts.join(', ')}`);
   }
   for (const executor of broker.executors) {
-    const tasks = Object.keys(executor.tasks).join(', ');
-    lines.push(
-      `${colors.bold('executor')}  ${executor.name ?? executor.software ?? executor.runtimeId}, ${loadOf(executor)}`,
-    );
+    const tasks = Object.keys(executor.tasks)
+      .map((task) => (isCommandTask(task) ? 'submit -- COMMAND' : task))
+      .join(', ');
+    lines.push(`${colors.bold('executor')}  ${nameOf(executor)}, ${loadOf(executor)}`);
     lines.push(`          ${colors.dim(tasks)}`);
     // Most computers have no such encoder, and nobody has asked for one here.
     const walls = wallsOf(executor).filter((wall) => up?.config !== LOCAL_HOST || !wall.endsWith(NO_ENCODER));
@@ -121,6 +123,13 @@ function describe(found: HostStatus, colors: Colors): string[] {
   }
   lines.push('', colors.dim(`state ${found.stateDir}, socket ${found.socket}`));
   return lines;
+}
+
+/** A task's executor is named like its part of `up`. */
+function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
+  if (name === `task:${COMMAND_TASKS.plain}`) return COMMAND_PARTS.plain;
+  if (name === `task:${COMMAND_TASKS.withUses}`) return COMMAND_PARTS.withUses;
+  return name?.replace(/^task:/, 'task ') ?? software ?? runtimeId;
 }
 
 function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {

@@ -29,6 +29,9 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     await eventually(() => expect(user.runs().length).toBeGreaterThan(before + 1));
     expect(new Set(user.runs())).toEqual(new Set([line]));
     expect(await user.ok('jobs')).toMatch(/tick --word .*done/);
+    const { out } = await user.run('status');
+    expect(out).toMatch(/schedule {2}tick: command, next.*executor {2}commands with resources, /s);
+    expect(out).not.toContain('reelhost.command');
   });
 
   it('cannot be given other times through the socket', async () => {
