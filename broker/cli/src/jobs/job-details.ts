@@ -8,6 +8,8 @@ export interface JobDetails {
   readonly args: unknown;
   /** The command line of `submit -- COMMAND`. Only its owner gets it. */
   readonly command?: string;
+  /** Its `--outputs`; empty for `--no-outputs`. */
+  readonly outputs?: readonly string[] | undefined;
   readonly queue: string;
   readonly attempt: number;
   readonly maxAttempts: number;

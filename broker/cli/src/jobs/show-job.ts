@@ -106,8 +106,10 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
 /** The arguments of `run` and of a queued command are in a file of its user, not in the journal. */
 function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
   const queued = queuedCommand(stateDir, details.task, id);
-  if (queued !== null)
-    return { ...details, args: { argv: queued.argv }, command: commandLine(queued.argv), cwd: queued.cwd };
+  if (queued !== null) {
+    const { argv, cwd, outputs } = queued;
+    return { ...details, args: { argv }, command: commandLine(argv), cwd, outputs };
+  }
   const order = details.task === LOCAL_RUN_TASK ? readLocalOrder(stateDir, id) : null;
   if (order === null) return details;
   const { argv, preset, cwd } = order;
@@ -139,6 +141,7 @@ function factLines(job: JobDetails, envNames: readonly string[], isWhole: boolea
     command: job.command,
     arguments: job.command === undefined && JSON.stringify(job.args),
     folder: job.cwd,
+    outputs: job.outputs && (commandLine(job.outputs) || 'none'),
     env: envNames.join(' '),
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),

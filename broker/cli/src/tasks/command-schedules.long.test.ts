@@ -73,6 +73,8 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     expect((await user.run('follow', id)).err).toContain(missing);
     const none = await user.ok('submit', '--no-outputs', '--', 'true');
     expect(JSON.parse(readFileSync(join(folder, `${none}.command`), 'utf8')).outputs).toEqual([]);
+    expect(await user.ok('jobs', id)).toContain(`outputs    ${user.dir}/made ${user.dir}/typo\n`);
+    expect(await user.ok('jobs', none)).toContain('outputs    none\n');
     for (const words of [['--no-outputs', ...outputs], ['--outputs', '', '--'], ['--no-outputs']])
       expect(await user.run('submit', ...words, 'true')).toMatchObject({
         code: 2,
