@@ -56,7 +56,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   const { deviceId, orgId, gateway, platform } = joined;
   const results = await checkComputer(places, /^(?:https|wss):$/.test(gateway.protocol));
   const faults = results.filter(({ state }) => state === 'fail');
-  if (options.json !== true) tellComputer(results, faults, options.color);
+  await tellComputer(places, results, options);
   const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
   if (platform !== null) removeRecord(config, platform);
   say(isChanged ? `Wrote ${config}.` : `${config} is unchanged.`);

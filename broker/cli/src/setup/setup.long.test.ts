@@ -1,5 +1,5 @@
 /** `setup` and `device show` without a terminal. The questions on a terminal are in terminal.test.ts. */
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { dir, reelhost } from '../../tests/host.js';
@@ -13,12 +13,24 @@ describe('setup', () => {
     expect(reelhost('setup').code).toBe(0);
     const local = textOf('config.toml');
     expect(statSync(fileOf('config.toml')).mode & 0o777).toBe(0o600);
-    const { code, out } = reelhost('setup', GATEWAY, '--device-id', 'my-laptop', '--json');
+    const { code, out, err } = reelhost('setup', GATEWAY, '--device-id', 'my-laptop', '--json');
     expect({ code, answer: JSON.parse(out) }).toMatchObject({ code: 0, answer: { gateway: GATEWAY } });
     expect(textOf('config.toml').startsWith(local)).toBe(true);
+    expect(err).not.toContain('no ffmpeg executor');
     const shown = JSON.parse(reelhost('device', 'show', '--json').out) as { publicKey: string };
     expect(shown).toMatchObject({ deviceId: 'my-laptop', gateway: GATEWAY, publicKey: JSON.parse(out).publicKey });
     expect(reelhost('up', '--check').code).toBe(0);
+  });
+
+  it('says what to add to a configuration that has no ffmpeg executor', () => {
+    mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
+    writeFileSync(fileOf('config.toml'), 'log_level = "info"\n');
+    const { code, out, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
+    expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining('has no ffmpeg executor') });
+    expect(out).not.toContain('is ready');
+    expect(textOf('config.toml')).not.toContain('executor');
+    writeFileSync(fileOf('config.toml'), err.slice(err.indexOf('[[executor]]')), { flag: 'a' });
+    expect(reelhost('up', '--check')).toMatchObject({ code: 0, out: expect.stringContaining('executor ffmpeg') });
   });
 
   it('shows the key that the gateway needs when nobody names the device', () => {

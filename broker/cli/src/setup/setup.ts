@@ -5,7 +5,9 @@
 import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
+import { readConfig } from '../config/config.js';
 import { checkExecutors } from '../config/handover.js';
+import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
 import { printResults } from '../doctor/doctor.js';
 import { checkBroker, checkPlatform } from '../doctor/host-checks.js';
@@ -43,7 +45,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   await refuseUsedConfig(places, gateway !== undefined, replace);
   const results = await checkComputer(places, gateway !== undefined);
   const faults = results.filter(({ state }) => state === 'fail');
-  if (options.json !== true) tellComputer(results, faults, options.color);
+  await tellComputer(places, results, options);
   let entry: GatewayEntry | undefined;
   let key: DevicePublicKey | null = null;
   if (gateway !== undefined) {
@@ -97,11 +99,25 @@ export async function checkComputer(places: HostPaths, forGateway: boolean): Pro
   return [checkPlatform(), ...results.flat()];
 }
 
-/** Says what is missing, or that nothing is. */
-export function tellComputer(results: readonly CheckResult[], faults: readonly CheckResult[], color: ColorFlag): void {
+/** Says what is missing, on the computer or in a configuration that is kept, or that nothing is. */
+export async function tellComputer(
+  places: HostPaths,
+  results: readonly CheckResult[],
+  { replace, json, color }: Pick<SetupOptions, 'replace' | 'json' | 'color'>,
+): Promise<void> {
+  // A kept file gets no executor added: its owner decides what a gateway may run here.
+  const isKept = replace !== true && existsSync(places.config);
+  const runsFfmpeg = !isKept || (await readConfig(places)).executor.some(({ name }) => name === 'ffmpeg');
+  if (!runsFfmpeg) {
+    remark(`warning: ${places.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
+    remark('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
+    for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) remark(`  ${line}`);
+  }
+  if (json === true) return;
+  const faults = results.filter(({ state }) => state === 'fail');
   if (faults.length > 0) return printResults(faults, color);
   const [program] = results.filter(({ code }) => code === 'ffmpeg');
-  print(`This host is ready, with ${program?.message}.`);
+  if (runsFfmpeg) print(`This host is ready, with ${program?.message}.`);
 }
 
 /** Reads the key of this computer, or makes it. */
