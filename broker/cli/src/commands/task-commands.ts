@@ -22,7 +22,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
       `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
     )
     .usage('[options] -- <command...>\n       reelhost submit [options] <task> [args...]')
-    .showHelpAfterError('(a command goes after "--"; see: reelhost submit --help)')
+    .configureOutput({ outputError: (text, write) => write(withSeparatorHint(maker, text)) })
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts(['jsonl', 'batch', 'json']))
     .option('--jsonl <file>', 'one job for each line of arguments; - is standard input')
@@ -200,6 +200,13 @@ function declareSchedules(maker: CommandMaker): void {
 
 function isAfterSeparator({ program }: CommandMaker, words: readonly string[]): boolean {
   return (program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
+}
+
+/** Without `--`, the flags of a command are parsed as ours. No other parse error is about the separator. */
+function withSeparatorHint({ program }: CommandMaker, error: string): string {
+  const hasSeparator = (program as Command & { rawArgs: string[] }).rawArgs.includes('--');
+  const isRelevant = !hasSeparator && /^error: (?:unknown option|missing required argument)/.test(error);
+  return isRelevant ? `${error}(a command goes after "--", as in: reelhost submit -- ls -l)\n` : error;
 }
 
 function parseCount(text: string): number {
