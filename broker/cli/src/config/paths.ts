@@ -66,6 +66,11 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   return { ...places, socket, hint };
 }
 
+/** The command line that starts a host. `up` fails without a configuration, and `setup` writes one. */
+export function startCommand(options: PathOptions): string {
+  return existsSync(hostPaths(options).config) ? 'reelhost up' : 'reelhost setup && reelhost up';
+}
+
 /** Where the broker of a state directory listens, or listened last. */
 export function notedSocket(stateDir: string): string | null {
   try {

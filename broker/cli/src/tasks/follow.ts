@@ -8,7 +8,7 @@ import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -44,9 +44,8 @@ export function awaitHost(
   const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...(onEvent && { onEvent }) };
   return connect(runningHost(options).socket, command, settings).catch((cause: unknown) => {
     if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-    throw new CommandError(ExitCode.notRunning, 'no host is running, so no job can finish; start it: reelhost up', {
-      cause,
-    });
+    const message = `no host is running, so no job can finish; start it: ${startCommand(options)}`;
+    throw new CommandError(ExitCode.notRunning, message, { cause });
   });
 }
 

@@ -7,7 +7,7 @@ import { requireStateDir } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { jobOptions } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -55,7 +55,7 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
     ]);
     const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
     for (const line of lines) print(line.trimEnd());
-    if (!runs) print('', 'No host is running, so no schedule fires. Start it: reelhost up');
+    if (!runs) print('', `No host is running, so no schedule fires. Start it: ${startCommand(options)}`);
   }
   return ExitCode.done;
 }
