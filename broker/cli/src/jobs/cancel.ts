@@ -33,6 +33,7 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
 const HANDED_BACK = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
+const UNWRITTEN = 'the hand-back request cannot be written to the state directory';
 
 type Cancellation =
   | { readonly id: string; readonly text: string; readonly stopped: boolean }
@@ -149,6 +150,7 @@ async function cancelJob(
   }
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
+    if (answer === 'unwritten') return refused(`${UNWRITTEN}; free some disk space, or run: reelhost stop --now`);
     if (answer === 'ignored') return refused('the bridge does not answer, and no op runs now; see: reelhost status');
     if (job.ops.length === 0) return refused('it has just ended');
     const { stopped } = await closeSession(client, job);
@@ -175,6 +177,7 @@ async function cancelJob(
 
 function consequenceOf({ from }: JobEntry, answer: HandBack | undefined): string {
   if (from === 'bencher') return '; Bencher records it as failed, and its submitter must submit it again';
+  if (answer === 'unwritten') return `; ${UNWRITTEN}, so the job may fail at the gateway`;
   return answer === 'ignored' ? '; the bridge did not confirm a hand-back, so the job may fail at the gateway' : '';
 }
 

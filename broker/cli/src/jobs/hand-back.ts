@@ -13,8 +13,11 @@ const STATUS_LAG_MS = 500;
 const ANSWER_WITHIN_MS = 5_000;
 const SHORTEST_ID = 4;
 
-/** `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer. */
-export type HandBack = 'handedBack' | 'unheld' | 'ending' | 'ignored';
+/**
+ * `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer.
+ * `unwritten`: the request could not be written, as on a full disk.
+ */
+export type HandBack = 'handedBack' | 'unheld' | 'ending' | 'ignored' | 'unwritten';
 
 export async function handBack(jobId: string, stateDir: string): Promise<HandBack> {
   const find = async (): Promise<BridgeJob | undefined> =>
@@ -35,8 +38,7 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
     try {
       writeHostFile(stateDir, 'bridgeCancel', file);
     } catch {
-      // A full disk. The caller then cancels the running op.
-      break;
+      return 'unwritten';
     }
   }
   return 'ignored';
