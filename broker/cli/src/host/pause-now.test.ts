@@ -33,6 +33,7 @@ it('sorts each job by what became of it', () => {
   expect(describeEffect(effect, false).map((line) => line.replace(/^ {2}\w+ {2}/, '  '))).toEqual([
     'Suspended 1 job. Suspended jobs keep their memory, also on a GPU.',
     '  make',
+    'Anything that they started through a daemon (docker run) is not suspended.',
     'Handed 1 job back to the gateway.',
     '  Podcast 12',
     'Stopped 1 job of Bencher, which will show as failed there.',
@@ -45,5 +46,14 @@ it('sorts each job by what became of it', () => {
     '  pull',
     'Containers, third-party executors and tasks with ignore_pause are not suspended.',
     'To wait: reelhost pause --now --wait. To end a job: reelhost cancel ID',
+  ]);
+});
+
+it('speaks only of jobs when all are suspended', () => {
+  const none = { jobs: [], modelRequests: 0 };
+  const effect = effectOf(none, none, [job('1', 'docker run image', { suspended: true })], 0);
+  expect(describeEffect(effect, false).slice(2)).toEqual([
+    'Anything that they started through a daemon (docker run) is not suspended.',
+    'No job runs now.',
   ]);
 });

@@ -18,6 +18,9 @@ const WAIT_POLL_MS = 500;
 const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
 
+/** The host knows its jobs, but not what they have started through a daemon. */
+export const NO_JOB_RUNS = 'No job runs now.';
+
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'> {
   /** Why it is not suspended, if its executor says so. */
   readonly reason?: string;
@@ -112,13 +115,14 @@ export function describeEffect(effect: PauseEffect, isWaiting: boolean): string[
   const { suspended, notSuspended, handedBack, failed, abortedModelRequests, stopping } = effect;
   const lines = [
     ...section(suspended, (jobs) => `Suspended ${jobs}. Suspended jobs keep their memory, also on a GPU.`),
+    ...(suspended.length > 0 ? ['Anything that they started through a daemon (docker run) is not suspended.'] : []),
     ...section(handedBack, (jobs) => `Handed ${jobs} back to the gateway.`),
     ...section(failed, (jobs) => `Stopped ${jobs} of Bencher, which will show as failed there.`),
     ...(abortedModelRequests > 0 ? [`Aborted ${count(abortedModelRequests, 'model request')}.`] : []),
     ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
   ];
-  if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, 'Nothing runs now.'];
+  if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
   return [
     ...lines,
     'Containers, third-party executors and tasks with ignore_pause are not suspended.',

@@ -12,7 +12,7 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type Heard, pauseHost, resumeHost } from './pause-control.js';
-import { awaitEffect, describeEffect, readRemoteWork, withLateHandBacks } from './pause-now.js';
+import { awaitEffect, describeEffect, NO_JOB_RUNS, readRemoteWork, withLateHandBacks } from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
 /** The options of `pause`. */
@@ -27,7 +27,7 @@ export interface PauseOptions extends PathOptions {
   readonly json?: boolean;
 }
 
-/** Takes no new work. Says when the computer is free for its owner. */
+/** Takes no new work. Says what still runs. */
 export async function pause(given: PauseOptions): Promise<number> {
   const options = await locateNamedHost(given);
   const { now = false } = options;
@@ -47,7 +47,7 @@ export async function pause(given: PauseOptions): Promise<number> {
     if (running > 0) await warnOfOlderHost(options);
     if (options.wait !== true || running === 0) return code;
     await awaitEffect(options, remote, true);
-    print('Nothing runs now.');
+    print(NO_JOB_RUNS);
     return code;
   }
   if (options.json === true) {
@@ -60,7 +60,7 @@ export async function pause(given: PauseOptions): Promise<number> {
   if (options.wait === true) await untilNothingRuns(options);
   const { jobs, first } = await workLeft(options);
   for (const line of exemptLines(exempt)) print(line);
-  if (jobs === 0) print(exempt.length > 0 ? 'Nothing runs now.' : 'Nothing runs: the computer is yours.');
+  if (jobs === 0) print(NO_JOB_RUNS);
   else
     print(
       `${count(jobs, 'job')} still running (${cut(first?.what ?? '', TITLE_CHARS)}). To wait for the end: reelhost pause --wait`,

@@ -45,7 +45,7 @@ it('tells how far the work is, waits for its end, and ends the host', async () =
   expect(waiting.exitCode).toBeNull();
   const touched = spawn('touch', [end]);
   await new Promise((resolve) => touched.once('close', resolve));
-  expect(await out).toMatch(/^no new work until .*\d\d:\d\d\nNothing runs: the computer is yours\.\n$/);
+  expect(await out).toMatch(/^no new work until .*\d\d:\d\d\nNo job runs now\.\n$/);
   await client.close();
 
   expect(reelhost('stop', '--wait', ...at)).toMatchObject({

@@ -112,7 +112,7 @@ describe('a command of the person at this computer', () => {
   });
 
   it('waits from the moment that `pause` has returned', async () => {
-    expect(reelhost('pause')).toMatchObject({ code: 0, out: expect.stringContaining('the computer is yours') });
+    expect(reelhost('pause')).toMatchObject({ code: 0, out: expect.stringContaining('No job runs now.') });
     const id = reelhost('run', '--detach', '--', ...SOURCE, '-t', '1', 'later.mov').out.trim();
     expect(JSON.parse(reelhost('jobs', id, '--json').out)).toMatchObject({ state: 'waiting' });
     expect(reelhost('resume').code).toBe(0);
