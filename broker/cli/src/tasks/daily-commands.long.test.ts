@@ -144,4 +144,11 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect(cleaned).toBe('removed 1 job');
     expect(await wait.ended).toMatchObject({ code: 1, err: expect.stringMatching(/\w failed[: ]/) });
   });
+
+  it('queues a batch in the order of its lines', async () => {
+    const lines = Array.from({ length: 80 }, (_, at) => `${at}\n`).join('');
+    owner.write('lines', lines);
+    await submit('--batch', 'lines', '--exclusive', '--wait', '--', 'sh', '-c', 'echo "$0" >> ran', '{}');
+    expect(read('ran')).toBe(lines);
+  });
 });

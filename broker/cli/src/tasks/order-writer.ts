@@ -89,6 +89,7 @@ class OrderWriter {
   readonly #kinds: OrderFile[] = [];
   readonly #source: Claim;
   #flushing: Promise<void> | undefined;
+  #turn: Promise<void> | undefined;
 
   /** `reserveBytes` stay free on the disk: below them the broker takes no work. */
   constructor(
@@ -115,10 +116,10 @@ class OrderWriter {
     const claim = this.#claim(orderId);
     let isSent = false;
     try {
-      const texts = this.#texts(own ?? {});
-      for (const [kind, chunks] of texts) await this.#store(claim.jobId, kind, chunks);
-      await Promise.all(this.#kinds.filter((kind) => !texts.has(kind)).map((kind) => this.#share(kind, claim.jobId)));
-      await this.#flushNames();
+      const written = this.#writeJob(claim.jobId, own);
+      // Concurrent writes end in any order, so a job also waits for the turn of the one before it.
+      this.#turn = Promise.allSettled([this.#turn, written]).then(() => written);
+      await this.#turn;
       isSent = true;
       const job = await enqueue(claim.jobId);
       claim.release();
@@ -132,6 +133,13 @@ class OrderWriter {
 
   close(): void {
     this.#drop(this.#source);
+  }
+
+  async #writeJob(jobId: string, own: OwnOrder | undefined): Promise<void> {
+    const texts = this.#texts(own ?? {});
+    for (const [kind, chunks] of texts) await this.#store(jobId, kind, chunks);
+    await Promise.all(this.#kinds.filter((kind) => !texts.has(kind)).map((kind) => this.#share(kind, jobId)));
+    await this.#flushNames();
   }
 
   #claim(id = withOrderMark(randomBytes(16).toString('hex'))): Claim {
