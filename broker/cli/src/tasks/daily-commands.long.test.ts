@@ -1,6 +1,7 @@
 /** `[notify]`, `submit --batch`, `--merge-output`, `follow --lines`, `rerun` and `remove`, on one real host. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually, Owner } from '../../tests/owner.js';
 
@@ -12,6 +13,8 @@ const read = (name) => readFileSync(join(owner.dir, name), { encoding: 'utf8', f
 const notices = () => read('notices').split('\n').filter(Boolean);
 const submit = (...words) => owner.ok('submit', '--no-outputs', ...words);
 const records = (text) => text.split('\n').map((line) => JSON.parse(line));
+/** The broker pushes the ends of jobs up to 250 ms late, and nothing shows when a subscriber has read them. */
+const endsArePushed = () => sleep(2_000);
 
 beforeAll(() => {
   owner = new Owner();
@@ -45,6 +48,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
       '2 failed',
       '4 done',
     ]);
+    await endsArePushed();
     await owner.ok('stop', '--wait');
     expect(notices().slice(1)).toEqual([`${ends[1].id}|failed|3 jobs: 2 done, 1 failed|unix:path=/none`]);
     const next = await submit('--', 'true');
@@ -139,6 +143,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     await wait.says('pause');
     await owner.ok('resume');
     await owner.run('submit', '--no-outputs', '--wait', '--', 'false');
+    await endsArePushed();
     const cleaned = await owner.ok('clean');
     owner.write('gate');
     expect(cleaned).toBe('removed 1 job');
