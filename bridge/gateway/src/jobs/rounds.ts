@@ -36,6 +36,8 @@ interface RoundsParts extends Context {
 export class Rounds {
   #isRemoving = false;
   #hasReaped = false;
+  /** When a round last reached the database but reaped nothing, because runners had time to renew their leases. */
+  #skippedAt = Number.NEGATIVE_INFINITY;
   /** Since then this gateway could record keepalives without a break. */
   #reachableSince = 0;
 
@@ -101,12 +103,17 @@ export class Rounds {
         welcomed === undefined ? [] : { key: welcomed.identity.key, link: welcomed.link },
       );
       for (const standing of await store.links.outdated(links)) await this.#check(standing);
-      if (availability.isCalm) return;
+      if (availability.isCalm) {
+        this.#skippedAt = now;
+        return;
+      }
       for (const { held } of runners.held) {
         if (held.leaseEndsAt <= now) jobsInHand.left(await store.jobs.expire(held.hold.jobId, now), 'lease_lost');
       }
       const unguardedMs = await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
-      if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs) {
+      // The duty also lapses during a grace period. That is no new outage, or each one would start the next.
+      const hasWaited = now - this.#skippedAt < 2 * limits.reaperEveryMs;
+      if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs && !hasWaited) {
         // The database was away, or all gateways were. Runners of others may not have renewed their leases yet.
         availability.keepCalm();
       } else if (unguardedMs !== undefined) {
