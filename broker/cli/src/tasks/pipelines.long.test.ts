@@ -120,7 +120,7 @@ describe('a pipeline', { timeout: 180_000 }, () => {
   });
 
   it.runIf(requires('linux'))("a command keeps its submitter's OOM score", async () => {
-    const submitter = `echo 321 > /proc/self/oom_score_adj; exec bin/reelhost submit --follow -- sh -c 'sleep 1; cat /proc/$$/oom_score_adj'`;
+    const submitter = `echo 321 > /proc/self/oom_score_adj; exec bin/reelhost submit --follow -- cat /proc/self/oom_score_adj`;
     const nested = await user.ok('submit', '--follow', '--', 'sh', '-c', `cat /proc/$$/oom_score_adj; ${submitter}`);
     expect(nested).toBe(`${readFileSync('/proc/self/oom_score_adj', 'utf8')}321`);
   });

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
-import { type Priority, setOomScore, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
@@ -61,6 +61,7 @@ export async function runProgram(
     cwd: start.cwd,
     env,
     umask,
+    oomScore: oomScore ?? undefined,
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
@@ -69,7 +70,6 @@ export async function runProgram(
     },
     leftovers: { graceMs: LEFTOVER_GRACE_MS, isHeld: () => isHeld && !job.signal.aborted },
     onStarted(pid, _stop, tree) {
-      if (typeof oomScore === 'number') setOomScore(pid, oomScore);
       if (priority !== undefined) {
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { retainedBytes } from '@reelhost/fixtures/harness';
+import { requires, retainedBytes } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HeadBuffer, TailBuffer } from '../core/output-tail.js';
 import { type ChildOutcome, type ChildRequest, runChild } from './child.js';
@@ -33,6 +34,14 @@ function node(script: string, more: Partial<ChildRequest> = {}): Promise<ChildOu
 }
 
 describe('a child process', () => {
+  it.runIf(requires('linux'))('has its OOM score from the start, and leaves that of its parent', async () => {
+    const scoreOf = (pid) => Number(readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8'));
+    const own = scoreOf('self');
+    const seen = [];
+    await node('', { oomScore: 777, onStarted: (pid) => seen.push(scoreOf(pid), scoreOf('self')) });
+    expect(seen).toEqual([777, own]);
+  });
+
   it('gets /dev/null for input, the given folder, only the given environment and a group of its own', async () => {
     const out = new HeadBuffer(1 << 16);
     process.env['REELHOST_TEST_CANARY'] = 'inherited';

@@ -14,6 +14,7 @@ import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import type { Guardian } from './guardian.js';
+import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
 import { MARKER_VARIABLE } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
@@ -50,6 +51,8 @@ export interface ChildRequest {
   stdio?: ChildStdio | undefined;
   /** Default: that of this process. */
   umask?: number | undefined;
+  /** Its `oom_score_adj` on Linux. Default: that of this process. */
+  oomScore?: number | undefined;
   /** Aborting it stops the tree; the outcome then has `stopped`. */
   signal?: AbortSignal;
   /** Own limit in ms, 0 or absent: none. */
@@ -95,7 +98,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   let child: ReturnType<typeof launch>;
   const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
   try {
-    child = launch(request);
+    child = withOomScore(request.oomScore, () => launch(request));
   } catch (error) {
     return notStarted(error);
   } finally {

@@ -52,8 +52,25 @@ export function yieldToOthers(pid: number, priority: Priority, isNiced = false, 
   }
 }
 
+/**
+ * Calls `spawn` so that its child inherits this `oom_score_adj`. Setting it afterwards would miss the child's first
+ * children, and overwrite a score that it has set itself.
+ */
+export function withOomScore<T>(score: number | undefined, spawn: () => T): T {
+  const file = '/proc/self/oom_score_adj';
+  if (score === undefined || !existsSync(file)) return spawn();
+  const own = Number(readFileSync(file, 'utf8'));
+  if (score === own) return spawn();
+  setOomScore('self', score);
+  try {
+    return spawn();
+  } finally {
+    setOomScore('self', own);
+  }
+}
+
 /** Sets `oom_score_adj`, which its later children inherit. */
-export function setOomScore(pid: number, score: number): void {
+function setOomScore(pid: number | 'self', score: number): void {
   try {
     if (process.platform === 'linux') writeFileSync(`/proc/${pid}/oom_score_adj`, String(score));
   } catch {
