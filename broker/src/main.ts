@@ -108,7 +108,7 @@ function checkPlaces({ stateDir, socket }: BrokerOptions): number {
 function refuseSocketInState(place: SocketPlace, stateDirectory: string): void {
   const directory = realpathSync(dirname(place.path));
   if (directory === stateDirectory || directory.startsWith(stateDirectory + sep)) {
-    const fault = `the socket ${place.path} must lie outside the state directory ${stateDirectory}`;
+    const fault = `the socket ${place.path} must be outside the state directory ${stateDirectory}`;
     throw new Refusal('invalid_socket_path', fault);
   }
 }

@@ -56,7 +56,7 @@ test('a wrong policy changes nothing, and is refused at a start', async () => {
     [{ resource: {} }, 'unknown key'],
     [{ resources: { gpu: 0.5 } }, 'whole number'],
     [{ tasks: { t: { uses: ['gpu'] } } }, 'tasks.t: there is no resource gpu'],
-    [{ executors: { e: { socket: home.socket } } }, 'must lie beside'],
+    [{ executors: { e: { socket: home.socket } } }, 'must be in the same folder as'],
     [{ executors: { e: { socket: join(home.directory, 'policy.json') } } }, 'is not a socket'],
   ]) {
     policy(content);

@@ -20,7 +20,7 @@ export function readPolicyFile(path: string | undefined, mainSocket: string): Ho
     for (const socket of socketsOf(policy)) {
       // Only that folder has been checked against other users.
       if (socket === mainSocket || dirname(socket) !== dirname(mainSocket))
-        return `${path}: ${socket} must lie beside ${mainSocket}`;
+        return `${path}: ${socket} must be in the same folder as ${mainSocket}`;
       if (lstatSync(socket, { throwIfNoEntry: false })?.isSocket() === false)
         return `${path}: ${socket} exists and is not a socket`;
     }

@@ -200,7 +200,7 @@ export function settingsOf(
   for (const key of KEYS) {
     const { min, max } = LIMITS[key];
     if (values[key] < min || values[key] > max) {
-      return `${limitName(key)} would have to be ${values[key]}; it lies in ${min}..${max}`;
+      return `${limitName(key)} would have to be ${values[key]}; its range is ${min} to ${max}`;
     }
   }
   return { ...values, queues };

@@ -38,6 +38,8 @@ describe('the command line', () => {
     expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80);
     expect(reelhost('help').out).toBe(out);
     expect(reelhost('help', 'conformance').out).toContain('usage: reelhost conformance');
+    expect(reelhost('help', 'gateway', 'invite').out).toContain('Usage: reelhost gateway invite');
+    expect(reelhost('executor', '--help').out).toContain('ffmpeg, command, remotion or benchmark');
   });
 
   it.each([

@@ -15,8 +15,8 @@ export class CommandMaker {
     readonly end: (code: number) => void,
   ) {
     program
-      .addOption(new Option('--color', 'colour even when the output is no terminal'))
-      .addOption(new Option('--no-color', 'no colour'));
+      .addOption(new Option('--color', 'use colour even when the output is not a terminal'))
+      .addOption(new Option('--no-color', 'use no colour'));
   }
 
   /** A command with its examples. */

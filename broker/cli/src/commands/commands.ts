@@ -21,6 +21,8 @@ export async function runCommand(argv: string[]): Promise<number> {
   };
   const program = await declare(argv[0], end, writeErr);
   try {
+    // Commander's own `help` reads only one name.
+    if (argv[0] === 'help') subcommand(subcommand(program, argv[1]), argv[2])?.help();
     await program.parseAsync(withSeparator(argv), { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
@@ -34,6 +36,10 @@ export async function runCommand(argv: string[]): Promise<number> {
     throw new CommandError(ExitCode.usage, complaint.replace(/^error: /, '').trim(), { cause: error });
   }
   return code;
+}
+
+function subcommand(parent: Command | undefined, name: string | undefined): Command | undefined {
+  return parent?.commands.find((command) => command.name() === name);
 }
 
 /** `reelhost run ffmpeg -i …` means what it says: the options after the word ffmpeg are not ours. */

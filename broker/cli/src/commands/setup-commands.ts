@@ -108,11 +108,17 @@ export function declareSetupCommands(maker: CommandMaker): void {
     });
 
   // main.ts hands complete command lines of these two to their programs.
-  maker.program.command('executor', { hidden: true }).action(() => {
-    throw new CommandError(ExitCode.usage, 'name the executor: reelhost executor ffmpeg [--socket PATH]');
-  });
+  maker.program
+    .command('executor', { hidden: true })
+    .usage('NAME [options]')
+    .description('Run a built-in executor: ffmpeg, command, remotion or benchmark. Each has its own --help.')
+    .action(() => {
+      throw new CommandError(ExitCode.usage, 'name the executor: reelhost executor ffmpeg [--socket PATH]');
+    });
   maker.program
     .command('argv', { hidden: true })
+    .usage('check [options] -- ARGV…')
+    .description('Validate an ffmpeg command line. See: reelhost argv check --help')
     .argument('[what]')
     .action((what?: string) => {
       const wrong = what === undefined ? '' : `there is no "argv ${what}"; `;

@@ -64,7 +64,7 @@ export function runExecutor(name: string, argv: string[]): Promise<number> {
   if (load === undefined) {
     throw new CommandError(
       ExitCode.usage,
-      `there is no executor "${name}"; known: ${EXECUTOR_NAMES.join(', ')}. An executor of your own needs no command: start it, and it connects to the broker's socket`,
+      `there is no executor "${name}"; known: ${EXECUTOR_NAMES.join(', ')}, command. An executor of your own needs no command: start it, and it connects to the broker's socket`,
     );
   }
   return become(`executor ${name}`, load, argv);

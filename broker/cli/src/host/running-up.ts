@@ -15,5 +15,5 @@ export async function runningUp(options: PathOptions): Promise<RunningHost & { r
     const message = 'the daemons here run without "reelhost up"; stop them where they were started';
     throw new CommandError(ExitCode.unhealthy, message);
   }
-  throw new CommandError(ExitCode.notRunning, `nothing runs here${host.hint === null ? '' : `: ${host.hint}`}`);
+  throw new CommandError(ExitCode.notRunning, `no host is running${host.hint === null ? '' : `: ${host.hint}`}`);
 }

@@ -53,5 +53,5 @@ it('tells how far the work is, waits for its end, and ends the host', async () =
     out: expect.stringMatching(/^reelhost is stopping\nstopped after /),
   });
   expect(await up.ended).toBe(0);
-  expect(reelhost('stop', ...at)).toMatchObject({ code: 3, err: expect.stringContaining('nothing runs here') });
+  expect(reelhost('stop', ...at)).toMatchObject({ code: 3, err: expect.stringContaining('no host is running') });
 });

@@ -32,7 +32,7 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
   const waiting = waitingCount(broker);
   const free = broker.stats?.space?.free_bytes ?? null;
   const facts = [
-    ...(lines.length === 0 ? ['nothing runs'] : []),
+    ...(lines.length === 0 ? ['no job is running'] : []),
     ...(waiting === 0 ? [] : [`${count(waiting, 'job')} waiting`]),
     ...(bridge.alive ? [`${bridge.freeSlots} of ${bridge.slots} gateway slots free`] : []),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),

@@ -144,7 +144,7 @@ function keyLines(panel: Panel, colors: Colors): string[] {
 }
 
 function keysOf({ hasKeys, prompt, output, snapshot }: Panel): string[] {
-  if (!hasKeys) return ['Ctrl-C quit (no other keys: standard input is no terminal)'];
+  if (!hasKeys) return ['Ctrl-C quit (no other keys: standard input is not a terminal)'];
   if (prompt?.type === 'confirm') return ['y yes', 'n no'];
   if (prompt?.type === 'priority') return ['0-9 edit', 'Enter set', 'Esc keep'];
   if (output !== null) return ['↑↓ scroll', 'PgUp/PgDn page', 'End follow', 'c cancel', 'r retry', 'Esc back'];

@@ -82,7 +82,7 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
   argv: readonly string[],
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
-  const usage = `usage: reelhost executor ${executor.name} --socket PATH [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
+  const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
   return runExecutor<OptionValues<typeof table>>({
     name: executor.name,
     usage,

@@ -21,7 +21,7 @@ export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boole
   }
   const shown = kinds.map((kind) => {
     const devices = gpuDevices(kind, gpu.device);
-    if (devices === undefined) throw refusal('gpu.missing', `this computer has no device for ${kind}; use libx264`);
+    if (devices === undefined) throw refusal('gpu.missing', `this host has no device for ${kind}; use libx264`);
     return devices;
   });
   const vaapi = shown[kinds.indexOf('vaapi')]?.nodes[0];

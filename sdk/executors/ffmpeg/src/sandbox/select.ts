@@ -43,7 +43,7 @@ export async function selectSandbox(mode: 'auto' | 'required' | 'off', parts: Se
   }
   if (mode === 'required') {
     throw new SandboxMissing(
-      `a sandbox is required, and this computer has no usable one (${reasons.join('; ') || 'none known for this system'}): ${hint()}`,
+      `a sandbox is required, and this host has no usable one (${reasons.join('; ') || 'none known for this system'}): ${hint()}`,
     );
   }
   return noSandbox;
