@@ -51,6 +51,19 @@ describe('an idle executor', () => {
     expect([h.started(), h.phases, h.job(job).attempt]).toEqual([[job], 'running', 1]);
   });
 
+  it('is still stopped and replaced by a supervisor that was suspended for long', () => {
+    const h = new Host();
+    const first = h.executor('t');
+    h.pass(IDLE_MS);
+    const job = h.submit('t');
+    h.pass(100_000);
+    expect(h.phases).toBe('stopping');
+    h.disconnect(first);
+    expect(h.phases).toBe('starting');
+    h.executor('t');
+    expect(h.started()).toEqual([job]);
+  });
+
   it('counts from the end of its last job', () => {
     const h = new Host();
     h.executor('t');
@@ -130,6 +143,30 @@ describe('an executor on standby', () => {
     fail(h);
     expect([h.started(), h.phases]).toEqual([[second], '']);
     expect(h.job(first)).toMatchObject({ attempt: 0, waiting: { reason: 'executor' } });
+  });
+
+  it('keeps resources for as many jobs as it has slots', () => {
+    const h = new Host();
+    h.reload({ resources: { gpu: 3 }, executors: { t: { ...IDLE, max_concurrency: 2 } } });
+    h.stopped().executor('other');
+    const [a, b, c, other] = ['t', 't', 't', 'other', 'other'].map((task) => h.submit(task, { uses: ['gpu'] }));
+    expect(h.started()).toEqual([other]);
+    h.executor('t');
+    expect([h.started(), h.finish(a)]).toEqual([[a, b], [c]]);
+  });
+
+  it('is shown to no subscriber but the supervisor before it has declared its attributes', () => {
+    const h = new Host();
+    h.policy = { executors: { t: { ...IDLE, standby_tasks: ['t'] } } };
+    h.crash();
+    const subscribers = [h.client({ runtime_id: SUPERVISOR_RUNTIME_ID }), h.client()];
+    const latest = () => subscribers.map((each) => h.sent.get(each).at(-1).runtimes);
+    for (const each of subscribers) h.request(each, 'watch_registry');
+    h.pass(250);
+    expect(latest()).toMatchObject([[{ standby: 'starting' }], []]);
+    h.executor('t', {}, { attributes: { version: 7 } });
+    h.pass(250);
+    expect(latest()[1]).toMatchObject([{ tasks: { t: { attributes: { version: 7 } } } }]);
   });
 
   it('can be declared in the policy, and is started for a job in the journal', () => {

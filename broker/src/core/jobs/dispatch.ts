@@ -52,6 +52,8 @@ function runRound(core: Core): void {
   const heads = servedHeads(core);
   if (heads.items.length === 0) return;
   const budget = new Budget(core);
+  // Jobs whose executor has to start leave their lanes for this round, so that those behind them reserve its other slots.
+  const reserved: (Head & { readonly peer: Peer })[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const { lane, job } = head;
     if (
@@ -71,9 +73,16 @@ function runRound(core: Core): void {
     }
     const { peer, needs } = placement;
     if (peer.isPlaceholder) {
+      if (reserved.filter((other) => other.peer === peer).length >= peer.maxConcurrency) {
+        claim(core, job, { ...placement, obstacle: 'slot' }, budget);
+        continue;
+      }
       requestStart(core, peer);
       budget.reserve(job.definition.queue, needs);
       if (needs !== null) core.claims.push({ job, needs });
+      reserved.push({ lane, job, peer });
+      core.lanes.drop(lane);
+      pushHead(core, heads, lane);
       continue;
     }
     const { secrets } = job;
@@ -87,10 +96,11 @@ function runRound(core: Core): void {
     } else {
       core.lanes.insert(job, { ...lane.route, large: true });
       core.dispatchWanted = true;
-      return;
+      break;
     }
     pushHead(core, heads, lane);
   }
+  for (const { lane, job } of reserved) core.lanes.insert(job, lane.route);
 }
 
 function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {

@@ -4,7 +4,7 @@
  */
 
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
-import type { RuntimeView } from '@reelhost/protocol/internal';
+import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import { mayOffer } from '../jobs/ownership.js';
 import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
@@ -19,7 +19,12 @@ const ENVELOPE_UNITS = 1_048_576;
 
 export function watchRegistry(core: Core, peer: Peer, request: RequestOf<'watch_registry'>): void {
   core.registrySubscribers.set(peer, request.task_prefix);
-  reply(core, peer, 'registry', request.request_id, registryFields(core, request.task_prefix));
+  reply(core, peer, 'registry', request.request_id, registryFields(core, peer, request.task_prefix));
+}
+
+/** A subscriber such as a bridge passes on what executors can do, so they must run to notice a fault. */
+export function needsLiveRegistry({ runtimeId }: Peer): boolean {
+  return runtimeId !== SUPERVISOR_RUNTIME_ID;
 }
 
 /** The executors have changed. Subscribers get an update now, or at the end of the current interval. */
@@ -35,8 +40,9 @@ function tellRegistry(core: Core): void {
   core.registrySentAt = core.now.mono;
   const fields = new Map<string, string>();
   for (const [peer, prefix] of core.registrySubscribers) {
-    const text = fields.get(prefix) ?? registryFields(core, prefix);
-    fields.set(prefix, text);
+    const key = `${needsLiveRegistry(peer)} ${prefix}`;
+    const text = fields.get(key) ?? registryFields(core, peer, prefix);
+    fields.set(key, text);
     push(core, peer, 'registry_changed', text);
   }
 }
@@ -52,18 +58,26 @@ export function spaceMeasured(core: Core, freeBytes: number): void {
   registryChanged(core);
 }
 
-function registryFields(core: Core, prefix: string): string {
-  return `,"runtimes":${runtimesText(core, prefix)},"space":${JSON.stringify(spaceView(core))}`;
+function registryFields(core: Core, subscriber: Peer, prefix: string): string {
+  // An executor that has never run has declared no attributes yet. The subscription starts it.
+  const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
+  const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
+  return `,"runtimes":${runtimesText(core, prefix, false, executors)},"space":${JSON.stringify(spaceView(core))}`;
 }
 
 /**
  * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
  * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others.
  */
-export function runtimesText(core: Core, prefix = '', withJobs = false): string {
+export function runtimesText(
+  core: Core,
+  prefix = '',
+  withJobs = false,
+  executors: readonly Peer[] = listedExecutors(core),
+): string {
   const units = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT);
   let room = units - Math.min(ENVELOPE_UNITS, Math.floor(units / 2));
-  const shown = listedExecutors(core).map((peer) => {
+  const shown = executors.map((peer) => {
     const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
     let text = runtimeText(core, peer, tasks);
     if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;

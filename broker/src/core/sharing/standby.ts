@@ -5,9 +5,8 @@
  * with a dispatch. A placeholder keeps the executor's registration. A job that would start on it asks for the executor.
  */
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
-import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
-import { endStandby, registryChanged, serve } from '../peers/registry.js';
+import { endStandby, needsLiveRegistry, registryChanged, serve } from '../peers/registry.js';
 import { after, type Core, log } from '../state.js';
 
 /** An executor that takes longer to start no longer holds back later jobs, and its tasks count as unserved. */
@@ -56,11 +55,6 @@ function hasFault({ tasks }: Peer): boolean {
   return [...tasks.values()].some(({ attributes }) => 'containerReason' in (JSON.parse(attributes.text) as object));
 }
 
-/** A subscriber such as a bridge passes on what executors can do, so they must run to notice a fault. */
-function needsLiveRegistry({ runtimeId }: Peer): boolean {
-  return runtimeId !== SUPERVISOR_RUNTIME_ID;
-}
-
 function retire(core: Core, peer: Peer, name: string): void {
   peer.isRetired = true;
   const placeholder = placeholderFor(core, name, peer);
@@ -87,7 +81,12 @@ function placeholderFor(
 export function requestStart(core: Core, { name }: Peer): void {
   const standby = core.standby.get(name ?? '');
   if (standby === undefined || standby.startTimer !== null) return;
-  standby.startTimer = after(core, START_TIMEOUT_MS, () => endStandby(core, name));
+  const expire = (): void => {
+    // The old process gets no more jobs, so a stalled supervisor must still learn to stop it.
+    if (standby.retired?.closed === false) standby.startTimer = after(core, START_TIMEOUT_MS, expire);
+    else endStandby(core, name);
+  };
+  standby.startTimer = after(core, START_TIMEOUT_MS, expire);
   registryChanged(core);
 }
 
