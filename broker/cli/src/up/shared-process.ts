@@ -13,6 +13,7 @@ import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import type { PartPlan } from '../config/part.js';
 import type { PartExit } from '../core/supervision.js';
 import { isForExecutors } from './executor-plan.js';
+import { ownNode } from './own-node.js';
 
 /** What the arguments of every shared part begin with. */
 const COMMAND = [COMMAND_FILE, 'executor', 'command'];
@@ -35,8 +36,7 @@ export class SharedProcess {
     const [highest] = plans.filter(({ isShared }) => isShared).sort((a, b) => nicenessOf(a) - nicenessOf(b));
     const { cpuPriority = 'normal' } = highest ?? {};
     const args = [...NODE_FLAGS, ...COMMAND, SHARED_FLAG];
-    const [file, argv] =
-      cpuPriority === 'normal' ? [process.execPath, args] : niced(process.execPath, args, cpuPriority);
+    const [file, argv] = cpuPriority === 'normal' ? [ownNode(), args] : niced(ownNode(), args, cpuPriority);
     this.#niceness = nicenessOf({ cpuPriority });
     // No variable of a task: those travel in its message.
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => isForExecutors(name)));

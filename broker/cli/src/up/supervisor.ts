@@ -17,6 +17,7 @@ import {
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
 import { SHARED_PART, type UpOutput } from './log.js';
+import { ownNode } from './own-node.js';
 import { SharedProcess } from './shared-process.js';
 
 /** What the supervisor needs from outside. */
@@ -192,7 +193,7 @@ export class Supervisor {
 
   #spawnOwn(part: Part): ChildProcess {
     const { plan } = part;
-    const child = spawn(...commandOf(plan), {
+    const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
       cwd: plan.workingDir,
       detached: true,
       env: { ...plan.env },
