@@ -95,7 +95,7 @@ export function readUses(value: unknown): ResourceCounts | string {
 export function usesFault(uses: ResourceCounts, resources: ResourceCounts): string | undefined {
   for (const [name, count] of Object.entries(uses)) {
     if (!Object.hasOwn(resources, name)) {
-      return `there is no resource ${name}; this host has ${Object.keys(resources).join(', ') || 'none'}`;
+      return `there is no resource ${name}; this host has ${Object.keys(resources).join(', ') || 'none in the [resources] of its configuration'}`;
     }
     if (count > (resources[name] ?? 0)) return `it uses ${count} of ${name}, but this host has ${resources[name]}`;
   }

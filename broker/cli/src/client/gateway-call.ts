@@ -55,7 +55,7 @@ export async function callGateway(url: URL, method: string, trust: Trust, body?:
     return await requestGateway(url, { method, trust, body, withinMs: ANSWER_WITHIN_MS });
   } catch (cause) {
     const { message, fix } = connectionFailure(url, cause as Error);
-    const again = 'Then run the same command again: the invitation is still valid';
+    const again = 'Then run the same command again: an invitation can be tried until it expires';
     throw new CommandError(ExitCode.gatewayUnreachable, `${message}: ${fix}. ${again}.`, { cause });
   }
 }

@@ -53,7 +53,7 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
 }
 
 /** By default the longest that the broker allows. Its own default of 30 s would end most real work. */
-function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
+export function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
   const most = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
   if (timeout === undefined) return most;
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);

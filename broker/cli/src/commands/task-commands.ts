@@ -8,7 +8,7 @@ import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
 import type { WaitOptions } from '../tasks/wait.js';
-import { parseDelay, parseDurationMs, parseFuture } from '../terminal/flag-values.js';
+import { parseDelay, parseDurationMs, parseFuture, parseTimeout } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { parseInteger, withDependencyFlags, withJobFlags } from './job-flags.js';
@@ -111,6 +111,7 @@ function declareRerun(maker: CommandMaker): void {
     )
     .argument('<id...>', 'job ids, or prefixes of them')
     .option('--env <name[=value]>', 'change a variable, or pass yours on; may be repeated', collect)
+    .option('--timeout <duration>', 'how long one attempt may run (default: as before)', parseTimeout)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours")
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts('json'))
@@ -229,7 +230,7 @@ function withTask(command: Command, task = '<task>'): Command {
     .option('--queue <name>', "the broker's queue to put it in")
     .option(
       '--outputs <file>',
-      'sync only this output of a command to disk, not the whole file system; may be repeated',
+      'sync only this output file of a command to disk, not the whole file system; may be repeated',
       collect,
     )
     .addOption(noOutputs);

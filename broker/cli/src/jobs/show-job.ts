@@ -1,4 +1,5 @@
 /** `reelhost jobs ID`: everything about one job. */
+import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry } from '../client/history.js';
@@ -99,8 +100,15 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
   if (details !== undefined && job.from === 'local')
-    print('', colors.dim(`Run it again: reelhost retry ${shortId({ id: causeId })}`));
+    print('', colors.dim(retryAdvice(details, shortId({ id: causeId }))));
   return ExitCode.done;
+}
+
+/** `retry` keeps the timeout, so it would most likely fail again. */
+function retryAdvice({ task, error }: JobDetails, id: string): string {
+  if (error?.['type'] !== 'timeout') return `Run it again: reelhost retry ${id}`;
+  if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
+  return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
 }
 
 /** The arguments of `run` and of a queued command are in a file of its user, not in the journal. */

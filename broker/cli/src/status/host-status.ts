@@ -118,7 +118,7 @@ function adviceFor(part: string, up: Up, otherwise: string): string | null {
 function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
   if (broker.code !== null) {
     const fix = {
-      broker_not_running: 'reelhost run starts one when it needs it; with a configuration: reelhost up',
+      broker_not_running: 'reelhost run and submit start a host on demand; with a configuration: reelhost up',
       broker_stuck: 'restart it',
       broker_failed: 'see: reelhost logs',
       socket_forbidden: null,

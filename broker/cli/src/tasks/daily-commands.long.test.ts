@@ -101,6 +101,13 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect(await owner.ok('rerun', done.id, ...flags, '--env', 'A=right', '--follow')).toBe('text right b');
   });
 
+  it('runs a command that timed out again with a longer timeout', async () => {
+    const id = await submit('--timeout', '1s', '--', 'sh', '-c', 'sleep 4; echo slept');
+    await owner.run('wait', id);
+    expect(await owner.ok('jobs', id)).toContain(`reelhost rerun ${id.slice(0, 8)} --timeout`);
+    expect(await owner.ok('rerun', id, '--timeout', '1h', '--follow')).toBe('slept');
+  });
+
   it('runs no command again without a variable that it reads, or without the condition that skipped it', async () => {
     Object.assign(owner.env, { DIR: '/work', SEED: '3' });
     const id = await submit('--', 'sh', '-c', 'echo $DIR/cache');

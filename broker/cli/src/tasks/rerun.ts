@@ -17,6 +17,7 @@ import { inspect, requireStateDir } from '../client/connection.js';
 import { inBatches, type JobEntry } from '../client/history.js';
 import { isLocal } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { timeoutOf } from '../client/job-options.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { commandLine } from '../client/queued-command.js';
 import type { PathOptions } from '../config/paths.js';
@@ -36,6 +37,8 @@ import { withTaskHost } from './task-host.js';
 export interface RerunFlags {
   readonly env?: readonly string[];
   readonly stdin?: string;
+  /** In milliseconds; `Infinity` for no limit. */
+  readonly timeout?: number;
 }
 
 /** The options of `rerun`. */
@@ -106,7 +109,8 @@ async function planRerun(client: BrokerClient, job: JobEntry, flags: RerunFlags)
   try {
     const stateDir = requireStateDir(client);
     const command = finishedCommand(stateDir, job);
-    const request = { ...(await requestOf(client, job)), retries: command.retries };
+    const timeout = flags.timeout !== undefined && { timeoutMs: timeoutOf(client, flags.timeout) };
+    const request = { ...(await requestOf(client, job)), ...timeout, retries: command.retries };
     const { order, notes } = orderOf(stateDir, job.id, command, flags);
     await requireDemands(client, request, undefined, order.environment.templates);
     await serveCommands(client, {});

@@ -4,7 +4,8 @@
 export function withShortIds(message: string): string {
   return message
     .replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2')
-    .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)');
+    .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)')
+    .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }
 
 /** Reasons that differ only in counts and job ids are told once. */

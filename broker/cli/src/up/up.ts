@@ -3,6 +3,7 @@
  * the socket already.
  */
 import { dirname } from 'node:path';
+import { programProblem } from '@reelhost/daemon/internal';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { readConfig, type UpConfig } from '../config/config.js';
@@ -11,7 +12,7 @@ import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print } from '../terminal/terminal.js';
+import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
 import type { HostPlan } from './host-parts.js';
 import { dropInheritance } from './inheritance.js';
@@ -50,6 +51,9 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
   const plan = planOf(config);
   if (options.check === true) {
     await requireStartable(config.file, plan.parts);
+    const [notifier] = config.notify?.command ?? [];
+    const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
+    if (problem !== null) remark(`warning: [notify] command: ${problem}`);
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }
