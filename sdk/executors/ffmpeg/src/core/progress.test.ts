@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations, parseDurationUs } from './duration.js';
-import { formatTime, ProgressMeter, ProgressParser } from './progress.js';
+import { formatTime, ProgressMeter, ProgressParser, withoutSuspension } from './progress.js';
 
 const block = (fields: Record<string, string | number>, end = 'continue'): string =>
   `${Object.entries(fields)
@@ -72,6 +72,13 @@ describe('progress of an encode', () => {
         },
       ),
     );
+  });
+
+  it('leaves suspended time out of the speed', () => {
+    const block = { outTimeUs: 20e6, speed: 0.2, ended: false };
+    const report = new ProgressMeter('ffmpeg', 60e6).report(withoutSuspension(block, 100_000, 90_000));
+    expect(report.detail).toBe('time 0:20, speed 2x, eta 0:20');
+    expect(withoutSuspension(block, 99_000, 0)).toEqual(block);
   });
 
   it('tells speed and the time that is left', () => {

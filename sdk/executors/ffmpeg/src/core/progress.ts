@@ -128,6 +128,12 @@ export class ProgressMeter {
   }
 }
 
+/** ffmpeg's own speed counts the time in which it was suspended, which would inflate the time that is left. */
+export function withoutSuspension(block: ProgressBlock, elapsedMs: number, suspendedMs: number): ProgressBlock {
+  if (suspendedMs === 0 || elapsedMs <= suspendedMs || !block.outTimeUs) return block;
+  return { ...block, speed: Number((block.outTimeUs / 1_000 / (elapsedMs - suspendedMs)).toPrecision(3)) };
+}
+
 function describeBlock(block: ProgressBlock, etaSec: number | undefined): string {
   const parts: string[] = [];
   if (block.frame !== undefined) parts.push(`frame ${block.frame}`);

@@ -13,7 +13,7 @@ import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { abortReason, type OpRun } from '@reelhost/session-ops/ops/op';
 import { type ChildRequest, PROGRESS_FD, runChild } from '@reelhost/session-ops/process/child';
 import { yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
-import type { ProgramEnd } from '@reelhost/session-ops/process/program';
+import type { ProgramEnd, ProgramRequest } from '@reelhost/session-ops/process/program';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
@@ -46,7 +46,7 @@ export interface PreparedCommand {
   readonly run: OpRun<MediaServices>;
 }
 
-type Sinks = Required<Pick<ChildRequest, 'onStdout' | 'onStderr' | 'stdio'>>;
+type Sinks = Required<Pick<ChildRequest, 'onStdout' | 'onStderr' | 'stdio'>> & Pick<ProgramRequest, 'onStarted'>;
 
 interface Launch {
   readonly meter: ReturnType<typeof followFfmpeg>;
@@ -116,6 +116,7 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
       yieldToOthers(pid, services.priority);
       yieldSessions([pid], services.priority);
       endHold = services.hold.attend(tree, { ...run, timeLimitMs: Number.POSITIVE_INFINITY });
+      sinks.onStarted?.(tree);
     };
     const end = await runChild({ ...child, ...sinks, onStarted }, services.guardian);
     endHold();
@@ -142,6 +143,7 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
     };
     const { exitCode, durationMs } = await launch.start({
       stdio: { stdin, stdout, onProgress },
+      onStarted: meter.onStarted,
       onStdout: (chunk) => unread.write(chunk),
       onStderr(chunk) {
         meter.onStderr(chunk);

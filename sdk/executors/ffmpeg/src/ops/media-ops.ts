@@ -20,7 +20,7 @@ import { z } from 'zod';
 import { judgeArgv } from '../argv-judge.js';
 import { isDiskFull } from '../core/disk-full.js';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } from '../core/duration.js';
-import { ProgressMeter, ProgressParser } from '../core/progress.js';
+import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progress.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { devicesFor } from './gpu-access.js';
@@ -93,19 +93,25 @@ export function followFfmpeg(
   durationUs: number | undefined,
   run: Pick<OpRun<MediaServices>, 'progress' | 'services' | 'sessionDir'>,
   tailBytes = STDERR_TAIL_BYTES,
-): Required<Pick<ProgramRequest, 'onStdout' | 'onStderr'>> & { end(exitCode: number): string } {
+): Required<Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted'>> & { end(exitCode: number): string } {
   const meter = new ProgressMeter('ffmpeg', durationUs ?? durationFromArgv(argv), framesFromArgv(argv));
   const parser = new ProgressParser();
   const inputs = new InputDurations();
   const tail = new TailBuffer(tailBytes);
   let lastReport = Number.NEGATIVE_INFINITY;
+  let startedAt = 0;
+  let suspendedMs: (() => number) | undefined;
   return {
+    onStarted(tree) {
+      startedAt = performance.now();
+      suspendedMs = tree.excusedMs;
+    },
     onStdout(chunk) {
       for (const block of parser.feed(chunk.toString('latin1'))) {
         const now = performance.now();
         if (now - lastReport < REPORT_MS && !block.ended) continue;
         lastReport = now;
-        run.progress(meter.report(block));
+        run.progress(meter.report(withoutSuspension(block, now - startedAt, suspendedMs?.() ?? 0)));
       }
     },
     onStderr(chunk) {
@@ -170,7 +176,7 @@ export async function execute(
   argv: readonly string[],
   timeoutSec: number | null | undefined,
   op: OpRun<MediaServices>,
-  { onStdout, onStderr, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'stdio'>,
+  { onStdout, onStderr, onStarted, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
   const { sandbox, programs, environment, programLost, findFault } = op.services;
@@ -180,7 +186,7 @@ export async function execute(
     logStart.feed(chunk);
     onStderr?.(chunk);
   };
-  const sinks = { stdio, onStderr: keepLog, ...(onStdout && { onStdout }) };
+  const sinks = { stdio, onStarted, onStderr: keepLog, ...(onStdout && { onStdout }) };
   const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
   const merged = Object.entries({ ...wrapped.environment, ...variables });
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));

@@ -46,6 +46,7 @@ export interface ProgramRequest extends Command {
   readonly stdio?: ChildStdio | undefined;
   onStdout?(chunk: Buffer): void;
   onStderr?(chunk: Buffer): void;
+  readonly onStarted?: ((tree: ProcessTree) => void) | undefined;
 }
 
 /** How a program ended by itself. */
@@ -99,6 +100,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       onStarted(pid, stop, tree) {
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
+        request.onStarted?.(tree);
         if (Number.isFinite(run.timeLimitMs)) ends.push(killWhenCancelled(run.signal, tree));
         const end = (error: TaskError): void => {
           breach ??= error;
