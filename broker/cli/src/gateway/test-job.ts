@@ -1,5 +1,7 @@
 /** `reelhost gateway test`: a sample job that shows that a runner takes work and can encode. */
 import { randomUUID } from 'node:crypto';
+import { INTERRUPTED } from '../client/job-progress.js';
+import { interruptSignal } from '../client/job-wait.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -31,14 +33,20 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
     abandonAfterSec: ABANDON_AFTER_SEC,
     ...(await routeOf(options)),
   });
+  // If the cancel fails, the gateway abandons the job.
+  const cancel = (): Promise<unknown> => askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
+  const encoded = encode(id, options);
+  // The cancel also ends the request that waits.
+  const interrupt = interruptSignal(encoded);
+  interrupt.addEventListener('abort', cancel);
   try {
-    const { runner, durationMs } = await encode(id, options);
+    const { runner, durationMs } = await encoded;
     if (options.json === true) printJson({ schema: 'reelhost.gateway-test/1', jobId: id, runner, durationMs });
     else print(`Job ${id.slice(0, 8)} succeeded: ${runner} encoded a test pattern in ${formatDuration(durationMs)}.`);
     return ExitCode.done;
   } catch (error) {
-    // If the cancel fails too, the gateway abandons the job.
-    await askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
+    await cancel();
+    if (interrupt.aborted) return INTERRUPTED;
     throw error;
   }
 }

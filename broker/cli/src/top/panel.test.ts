@@ -42,6 +42,11 @@ describe('keys', () => {
     expect(screen).toContain('Only the server that sent f0000000 can retry it.');
   });
 
+  it('keep a pause, with its end and note', () => {
+    const work = { isOpen: false, code: 'owner', until: new Date(NOW + 90_000).toISOString(), note: '-x y' };
+    expect(play({ host: { ...HOST, work } }, ['p', 'P', 'y']).commands).toEqual(['pause --now --for=90s --note=-x y']);
+  });
+
   it('ask with both ends of a long name', () => {
     const long = { ...a, name: `train ${'--option value '.repeat(20)}--seed 17` };
     expect(play({ waiting: [long] }, ['j', 'c']).screen).toMatch(/Cancel a0+, train .*\n….*--seed 17\? \[y\/N\]/);
