@@ -18,6 +18,9 @@ export function age(at: string | null, now: number): string {
 }
 
 export function timeLeft(until: string, now: number): string {
+  const minutes = Math.round((Date.parse(until) - now) / 60_000);
+  // `age` rounds down, which would turn 119 minutes into 1 h.
+  if (minutes > 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
   return age(new Date(now).toISOString(), Date.parse(until));
 }
 

@@ -11,6 +11,8 @@ import { isFields, listOf, numberOf, textOf } from './json-fields.js';
 /** An older file means a stuck bridge; three of its write intervals, in milliseconds. */
 export const STALE_AFTER_MS = 15_000;
 
+export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
+
 /** A host has at most one bridge for each remote protocol. */
 export const BRIDGES = ['bridge', 'bencher'] as const;
 export type BridgeName = (typeof BRIDGES)[number];

@@ -5,12 +5,13 @@
  */
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { versionWarnings } from '../client/host-version.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
 import { hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { checkService } from '../service/service-check.js';
-import { type HostStatus, readHostStatus, versionWarnings } from '../status/host-status.js';
+import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
@@ -105,7 +106,7 @@ function checkWatches(config: UpConfig | undefined): CheckResult[] {
 /** The troubles of the running host: a revoked device, for instance. */
 function checkHost({ state, troubles, broker, up }: HostStatus): CheckResult[] {
   if (state === 'not_running') return [skip('host', 'not running')];
-  const outdated = versionWarnings(broker, up).map(({ message, fix }) => warn('version', message, fix));
+  const outdated = versionWarnings(broker.stats?.version, up).map(({ message, fix }) => warn('version', message, fix));
   if (state === 'healthy') return [pass('host', `running and healthy, version ${broker.stats?.version}`), ...outdated];
   return [...troubles.map(({ code, message, fix }) => fail(code, message, fix)), ...outdated];
 }

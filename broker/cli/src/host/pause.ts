@@ -2,12 +2,12 @@
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
+import { versionWarnings } from '../client/host-version.js';
 import { locateNamedHost } from '../client/locate-host.js';
-import { isUpAlive, readUpStatus } from '../client/status-file.js';
+import { readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
-import { versionWarnings } from '../status/host-status.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -95,7 +95,7 @@ function answer(
 /** A host before 0.4.0 takes `--now` for a plain pause. */
 async function warnOfOlderHost(options: PathOptions): Promise<void> {
   const up = readUpStatus(runningHost(options).stateDir);
-  for (const { message, fix } of versionWarnings(await askWhatRuns(options), up && { ...up, alive: isUpAlive(up) }))
+  for (const { message, fix } of versionWarnings((await askWhatRuns(options)).stats?.version, up))
     remark(`${message}, and may not support --now; ${fix}`);
 }
 

@@ -1,14 +1,17 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
 
+import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import type { JobEntry } from '../client/history.js';
+import { versionWarnings } from '../client/host-version.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName } from '../client/job-names.js';
+import { readUpStatus } from '../client/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
-import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, remark } from '../terminal/terminal.js';
 import { jobTable } from './job-table.js';
 import { NO_HOST, resultText, tookText, withoutHost, withResult } from './job-text.js';
 
@@ -35,6 +38,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
   const { found, isCut, hostRuns, stateDir } = await withBroker(options, async (client, { runs, stateDir }) => {
     const { jobs, isCut } = await listJobs(client, filter, runs, limit);
+    if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
     return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir };
   });
   if (json === true) {
@@ -66,6 +70,12 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   print('', `${summary(found)}.  ${colors.dim(next)}`);
   if (found.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;
+}
+
+async function warnAboutHost(stateDir: string, version: string | undefined): Promise<void> {
+  for (const { message, fix } of versionWarnings(version, await readUpStatus(stateDir)))
+    remark(`warning: ${message}; ${fix}`);
+  if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
 }
 
 export function summary(found: readonly JobEntry[]): string {

@@ -9,15 +9,14 @@ import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { versionWarnings } from '../client/host-version.js';
 import { isFields, numberOf, textOf } from '../client/json-fields.js';
 import { locateHost } from '../client/locate-host.js';
 import { unconnected, upTroubles, upWarnings } from '../client/part-troubles.js';
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
-import { LOCAL_HOST } from '../config/local-host-config.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
-import { version } from '../version.js';
 import { modelWarnings } from './model-relay.js';
 import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
@@ -78,7 +77,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const at = new Date().toISOString();
   const sourceCache = readSourceCache(stateDir, broker);
   const warnings = [
-    ...versionWarnings(broker, up),
+    ...versionWarnings(broker.stats?.version, up),
     ...(up?.alive === true ? upWarnings(up, broker) : []),
     ...journalWarnings(broker),
     ...unservedWarnings(broker, up),
@@ -150,20 +149,6 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
   }
   return troubles;
-}
-
-/** An upgrade replaces the files, but the host runs the old code until it restarts. */
-export function versionWarnings({ stats }: BrokerStatus, up: Up, installed = version): (Trouble & { fix: string })[] {
-  const release = (text: string): string => text.split(/[-+]/)[0] ?? '';
-  // localeCompare would load ICU's collation data, so the usual case is decided first.
-  if (!stats?.version || stats.version === installed) return [];
-  if (release(stats.version).localeCompare(release(installed), 'en', { numeric: true }) >= 0) return [];
-  const message = `the running host is version ${stats.version}, older than this command (${installed})`;
-  const fix =
-    up?.alive === true && up.config === LOCAL_HOST
-      ? 'restart it: reelhost stop --wait; your next "run" or "submit" starts the new version'
-      : 'restart its service, or: reelhost stop --wait && reelhost up';
-  return [{ code: 'host_outdated', message, fix }];
 }
 
 function journalWarnings({ stats }: BrokerStatus): Trouble[] {

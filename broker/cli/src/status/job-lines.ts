@@ -12,8 +12,6 @@ import { type Colors, lineWidth, plain, widthOf } from '../terminal/terminal.js'
 import { type ActiveJob, activeJobs } from './active-jobs.js';
 import type { HostStatus } from './host-status.js';
 
-export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
-
 const BAR = 12;
 const GAP = '  ';
 /** A line wraps before its name or its state gets shorter than this. */

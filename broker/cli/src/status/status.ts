@@ -1,7 +1,7 @@
 /** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { COMMAND_TASKS, isCommandTask } from '@reelhost/daemon/internal';
-import { BRIDGES, type BridgeName, type BridgeStatus } from '../client/bridge-status.js';
+import { COMMAND_TASKS } from '@reelhost/daemon/internal';
+import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/bridge-status.js';
 import type { ExecutorStatus } from '../client/broker-status.js';
 import { listOf } from '../client/json-fields.js';
 import { describeGate } from '../client/work-gate.js';
@@ -14,7 +14,7 @@ import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
-import { GATEWAY_PAUSE, jobLines } from './job-lines.js';
+import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
 import { sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
@@ -91,7 +91,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   }
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
-  lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found[name], colors)));
+  lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found, colors)));
   lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
   lines.push(...modelLines(found.bridge, colors));
   if (broker.stats !== null) {
@@ -105,11 +105,9 @@ function describe(found: HostStatus, colors: Colors): string[] {
     lines.push('', `${colors.bold('broker')}    ${facts.join(', ')}`);
   }
   for (const executor of broker.executors) {
-    const tasks = Object.keys(executor.tasks)
-      .map((task) => (isCommandTask(task) ? 'submit -- COMMAND' : task))
-      .join(', ');
     lines.push(`${colors.bold('executor')}  ${nameOf(executor)}, ${loadOf(executor)}`);
-    lines.push(`          ${colors.dim(tasks)}`);
+    if (!executor.name?.startsWith('task:'))
+      lines.push(`          ${colors.dim(Object.keys(executor.tasks).join(', '))}`);
     // Most computers have no such encoder, and nobody has asked for one here.
     const walls = wallsOf(executor).filter((wall) => up?.config !== LOCAL_HOST || !wall.endsWith(NO_ENCODER));
     for (const wall of walls) lines.push(`          ${wall}`);
@@ -137,14 +135,19 @@ function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {
   return standby === 'starting' ? 'starting' : 'standby, starts with its next job';
 }
 
-function bridgeLines(name: BridgeName, bridge: BridgeStatus, colors: Colors): string[] {
+function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string[] {
+  const bridge = host[name];
   if (!bridge.alive) return [];
   const since = bridge.since === null ? '' : ` for ${formatDuration(Date.now() - Date.parse(bridge.since))}`;
   const lines = ['', `${colors.bold(name.padEnd(10))}${bridge.state}${since}${nextAttempt(bridge)}`];
   if (bridge.gateway !== null)
     lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
   if (name === 'bridge') lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
-  for (const { task, reason } of bridge.notOffered) lines.push(`          does not offer ${task}: ${reason}`);
+  for (const { task, reason } of bridge.notOffered) {
+    // A `[[task]]` is never meant for a gateway.
+    if (!host.broker.executors.some((executor) => executor.name === `task:${task}`))
+      lines.push(`          does not offer ${task}: ${reason}`);
+  }
   const ended = bridge.jobs.filter(({ ending }) => ending).length;
   if (ended > 0 && name === 'bridge')
     lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);

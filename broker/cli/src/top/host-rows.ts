@@ -1,11 +1,13 @@
 /** What `top` shows of the host itself. Executors, the broker and the bridges appear only through their troubles. */
+
+import { GATEWAY_PAUSE } from '../client/bridge-status.js';
 import { describeGate } from '../client/work-gate.js';
-import { failedText, GATEWAY_PAUSE } from '../status/job-lines.js';
+import { failedText } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar } from '../terminal/progress-text.js';
 import { cut } from '../terminal/table.js';
-import { type Colors, plain } from '../terminal/terminal.js';
+import { type Colors, plain, widthOf } from '../terminal/terminal.js';
 import type { Snapshot } from './snapshot.js';
 
 const BAR = 10;
@@ -13,7 +15,7 @@ const BAR = 10;
 const MAX_MESSAGE_CELLS = 160;
 const MAX_NAME_WIDTH = 24;
 
-export function titleLine({ host, running, waiting, unlisted }: Snapshot, colors: Colors): string {
+export function titleLine({ host, running, waiting, unlisted }: Snapshot, columns: number, colors: Colors): string {
   const { state, work, bridge, broker, up } = host;
   let word = state === 'healthy' ? colors.green('healthy') : colors.yellow('unhealthy');
   if (state === 'healthy' && (!work.isOpen || bridge.pausedByGateway)) word = colors.yellow('paused');
@@ -32,7 +34,9 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, colors
     ...(failed === 0 ? [] : [failedText(failed)]),
     ...(free === null ? [] : [`${formatBytes(free)} free`]),
   ];
-  return `${colors.bold('reelhost')}  ${word}  ${facts.join(' · ')}`;
+  const line = (): string => `${colors.bold('reelhost')}  ${word}  ${facts.join(' · ')}`;
+  while (facts.length > 0 && widthOf(line()) > columns) facts.pop();
+  return line();
 }
 
 /** Pauses, troubles and warnings, each with its remedy. */

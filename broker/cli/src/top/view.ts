@@ -41,7 +41,7 @@ function listLines(panel: Panel, height: number, colors: Colors): string[] {
   const jobs = LISTS.flatMap((list) => lists[list]);
   const table = new JobTable(jobs, size.columns, snapshot.at, colors);
   const hasRoom = size.rows >= MIN_FULL_ROWS;
-  const head = [...(height > 2 ? [titleLine(snapshot, colors)] : []), ...noticeLines(panel, colors)];
+  const head = [...(height > 2 ? [titleLine(snapshot, size.columns, colors)] : []), ...noticeLines(panel, colors)];
   if (jobs.length > 0 && hasRoom) head.push('', table.heading());
   if (jobs.length === 0 && snapshot.host.broker.answers) head.push('', 'No job is running or waiting.', '');
   const resources = resourceLines(snapshot, colors);
@@ -95,7 +95,7 @@ function outputLines(panel: Panel, colors: Colors): string[] {
   const rows = outputRows(text, size.columns, scroll + height).slice(0, height);
   const title = job
     ? new JobTable([job], size.columns, snapshot.at, colors).line(job, true)
-    : titleLine(snapshot, colors);
+    : titleLine(snapshot, size.columns, colors);
   const place = scroll === 0 ? '' : `${scroll} rows above the end; End follows again`;
   const room = size.rows - footerLines(panel, colors).length - 2;
   return [title, rule('Output', place, panel, colors), ...rows.slice(-Math.max(1, room))];
