@@ -112,12 +112,30 @@ describe.runIf(requires('linux'))('pause --now', () => {
     expect((await host.reelhost(`follow ${job.id}`)).err).toContain('killed sh with SIGKILL: it was still running 5 s');
   });
 
+  it('continues a program that stops itself when it wakes, as script(1) does', async () => {
+    writeFileSync(host.path('mirror.sh'), `trap 'trap - CONT; sleep 0.2; kill -STOP $$' CONT\n${SCRIPT}; wait`);
+    const job = await start('mirror', 'submit -- sh mirror.sh mirror');
+    await pauseNow();
+    await host.reelhost('resume');
+    job.end();
+    expect((await host.reelhost(`wait ${job.id} --timeout 60s`)).code).toBe(0);
+  });
+
   it('leaves nothing behind when the executor crashes', async () => {
     const job = await start('orphan');
     await pauseNow();
     expect(job.states()).toBe('stopped');
     host.kill('commands');
     await job.becomes('gone');
+  });
+
+  it('holds up an earlier stop, until that is repeated', async () => {
+    const job = await start('stopping');
+    await host.reelhost('stop');
+    expect((await host.reelhost('pause --now')).out).toContain('The host is stopping');
+    job.end();
+    expect((await host.reelhost('stop --wait')).out).toContain('suspended jobs continue');
+    expect((await host.reelhost(`wait ${job.id}`)).code).toBe(0);
   });
 
   it('does not keep a stop waiting: the job finishes, and the host stays paused', async () => {

@@ -4,7 +4,7 @@ import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
 import { versionWarnings } from '../client/host-version.js';
 import { locateNamedHost } from '../client/locate-host.js';
-import { readUpStatus } from '../client/status-file.js';
+import { isUpStopping, readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
@@ -44,6 +44,10 @@ export async function pause(given: PauseOptions): Promise<number> {
     const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
     if (options.json === true) return code;
     print(...describeEffect(effect, options.wait === true), ...exemptLines(exempt));
+    if (effect.suspended.length > 0 && isUpStopping(readUpStatus(runningHost(options).stateDir)))
+      print(
+        'The host is stopping, and may wait for them. "reelhost resume" or another "reelhost stop" continues them.',
+      );
     if (running > 0) await warnOfOlderHost(options);
     if (options.wait !== true || running === 0) return code;
     await awaitEffect(options, remote, true);

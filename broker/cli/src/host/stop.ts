@@ -6,6 +6,7 @@ import { readBrokerStatus } from '../client/broker-status.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
+import { continueSuspended } from '../client/work-gate.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -30,18 +31,22 @@ export async function stop(options: StopOptions): Promise<number> {
   const patience = patienceOf(options);
   const [remote, { awaited, limited }] = await Promise.all([readRemoteJobs(stateDir), localJobs(socket, up, patience)]);
   const jobs = remote.length + awaited;
-  const continues = awaited + limited > 0 && isPausedNow(readGate(stateDir));
+  // SIGINT continues suspended jobs; SIGTERM does not.
+  const isSuspended = isPausedNow(readGate(stateDir));
+  const continues = awaited + limited > 0 && isSuspended;
   // A second signal would not wait for the jobs.
   const wasStopping = isUpStopping(readUpStatus(stateDir));
   if (!wasStopping && patience === 'all') await askUp(stateDir, up, { type: 'drain' });
-  else if (!wasStopping) signalUp(up, 'SIGINT');
+  else if (!wasStopping) signalUp(up, patience === 'none' && isSuspended ? 'SIGTERM' : 'SIGINT');
+  else if (patience !== 'none') continueSuspended(stateDir);
   const until = Date.now() + HEARD_WITHIN_MS;
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
   if (patience === 'none') signalUp(up, 'SIGTERM');
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
-    else print(...announcement(jobs, limited), ...(continues ? [CONTINUES] : []));
+    else print(...announcement(jobs, limited));
+    if (continues) print(CONTINUES);
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
   if (options.json === true) printJson({ schema: 'reelhost.stop/1', pid: up.pid, stopped: !isUpAlive(up), jobs });

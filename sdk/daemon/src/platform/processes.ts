@@ -25,6 +25,8 @@ export interface ProcessFacts {
   readonly start: string;
   /** False for one that has ended and was not collected by its parent. It still occupies its number. */
   readonly isAlive: boolean;
+  /** It waits for SIGCONT. */
+  readonly isStopped?: boolean;
 }
 
 type Row = ProcessFacts & { readonly pid: number; readonly name: string };
@@ -86,6 +88,7 @@ function rowsOfProc(pids: readonly number[]): Row[] {
         threads: Math.max(1, Number(fields[17])),
         start: fields[19] ?? '',
         isAlive: fields[0] !== 'Z' && fields[0] !== 'X',
+        isStopped: fields[0] === 'T',
       };
     } catch {
       return []; // It has ended.
@@ -105,5 +108,6 @@ function rowsOfPs(pids?: readonly number[]): Row[] {
     // "Fri Dec 25 03:53:05 2026", made safe for file names and lists.
     start: words.slice(0, 5).join('_').replaceAll(':', '_'),
     isAlive: !state.startsWith('Z'),
+    isStopped: state.startsWith('T'),
   }));
 }

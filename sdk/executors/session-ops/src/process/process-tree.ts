@@ -115,6 +115,12 @@ export function continueTree(tree: ProcessTree): void {
   if (tree.leader !== undefined) kill(-tree.leader, 'SIGCONT');
 }
 
+/** Whether a signal has stopped any process of the tree. */
+export function hasStoppedMember(tree: ProcessTree): boolean {
+  const table = processTable();
+  return treeMembers(tree, table).some((pid) => table.get(pid)?.isStopped);
+}
+
 /** Stops all processes of the tree, so that none can start another. */
 function freeze(tree: ProcessTree): Iterable<number> {
   const stopped = new Set<number>();

@@ -7,7 +7,7 @@
  */
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
-import { continueTree, holdTree, type ProcessTree } from './process-tree.js';
+import { continueTree, hasStoppedMember, holdTree, type ProcessTree } from './process-tree.js';
 
 /** Corrects a report that another program of the same job has replaced. */
 const TELL_EVERY_MS = 10_000;
@@ -15,6 +15,9 @@ const TELL_EVERY_MS = 10_000;
 const MAX_SESSIONS = 4_096;
 /** A timer may fire a little early. */
 const MIN_HOLD_MS = 10;
+/** After a resume, the pauses between the checks for stopped processes double from the first to the last. */
+const FIRST_RECHECK_MS = 100;
+const LAST_RECHECK_MS = 12_800;
 const PARTLY_PAUSED = 'partly paused';
 
 type Progress = (report: ProgressReport) => void;
@@ -29,6 +32,7 @@ interface HeldProgram {
   /** It was held as long as it may be. */
   release?: NodeJS.Timeout;
   tell?: NodeJS.Timeout;
+  recheck?: NodeJS.Timeout;
 }
 
 /** Holds all programs of one executor. */
@@ -65,6 +69,7 @@ export class WorkHold {
     this.#apply(program);
     return () => {
       this.#programs.delete(program);
+      clearTimeout(program.recheck);
       if (this.#endHold(program)) run.progress({ stage: 'resumed' });
     };
   }
@@ -76,6 +81,7 @@ export class WorkHold {
     const stopsClock = run.timeLimitMs === Number.POSITIVE_INFINITY || isPausedNow(this.#gate);
     const leftMs = run.timeLimitMs / 2 - (this.#heldMs.get(run.sessionDir) ?? 0);
     if (this.#gate.holdsRunning && tree.isTerminating !== true && (stopsClock || leftMs > MIN_HOLD_MS)) {
+      clearTimeout(program.recheck);
       program.hold = { since: performance.now(), stopsClock };
       const report = { ...reportOf(this.#gate, holdTree(tree)), ...(stopsClock && { held: true }) };
       run.progress(report);
@@ -84,6 +90,7 @@ export class WorkHold {
     } else if (wasHeld) {
       run.progress({ stage: 'resumed' });
       continueTree(tree);
+      keepRunning(program, FIRST_RECHECK_MS);
     }
   }
 
@@ -100,6 +107,14 @@ export class WorkHold {
     this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + performance.now() - hold.since);
     return true;
   }
+}
+
+/** A program such as `script` wakes to the news that its child was stopped, and then stops itself. */
+function keepRunning(program: HeldProgram, afterMs: number): void {
+  program.recheck = setTimeout(() => {
+    if (hasStoppedMember(program.tree)) continueTree(program.tree);
+    if (afterMs < LAST_RECHECK_MS) keepRunning(program, 2 * afterMs);
+  }, afterMs).unref();
 }
 
 function excusedMs({ hold, excusedMs: earlier }: HeldProgram): number {
