@@ -83,6 +83,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, afterTick, onExit });
       driver.input({ kind: 'timePassed' });
       emitPause(gate.current());
+      // A job that was cancelled while no bridge ran must be handed back before its op is answered.
+      for (const input of poll()) driver.input(input);
       work.start();
     });
   } finally {

@@ -265,6 +265,27 @@ test.each(['closing', 'closed', 'open'])(
   },
 );
 
+test('a session that is closed before its executor is back has stopped when that reports', () => {
+  const bench = new CoreBench();
+  let client = bench.client();
+  const hello = { runtime_id: 'w', pid: 7 };
+  bench.alive.add(7);
+  open(bench, client);
+  const first = bench.worker([TASK], hello, { [TASK]: { sessions: 'host' } });
+  const { job_id } = enqueueIn(bench, client, 'op1');
+  const ids = bench.execute(first);
+  bench.crash();
+  client = bench.client();
+  const close = () => bench.request(client, 'close_session', { session_id: 's1', grace_ms: 100 })['stopped'];
+  close();
+  bench.pass(200);
+  const back = bench.worker([TASK], { ...hello, resume: [{ ...ids, job_id, state: 'running' }] });
+  expect(bench.take(back, 'cancel_execution')).toMatchObject(ids);
+  expect(close()).toBe(false);
+  bench.request(back, 'failed', { ...ids, error: { type: 'cancelled' } });
+  expect(close()).toBe(true);
+});
+
 test('the log names a job by the id of the gateway, and by its own as `localId`', () => {
   const bench = new CoreBench();
   const client = bench.client();

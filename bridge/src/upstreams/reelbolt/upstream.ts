@@ -129,7 +129,9 @@ function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstr
     step: (input, at, random) =>
       step(state, input.kind === 'linkUpgraded' ? { ...input, auth: authNow() } : input, at, random),
     status: (at) => statusOf(state, at),
+    // A teardown closes its session itself, with its own grace period and reason.
     ownsSession: (localId) =>
+      state.teardowns.has(localId) ||
       [...state.jobs.values()].some((job) => job.session?.localId === localId && job.ending === null),
   };
 }

@@ -21,27 +21,34 @@ export type HandBack = 'handedBack' | 'unheld' | 'ending' | 'ignored' | 'unwritt
 
 export async function handBack(jobId: string, stateDir: string): Promise<HandBack> {
   const find = async (): Promise<BridgeJob | undefined> =>
-    (await heldJobs(stateDir)).find((job) => job.jobId === jobId);
+    (await readBridgeStatus(stateDir)).jobs.find((job) => job.jobId === jobId);
   const job = (await find()) ?? (await wait(STATUS_LAG_MS).then(find));
   if (job === undefined) return 'unheld';
   if (job.ending || job.op === 'close') return 'ending';
   const { epoch } = job;
   for (const until = Date.now() + ANSWER_WITHIN_MS; Date.now() < until; await wait(POLL_MS)) {
     const { alive, jobs } = await readBridgeStatus(stateDir);
-    if (!alive) break;
     const held = jobs.filter(({ ending }) => !ending);
     if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return 'handedBack';
     // Repeated, because another command may have replaced the file meanwhile.
-    const requests = readRequests(stateDir).filter((request) => held.some((each) => each.jobId === request.jobId));
-    if (requests.some((request) => request.jobId === jobId && request.epoch === epoch)) continue;
-    const file: BridgeCancelFile = { schema: 'reelhost.bridge-cancel/1', jobs: [...requests, { jobId, epoch }] };
-    try {
-      writeHostFile(stateDir, 'bridgeCancel', file);
-    } catch {
-      return 'unwritten';
-    }
+    if (!writeRequest(stateDir, job, held)) return 'unwritten';
+    // The next bridge reads the request at its start. Without one the lease ends, and the work moves on too.
+    if (!alive) return 'handedBack';
   }
   return 'ignored';
+}
+
+/** Keeps the requests for the other `held` jobs. @returns whether the file has this one */
+function writeRequest(stateDir: string, { jobId, epoch }: BridgeJob, held: readonly BridgeJob[]): boolean {
+  const requests = readRequests(stateDir).filter((request) => held.some((each) => each.jobId === request.jobId));
+  if (requests.some((request) => request.jobId === jobId && request.epoch === epoch)) return true;
+  const file: BridgeCancelFile = { schema: 'reelhost.bridge-cancel/1', jobs: [...requests, { jobId, epoch }] };
+  try {
+    writeHostFile(stateDir, 'bridgeCancel', file);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Like {@link findJobs}, but also finds a gateway's job before its first op, when the broker does not know it yet. */

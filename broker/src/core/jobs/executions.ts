@@ -51,7 +51,12 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   core.coordinators.delete(execution);
   // With a connection, the executor itself has reported the end.
   if (connection !== null) releaseHold(core, execution.executionId);
-  else awaitEnd(core, keepLeftover(core, execution), execution.awaySince ?? core.now.mono);
+  else {
+    const hold = keepLeftover(core, execution);
+    // Whoever closes the session asks again, and must learn when the absent executor has stopped.
+    if (!stopped && (session?.state === 'closing' || session?.state === 'closed')) hold.sessionId = session.id;
+    awaitEnd(core, hold, execution.awaySince ?? core.now.mono);
+  }
   execution.timeLimit?.cancel();
   execution.away?.cancel();
   core.dispatchWanted = true;

@@ -21,7 +21,7 @@ export function isAhead(job: Job, { priority, order }: Pick<HoldWaiter, 'priorit
 export class Hold {
   /** Its job has ended or was requeued. Only then does the hold need a row of its own in the journal. */
   isLeftover = false;
-  /** For a leftover that a restart has restored: its session, which has not stopped while the work may run. */
+  /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */
   sessionId: string | null = null;
   /** The executor that came back with this work after the broker had given it up, and owes its report. */
   connection: { inFlight: number } | null = null;

@@ -43,7 +43,7 @@ export function releaseHold(core: Core, executionId: string): void {
   markSession(core, hold, true);
 }
 
-/** Records in the session of a restored leftover whether its work has stopped. */
+/** Records in the session of a leftover whether its work has stopped. */
 export function markSession(core: Core, { sessionId }: Hold, stopped: boolean): void {
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (session === null) return;
