@@ -73,7 +73,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
 }
 
 async function warnAboutHost(stateDir: string, version: string | undefined): Promise<void> {
-  for (const { message, fix } of versionWarnings(version, await readUpStatus(stateDir)))
+  for (const { message, fix } of versionWarnings(version, readUpStatus(stateDir)))
     remark(`warning: ${message}; ${fix}`);
   if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
 }

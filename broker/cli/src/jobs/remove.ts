@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { hasCommandOrder } from '@reelhost/daemon/internal';
 import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { isAwaited } from '../client/awaited-jobs.js';
 import { withBroker } from '../client/broker-access.js';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
@@ -35,7 +36,11 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
       return { refusals: await removeAll(client, named, removed), foreign: 0, ofPrograms: 0 };
     }
     const { jobs, foreign } = await selectJobs(client, { ...filter, states: filter.states ?? FINISHED }, runs);
-    const isOwn = await inBatches(jobs, async (job) => filter.tasks !== undefined || isFromCli(client, job));
+    const isOwn = await inBatches(
+      jobs,
+      async (job) =>
+        filter.tasks !== undefined || (!isAwaited(requireStateDir(client), job.id) && isFromCli(client, job)),
+    );
     const own = jobs.filter((_, at) => isOwn[at]);
     return { refusals: await removeAll(client, own, removed), foreign, ofPrograms: jobs.length - own.length };
   });
@@ -48,7 +53,7 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   remarkOnForeign(foreign);
   if (ofPrograms > 0) {
     const why = 'which may not have fetched the result; to remove those too, name their --task';
-    remark(`left out: ${count(ofPrograms, 'job')} of a program or another user, ${why}`);
+    remark(`left out: ${count(ofPrograms, 'job')} of a program, a watch or another user, ${why}`);
   }
   return ExitCode.done;
 }

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { fileMark } from '@reelhost/daemon/local-run';
 import type { JobOutcome } from '@reelhost/sdk';
+import { setAwaited } from '../client/awaited-jobs.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
 import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
@@ -25,6 +26,7 @@ export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
   readonly #isRemote: boolean;
   readonly #stillness: Stillness;
+  readonly #stateDir: string;
   readonly #memory: WatchMemory;
   readonly #outNames: OutNames | undefined;
   /** What stays the same when a release changes the arguments of a preset. */
@@ -41,7 +43,8 @@ export class Backlog {
     this.#isRemote = isRemote(folder);
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
     this.#command = commandKey(folder, out, feed.key);
-    const state = join(runningHost(options).stateDir, 'watched');
+    this.#stateDir = runningHost(options).stateDir;
+    const state = join(this.#stateDir, 'watched');
     this.#memory = new WatchMemory(join(state, `${digest(this.#command)}.jsonl`), options.retry === true);
     this.#outNames = feed.overwrites ? new OutNames(join(state, `${digest(out)}.names`)) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
@@ -84,7 +87,17 @@ export class Backlog {
     return { name, identity, attempt, results: known?.results ?? [] };
   }
 
+  /** Call it before the job is submitted. */
+  expect(job: string): void {
+    setAwaited(this.#stateDir, job, true);
+  }
+
   record(memo: Attempt, job: string, outcome: JobOutcome): void {
+    this.#remember(memo, job, outcome);
+    setAwaited(this.#stateDir, job, false);
+  }
+
+  #remember(memo: Attempt, job: string, outcome: JobOutcome): void {
     const { voice, options } = this.setup;
     const about = { file: memo.name, job };
     if (options.task !== undefined) {

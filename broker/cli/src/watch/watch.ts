@@ -124,6 +124,7 @@ class Watcher {
     try {
       const client = await this.#host();
       const outName = this.#backlog.outNameOf(film);
+      this.#backlog.expect(id);
       const job = await feed
         .submit(client, { id, film, out, outName, results: memo.results })
         .catch(async (error: unknown) => {

@@ -1,0 +1,20 @@
+/** Marks the jobs whose outcome a watch has not recorded yet, so that `clean` keeps them. A mark is an empty file. */
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const FOLDER = 'awaited';
+
+export function setAwaited(stateDir: string, jobId: string, awaited: boolean): void {
+  const file = join(stateDir, FOLDER, jobId);
+  try {
+    mkdirSync(join(stateDir, FOLDER), { recursive: true, mode: 0o700 });
+    if (awaited) writeFileSync(file, '', { mode: 0o600 });
+    else rmSync(file, { force: true });
+  } catch {
+    // A full disk must not end the watch. The broker reports it when the job is submitted.
+  }
+}
+
+export function isAwaited(stateDir: string, jobId: string): boolean {
+  return existsSync(join(stateDir, FOLDER, jobId));
+}
