@@ -111,6 +111,7 @@ function declareRerun(maker: CommandMaker): void {
     )
     .argument('<id...>', 'job ids, or prefixes of them')
     .option('--env <name[=value]>', 'change a variable, or pass yours on; may be repeated', collect)
+    .option('--allow-missing-env', 'run it although this shell lacks variables of the first run')
     .option('--timeout <duration>', 'how long one attempt may run (default: as before)', parseTimeout)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours")
     .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')

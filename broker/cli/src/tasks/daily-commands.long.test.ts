@@ -116,12 +116,27 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     const rollback = await submit('--after', id, '--run-if', 'failure', '--', 'echo', 'rollback');
     await owner.ok('wait', rollback);
     expect(await owner.run('rerun', id)).toMatchObject({ code: 2, err: expect.stringContaining('--env DIR=VALUE') });
-    expect(await owner.run('rerun', id, '--env', 'DIR=/other', '--follow')).toMatchObject({
+    expect(await owner.run('rerun', id, '--env', 'DIR=/other')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('lacks: SEED;'),
+    });
+    expect(await owner.run('rerun', id, '--env', 'DIR=/other', '--allow-missing-env', '--follow')).toMatchObject({
       out: '/other/cache\n',
       err: expect.stringContaining('this shell lacks: SEED\n'),
     });
     await owner.ok('remove', id);
     expect(await owner.run('rerun', rollback)).toMatchObject({ code: 2, err: expect.stringContaining('was skipped') });
+  });
+
+  it('runs no rollback again once the failure that started it is gone', async () => {
+    const failed = await submit('--', 'false');
+    const rollback = await submit('--after', failed, '--run-if', 'failure', '--', 'true');
+    await owner.ok('wait', rollback);
+    await owner.ok('remove', failed);
+    expect(await owner.run('rerun', rollback)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('only after a failure'),
+    });
   });
 
   it("removes finished jobs with their files, but no dependency and no program's job", async () => {

@@ -33,12 +33,16 @@ import { type EnvFlags, namesOf, readEnvFlags } from './job-variables.js';
 import { type Order, openOrders, withOrder } from './order-writer.js';
 import { withTaskHost } from './task-host.js';
 
+const SESSION_VARIABLE =
+  /^(?:_|OLDPWD|SHLVL|STY|WINDOW(?:ID)?|COLORTERM|TERM|TMUX)$|^(?:TERM|TMUX|SSH|XDG_SESSION|VTE|VSCODE)_/;
+
 /** What the new job gets in place of the old one's. */
 export interface RerunFlags {
   readonly env?: readonly string[];
   readonly stdin?: string;
   /** In milliseconds; `Infinity` for no limit. */
   readonly timeout?: number;
+  readonly allowMissingEnv?: boolean;
 }
 
 /** The options of `rerun`. */
@@ -91,16 +95,6 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
   });
 }
 
-/** The same for one job. It leaves the printing to its caller. @throws CommandError, BrokerError */
-export async function rerunJob(
-  client: BrokerClient,
-  job: JobEntry,
-  flags: RerunFlags = {},
-): Promise<{ readonly id: string; readonly task: string; readonly notes: readonly string[] }> {
-  const plan = await planRerun(client, job, flags);
-  return { id: (await submit(client, plan)).jobId, task: job.task, notes: plan.notes };
-}
-
 function submit(client: BrokerClient, { request, order }: Rerun): Promise<JobHandle> {
   return withOrder(client, order, (send) => send((id) => client.enqueue({ ...request, ...(id && { id }) })));
 }
@@ -142,6 +136,8 @@ async function requestOf(client: BrokerClient, { id, task, ops }: JobEntry): Pro
     (await inspect(client, 'jobs', { id: parent, limit: 1 })).data.length > 0;
   // Dependencies are forgotten only after this job has succeeded. Leaving out some would renumber the others.
   const hasAfter = after.length > 0 && !(await Promise.all(after.map(isKept))).includes(false);
+  if (!hasAfter && after.length > 0 && view.run_if === 'failure' && ops[0]?.skipped !== true)
+    throw usage('it runs only after a failure, and a dependency is no longer kept; submit it again');
   if (!hasAfter && ops[0]?.skipped === true)
     throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
   return {
@@ -165,7 +161,7 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
     const advice = `submit it again, with any that it needs: reelhost submit -- ${commandLine(command.argv)}`;
     throw usage(`a release before 0.4.0 did not record whether it had variables or input; ${advice}`);
   }
-  const { flags: restored, notes } = restoredFlags(command.argv, command.given, namesOf(changes), stdin !== undefined);
+  const { flags: restored, notes } = restoredFlags(command.argv, command.given, namesOf(changes), flags);
   const env = changed(restored, changes);
   const [program = ''] = command.argv;
   const problem = program.includes('/') ? null : whyNoProgram(program, env);
@@ -174,14 +170,14 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
 }
 
 /**
- * The `--env` of a command that has succeeded, without the `replaced` names. Terminals differ in many variables, so an
- * inherited one that this shell lacks is an error only if the command line reads it.
+ * The `--env` of a command that has succeeded, without the `replaced` names. A script may read any inherited
+ * variable, so one that this shell lacks is an error, unless it only describes the terminal or the login.
  */
 function restoredFlags(
   argv: readonly string[],
   given: NonNullable<OrderedCommand['given']>,
   replaced: readonly string[],
-  hasStdin: boolean,
+  { stdin, allowMissingEnv }: RerunFlags,
 ): { readonly flags: EnvFlags; readonly notes: string[] } {
   const named = given.named.filter((name) => !replaced.includes(name));
   const templates = Object.entries(given.templates).filter(([name]) => !replaced.includes(name));
@@ -195,9 +191,14 @@ function restoredFlags(
   ];
   const needed = [
     ...lost.map((name) => `--env ${name}=VALUE`),
-    ...(given.hasStdin && !hasStdin ? ['--stdin FILE'] : []),
+    ...(given.hasStdin && stdin === undefined ? ['--stdin FILE'] : []),
   ];
   if (needed.length > 0) throw usage(`variables and input are not kept after a success; add: ${needed.join(' ')}`);
+  const missing = unset.filter((name) => !SESSION_VARIABLE.test(name));
+  if (missing.length > 0 && allowMissingEnv !== true)
+    throw usage(
+      `it had variables that this shell lacks: ${missing.join(', ')}; pass each with --env NAME=VALUE, or add --allow-missing-env`,
+    );
   return {
     flags: readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]),
     notes:
