@@ -29,4 +29,5 @@ export { runScript } from './platform/fixed-script.js';
 export { flushFile, flushFolder } from './platform/flush.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
+export { systemFolders, systemProgram } from './platform/system-folders.js';
 export { USER_AGENT } from './user-agent.js';

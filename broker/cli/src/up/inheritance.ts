@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
+import { systemProgram } from '@reelhost/daemon/internal';
 import { cpuMask, readLimits } from '../client/inherited-limits.js';
 
 const O_CLOEXEC = 0o2000000;
@@ -37,7 +38,8 @@ function closeIfInherited(fd: number): void {
 
 /** For system calls that Node lacks. */
 function runTool(tool: string, ...args: string[]): void {
-  spawnSync(tool, args, { stdio: 'ignore', timeout: TOOL_TIMEOUT_MS, env: { PATH: '/usr/bin:/bin' } });
+  const program = systemProgram(tool);
+  if (program !== undefined) spawnSync(program, args, { stdio: 'ignore', timeout: TOOL_TIMEOUT_MS, env: {} });
 }
 
 function attempt<T>(step: () => T): T | undefined {

@@ -3,7 +3,7 @@
 import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeFolder } from '@reelhost/daemon/internal';
+import { makeFolder, systemProgram } from '@reelhost/daemon/internal';
 
 /** What decides the permissions of a process's new files. */
 export interface Creator {
@@ -58,11 +58,12 @@ export async function applyPermissions(path: string, { uid, gid, mode }: Permiss
 
 /** Copies the ACL and extended attributes. Node has no call for them; without GNU cp they are not kept. */
 export async function copyAttributes(from: string, to: string): Promise<void> {
-  if (process.platform !== 'linux') return;
+  const cp = systemProgram('cp');
+  if (process.platform !== 'linux' || cp === undefined) return;
   const { size } = statSync(to);
   const argv = ['--attributes-only', '--preserve=mode,xattr', '--', from, to];
   const { execa } = await import('execa');
-  await execa('/bin/cp', argv, { extendEnv: false, cleanup: false, reject: false });
+  await execa(cp, argv, { extendEnv: false, cleanup: false, reject: false });
   if (statSync(to).size !== size)
     throw new Error(`this host's cp --attributes-only changes content; remove ${from} first`);
 }

@@ -1,5 +1,6 @@
 /** The commands that give this host a usable ffmpeg or sandbox. `root` precedes every path, for tests. */
 import { existsSync, readFileSync } from 'node:fs';
+import { systemFolders } from '@reelhost/daemon/internal';
 
 /** By the IDs of os-release(5). */
 const INSTALLERS: Readonly<Record<string, string>> = {
@@ -33,7 +34,7 @@ export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root
   }
   const sysctl = (name: string): string => textOf(`${root}/proc/sys/${name.replace('.', '/')}`).trim();
   const steps: string[] = [];
-  if (!['/usr/bin', '/usr/local/bin', '/run/current-system/sw/bin'].some((folder) => has(`${folder}/bwrap`))) {
+  if (!systemFolders().some((folder) => has(`${folder}/bwrap`))) {
     const installer = INSTALLERS[familyOf(root) ?? ''];
     steps.push(`install bubblewrap${installer === undefined ? '' : ` ("${installer} bubblewrap")`}`);
   }

@@ -6,7 +6,10 @@
  * (`unshare`) stops IP traffic but not Unix sockets that have a path, so status and log show the network as open.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
+import { socketFilter } from './seccomp.js';
 import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from './system-paths.js';
 
 /** The rights of Linux 5.13. They are named, because plain `fs` asks for all that setpriv knows, and an older kernel refuses. */
@@ -37,7 +40,7 @@ const CAP_SETPCAP = 8n;
  * path), or nothing.
  */
 export type NetworkGuard =
-  | { kind: 'filter'; file: string; gpuFile: string }
+  | { kind: 'filter'; filterFile(devices: ShownDevices | undefined): string }
   | { kind: 'namespace'; unshare: string }
   | { kind: 'nothing' };
 
@@ -96,12 +99,26 @@ export function landlock(
         // CUDA names its threads through `task/<id>/comm`, and fails with error 304 if it cannot.
         own.push(...allow(WRITE, ['/proc/self/task']));
       }
-      if (guard.kind === 'filter') own.push('--seccomp-filter', devices === undefined ? guard.file : guard.gpuFile);
+      if (guard.kind === 'filter') own.push('--seccomp-filter', guard.filterFile(devices));
       const [first = setpriv, ...rest] = [...before, setpriv, ...fixed, ...own, program, ...argv];
       return { program: first, argv: rest, environment };
     },
     roots: (sessionDir) => [sessionDir],
   };
+}
+
+/** Writes each filter that a job may need into `folder`. Undefined where the architecture has no filter. */
+export async function writeFilters(
+  folder: string,
+  guardsTruncation: boolean,
+): Promise<((devices: ShownDevices | undefined) => string) | undefined> {
+  const fileOf = (gpu: boolean): string => join(folder, gpu ? 'gpu.bpf' : 'sockets.bpf');
+  for (const gpu of [false, true]) {
+    const bytes = socketFilter(process.arch, { gpu, guardsTruncation });
+    if (bytes === undefined) return undefined;
+    await writeFile(fileOf(gpu), bytes, { mode: 0o600 });
+  }
+  return (devices) => fileOf(devices !== undefined);
 }
 
 function rule(rights: readonly string[], path: string): string {

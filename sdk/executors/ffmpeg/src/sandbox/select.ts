@@ -2,19 +2,17 @@
  * Chooses the sandbox at start: the first mechanism of the platform that is there and passes the self-test. Those that
  * close the network come first. The log names each mechanism that failed, and why.
  */
-import { constants } from 'node:fs';
-import { access, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { release } from 'node:os';
-import { join } from 'node:path';
+import { systemFolders, systemProgram } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { sandboxAdvice } from '../probe/advice.js';
 import type { ProbeMemory } from '../probe/probe-memory.js';
 import { probeOutput } from '../probe/programs.js';
 import { bubblewrap } from './bubblewrap.js';
-import { LATER_RIGHTS, landlock, type NetworkGuard } from './landlock.js';
+import { LATER_RIGHTS, landlock, type NetworkGuard, writeFilters } from './landlock.js';
 import { noSandbox, type ReadableParts, type Sandbox } from './sandbox.js';
 import { SANDBOX_EXEC, sandboxExec } from './sandbox-exec.js';
-import { socketFilter } from './seccomp.js';
 import { type SelfTestParts, type SelfTestResult, selfTest } from './self-test.js';
 
 /** A sandbox was required and none passed its self-test. The message names each, and why it failed. */
@@ -94,7 +92,7 @@ export function candidates(parts: SelectionParts): Candidate[] {
     return [
       {
         name: 'sandbox-exec',
-        make: async () => ((await runnable(SANDBOX_EXEC)) ? sandboxExec(parts.readable) : `no ${SANDBOX_EXEC}`),
+        make: async () => (existsSync(SANDBOX_EXEC) ? sandboxExec(parts.readable) : `no ${SANDBOX_EXEC}`),
       },
     ];
   }
@@ -108,7 +106,7 @@ export function candidates(parts: SelectionParts): Candidate[] {
 }
 
 async function makeBubblewrap(parts: SelectionParts): Promise<Sandbox | string> {
-  const program = await find('bwrap');
+  const program = find('bwrap');
   if (program === undefined) return 'bwrap is not installed';
   const help = await helpOf(program, parts);
   return bubblewrap(program, parts.readable, {
@@ -124,7 +122,7 @@ function countsPerNamespace(): boolean {
 }
 
 async function makeLandlock(parts: SelectionParts, kind: NetworkGuard['kind']): Promise<Sandbox | string> {
-  const setpriv = await find('setpriv');
+  const setpriv = find('setpriv');
   if (setpriv === undefined) return 'setpriv is not installed';
   const help = await helpOf(setpriv, parts);
   if (!help.includes('--landlock-access')) return 'setpriv is older than util-linux 2.41';
@@ -155,16 +153,11 @@ async function networkGuard(
   switch (kind) {
     case 'filter': {
       if (!help.includes('--seccomp-filter')) return 'setpriv was built without --seccomp-filter';
-      const guard = { kind, file: join(parts.scratch, 'sockets.bpf'), gpuFile: join(parts.scratch, 'gpu.bpf') };
-      for (const gpu of [false, true]) {
-        const bytes = socketFilter(process.arch, { gpu, guardsTruncation });
-        if (bytes === undefined) return `the system calls of ${process.arch} are not known here`;
-        await writeFile(gpu ? guard.gpuFile : guard.file, bytes, { mode: 0o600 });
-      }
-      return guard;
+      const filterFile = await writeFilters(parts.scratch, guardsTruncation);
+      return filterFile === undefined ? `the system calls of ${process.arch} are not known here` : { kind, filterFile };
     }
     case 'namespace': {
-      const unshare = await find('unshare');
+      const unshare = find('unshare');
       return unshare === undefined ? 'unshare is not installed' : { kind, unshare };
     }
     case 'nothing':
@@ -181,25 +174,9 @@ async function helpOf(program: string, parts: SelectionParts): Promise<string> {
  * System folders only: a sandbox found on an odd PATH is no sandbox. REELHOST_SANDBOX_PATH adds a folder, for tests and
  * odd systems.
  */
-async function find(name: string): Promise<string | undefined> {
+function find(name: string): string | undefined {
   const extra = process.env['REELHOST_SANDBOX_PATH'];
-  for (const folder of [
-    ...(extra ? [extra] : []),
-    '/usr/bin',
-    '/bin',
-    '/usr/local/bin',
-    '/run/current-system/sw/bin',
-  ]) {
-    if (await runnable(`${folder}/${name}`)) return `${folder}/${name}`;
-  }
-  return undefined;
-}
-
-async function runnable(path: string): Promise<boolean> {
-  return access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+  return systemProgram(name, [...(extra ? [extra] : []), ...systemFolders()]);
 }
 
 function hint(): string {

@@ -7,13 +7,11 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority, totalmem } from 'node:os';
+import { systemProgram } from '@reelhost/daemon/internal';
 import { NICENESS } from '@reelhost/daemon/platform';
 
 /** The absolute path of `prlimit`, where there is one. */
-export const PRLIMIT =
-  process.platform === 'linux'
-    ? ['/usr/bin/prlimit', '/bin/prlimit', '/run/current-system/sw/bin/prlimit'].find((path) => existsSync(path))
-    : undefined;
+export const PRLIMIT = process.platform === 'linux' ? systemProgram('prlimit') : undefined;
 
 const OPEN_FILES = 1_024;
 /** The address space that glibc reserves for the stack of a thread. */
