@@ -19,11 +19,16 @@ export type ModelOrder =
 
 export const UNKNOWN_SERVER = 'openai-compatible';
 
+/** Whether an HTTP status rejects the API key, or its absence. */
+export function rejectsKey(status: number): boolean {
+  return status === 401 || status === 403;
+}
+
 export type ModelList = { readonly serverKind: string; readonly models: readonly string[] };
 
 export type ModelEvent =
   | ({ readonly kind: 'modelsListed' } & ModelList)
-  | { readonly kind: 'listingFailed'; readonly reason: string }
+  | { readonly kind: 'listingFailed'; readonly reason: string; readonly isKeyRejected: boolean }
   | { readonly kind: 'modelUnloaded'; readonly problem: string | null }
   | {
       readonly kind: 'callAnswered';

@@ -42,8 +42,8 @@ export type HoldRequest = {
   /** The named units that it needs of a resource. */
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly timeoutMs: number;
-  /** Work waits for the hold, so later jobs queue behind it. */
-  readonly waits: boolean;
+  /** A number for each piece of work that waits, oldest first. Later jobs queue behind each; the answer is for the first. */
+  readonly waiters: readonly number[];
 };
 
 /**

@@ -7,12 +7,15 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { USER_AGENT } from '@reelhost/daemon/internal';
 import { ConfigError } from '../config-error.js';
+import { rejectsKey } from '../core/model-server.js';
 import { loopbackOnly, type ModelTarget } from './model-target.js';
 
 const CONNECT_MS = 5_000;
 
 /** Its message is our own text, so it may be logged and sent. */
 export class ModelError extends Error {}
+
+export class KeyError extends ModelError {}
 
 export type ModelRequest = { readonly path: string; readonly body: string | null; readonly isStream: boolean };
 
@@ -62,9 +65,9 @@ function faultOf({ statusCode = 0, headers }: http.IncomingMessage): string | nu
   return (headers['content-encoding'] ?? 'identity') === 'identity' ? null : 'it sends a compressed response';
 }
 
-/** @throws ModelError if the server has refused the API key, or its absence */
-export function refuseKey({ statusCode }: http.IncomingMessage): void {
-  if (statusCode === 401 || statusCode === 403) throw new ModelError(`it wants a valid API key (HTTP ${statusCode})`);
+/** @throws KeyError if the server has refused the API key, or its absence */
+export function refuseKey({ statusCode = 0 }: http.IncomingMessage): void {
+  if (rejectsKey(statusCode)) throw new KeyError(`it wants a valid API key (HTTP ${statusCode})`);
 }
 
 /** Why a request failed. Of a foreign error only the code is used: its message may quote the response. */

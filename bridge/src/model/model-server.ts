@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
 import type { ModelEvent, ModelOrder } from '../core/model-server.js';
 import { listModels } from './model-list.js';
-import { type ModelRequest, reasonOf, requestModel } from './model-request.js';
+import { KeyError, type ModelRequest, reasonOf, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
 import { runUnload } from './model-unload.js';
 
@@ -48,7 +48,8 @@ export class ModelServer {
     this.#listing = new AbortController();
     listModels(this.target, this.#listing).then(
       (list) => this.emit({ kind: 'modelsListed', ...list }),
-      (error: unknown) => this.emit({ kind: 'listingFailed', reason: reasonOf(error) }),
+      (error: unknown) =>
+        this.emit({ kind: 'listingFailed', reason: reasonOf(error), isKeyRejected: error instanceof KeyError }),
     );
   }
 

@@ -11,8 +11,10 @@ export class HoldKeeper {
 
   async take(client: BrokerClient | null, ticket: number, request: HoldRequest): Promise<void> {
     let answer: { state: HoldState; message: string } = { state: 'unknown', message: 'the broker is not available' };
+    // A broker of 0.4.0 knows only this field.
+    const waits = request.waiters.length > 0;
     try {
-      if (client !== null) answer = await client.hold({ id: this.#id, ...request });
+      if (client !== null) answer = await client.hold({ id: this.#id, ...request, waits });
     } catch (error) {
       if (['unknown_message', 'not_supported'].includes(codeOf(error))) {
         answer = { state: 'unsupported', message: 'the broker is too old to hold resources for it' };

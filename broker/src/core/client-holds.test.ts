@@ -185,3 +185,107 @@ it('nor is it starved with an exclusive job that later jobs pass', () => {
   release();
   expect(h.started()).toEqual([exclusive]);
 });
+
+it('each waiter has a place of its own, which it keeps while the hold is granted', () => {
+  const { h, hold, release } = host();
+  expect(hold({ waiters: [1] })).toBe('held');
+  const job = h.submit('t', GPU);
+  expect([hold({ waiters: [1, 2] }), hold({ waiters: [1, 2] }), hold({ waiters: [2] })]).toEqual([
+    'held',
+    'held',
+    'wanted',
+  ]);
+  const later = h.submit('t', GPU);
+  release();
+  expect([h.started(), h.finish(job), hold({ waiters: [2] })]).toEqual([[job], [], 'held']);
+  hold({ waiters: [] });
+  release();
+  expect(h.started()).toEqual([later]);
+});
+
+it('a job waits only for earlier waiters, and says so', () => {
+  const { h, hold } = host({ units: { gpu: ['0', '1'] } });
+  const running = h.submit('t', GPU);
+  expect([h.started(), hold({ waiters: [1] })]).toEqual([[running], 'refused']);
+  const job = h.submit('t', GPU);
+  expect([hold({ waiters: [1, 2] }), h.started()]).toEqual(['refused', []]);
+  const message = 'resource gpu, behind an earlier request of the model relay';
+  expect(h.job(job).waiting).toMatchObject({ reason: 'resource', message, jobs: [] });
+  expect([hold({ waiters: [2] }), h.started()]).toEqual(['refused', [job]]);
+  const last = h.submit('t', GPU);
+  expect(h.job(last).waiting.message).toBe(
+    `resource gpu, held by jobs ${running}, ${job}, behind an earlier request of the model relay`,
+  );
+});
+
+it('a waiter takes nothing beyond the hold that its client has', () => {
+  const { h, hold } = host({ resources: { gpu: 2 } });
+  expect(hold({ waiters: [1] })).toBe('held');
+  const job = h.submit('t', GPU);
+  expect(h.started()).toEqual([job]);
+});
+
+it('a waiter keeps its own unit from later jobs, and no other', () => {
+  const { h, hold } = host({ units: { gpu: ['0', '1'] } });
+  const wait = () => hold({ units: { gpu: ['0'] }, waiters: [1] });
+  const running = h.submit('t', GPU);
+  expect([h.started(), wait()]).toEqual([[running], 'refused']);
+  const beside = h.submit('t', GPU);
+  expect([h.started(), h.finish(running), h.finish(beside)]).toEqual([[beside], [], []]);
+  const [next] = [h.submit('t', GPU), h.submit('t', GPU)];
+  expect([h.started(), h.job(next).units, wait()]).toEqual([[next], { gpu: ['1'] }, 'held']);
+});
+
+it.each([[[0]], [[1, 1]], [['1']], [1], [Array.from({ length: 1_025 }, (_, at) => at + 1)]])(
+  'bad waiters are refused (%#)',
+  (waiters) => expect(() => host().ask({ waiters })).toThrow('waiters must be'),
+);
+
+it.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  'jobs and waiters start in the order of arrival, and without delay (seed %i)',
+  (seed) => {
+    const { h, hold, release } = host();
+    let state = seed;
+    const below = (n) => {
+      state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+      return Math.floor((state / 2 ** 32) * n);
+    };
+    const CONCURRENCY = 2;
+    /** Job ids and the numbers of waiters that have not started. */
+    const queue = [];
+    let [job, requests] = [null, 0];
+    const noteStarts = (started) => {
+      for (const id of started) {
+        expect([queue.shift(), job, requests]).toEqual([id, null, 0]);
+        job = id;
+      }
+    };
+    const runClient = () => {
+      const waiters = queue.filter((entry) => typeof entry === 'number');
+      const isHeld = hold({ waiters }) === 'held';
+      noteStarts(h.started());
+      if (isHeld && waiters.length > 0 && requests < CONCURRENCY) {
+        expect([queue.shift(), job]).toEqual([waiters[0], null]);
+        requests += 1;
+        return runClient();
+      }
+      if (requests === 0) release();
+      noteStarts(h.started());
+    };
+    for (let step = 1; step <= 150; step += 1) {
+      const [action, at] = [below(8), below(queue.length)];
+      if (action === 0) queue.push(h.submit('t', GPU));
+      else if (action <= 2) queue.push(step);
+      else if (action === 3 && typeof queue[at] === 'number') queue.splice(at, 1);
+      else if (action <= 5) requests = Math.max(0, requests - 1);
+      else if (job !== null) {
+        const ended = job;
+        job = null;
+        noteStarts(h.finish(ended));
+      }
+      runClient();
+      const hasRoom = typeof queue[0] === 'number' ? requests < CONCURRENCY : requests === 0;
+      expect(queue.length > 0 && job === null && hasRoom).toBe(false);
+    }
+  },
+);

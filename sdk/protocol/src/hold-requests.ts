@@ -1,7 +1,7 @@
 /** Reads `hold` and `release`: resources for a client's own work. docs/reference/local-protocol.md, Sharing a host. */
 import { type Envelope, isBoundedText } from './envelope.js';
 import { isCount, type ResourceUnits, readUses, unitsFault } from './host-policy.js';
-import { MAX_ID_BYTES, MAX_JOB_TIMEOUT_MS } from './limits.js';
+import { MAX_HOLD_WAITERS, MAX_ID_BYTES, MAX_JOB_TIMEOUT_MS } from './limits.js';
 import { SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse } from './request-result.js';
 
@@ -32,6 +32,15 @@ export function readHoldRequest(envelope: Envelope): RequestResult {
   }
   const waits = envelope.value('waits') ?? undefined;
   if (waits !== undefined && typeof waits !== 'boolean') return invalid('waits must be true or false');
+  const waiters = envelope.value('waiters') ?? undefined;
+  if (waiters !== undefined && !isWaiterList(waiters)) {
+    return invalid(`waiters must be an array of at most ${MAX_HOLD_WAITERS} distinct positive integers`);
+  }
   const fields = { hold_id, name, timeout_ms, uses, units: units as ResourceUnits, pid, pid_namespace };
-  return accept({ type: 'hold', request_id, ...fields, ...(waits === true && { waits }) });
+  return accept({ type: 'hold', request_id, ...fields, ...(waits === true && { waits }), ...(waiters && { waiters }) });
+}
+
+function isWaiterList(value: unknown): value is number[] {
+  if (!Array.isArray(value) || value.length > MAX_HOLD_WAITERS) return false;
+  return value.every((each) => isCount(each, Number.MAX_SAFE_INTEGER)) && new Set(value).size === value.length;
 }

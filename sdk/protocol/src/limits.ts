@@ -86,6 +86,8 @@ export const MAX_USED_RESOURCES = 32;
 export const MAX_RESOURCE_COUNT = 1_000_000;
 /** Named units of one resource. */
 export const MAX_NAMED_UNITS = 256;
+/** Entries of `hold.waiters`. */
+export const MAX_HOLD_WAITERS = 1_024;
 /** The longest `hello.max_silence_ms`: a day. */
 export const MAX_SILENCE_MS = 86_400_000;
 

@@ -248,6 +248,7 @@ export type Request =
       readonly units: ResourceUnits;
       readonly timeout_ms: number;
       readonly waits?: boolean;
+      readonly waiters?: readonly number[];
       readonly pid: number | undefined;
       readonly pid_namespace: string | undefined;
     })

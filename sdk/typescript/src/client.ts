@@ -98,6 +98,11 @@ export interface HoldRequest {
   readonly timeoutMs: number;
   /** If the answer is not `held`, later jobs queue behind this client, as long as it repeats the request. */
   readonly waits?: boolean;
+  /**
+   * A number for each piece of work that waits, oldest first. Each keeps its own place in the queue while it is listed, and
+   * the answer is for the first. Brokers before 0.5.0 ignore it, so set `waits` too.
+   */
+  readonly waiters?: readonly number[];
 }
 
 /** `message` says what is in the way. */
@@ -281,10 +286,10 @@ export class BrokerClient implements ConnectionOwner {
    * @throws BrokerError `unknown_message` from a broker before 0.3.0
    */
   async hold(request: HoldRequest): Promise<HoldReply> {
-    const { id, name, uses, units, timeoutMs, waits } = request;
+    const { id, name, uses, units, timeoutMs, waits, waiters } = request;
     this.#process ??= processFields();
     const { pid, pid_namespace } = this.#process;
-    const fields = { hold_id: id, name, uses, units, timeout_ms: timeoutMs, waits, pid, pid_namespace };
+    const fields = { hold_id: id, name, uses, units, timeout_ms: timeoutMs, waits, waiters, pid, pid_namespace };
     const reply = await this.#extended('hold', fields, { repeatable: false });
     const state = reply.value('state');
     return {

@@ -1,4 +1,5 @@
 /** The claim of one execution on the host. It ends when the work has stopped, which may be long after its job. */
+import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { Job, StoredExecution } from './job.js';
 import type { Needs } from './needs.js';
 import type { Timer } from './timers.js';
@@ -6,15 +7,20 @@ import type { Timer } from './timers.js';
 /** The `jobId` of a client's hold, whose `task` is its name. See sharing/client-holds.ts. */
 export const NO_JOB = '';
 
-/** The place in the queue of a client that waits for a hold: behind the job with this priority and order. */
-export type HoldWaiter = {
-  readonly priority: number;
-  readonly order: number;
+/** A place in the queue: behind the job with this priority and order. */
+export type Place = { readonly priority: number; readonly order: number };
+
+/** A client that waits for a hold. It stands at the first of its places. */
+export type HoldWaiter = Place & {
+  readonly name: string;
+  /** By the client's number for each piece of work that waits, oldest first. */
+  readonly places: ReadonlyMap<number, Place>;
   readonly needs: Needs;
+  readonly units: ResourceUnits | undefined;
   readonly timer: Timer;
 };
 
-export function isAhead(job: Job, { priority, order }: Pick<HoldWaiter, 'priority' | 'order'>): boolean {
+export function isAhead(job: Job, { priority, order }: Place): boolean {
   return job.priority === priority ? job.order <= order : job.priority > priority;
 }
 

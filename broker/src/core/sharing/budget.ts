@@ -8,7 +8,7 @@ import { countOf, type Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
-import { countedNeeds } from './units.js';
+import { awaitedNeeds, countedNeeds } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
 export function hasRunningWork(core: Core): boolean {
@@ -46,10 +46,11 @@ export class Budget {
 
   /** Takes what the clients need that wait for a hold ahead of this job. */
   advanceTo(job: Job): void {
-    for (const waiter of this.core.holdWaiters.values()) {
+    for (const [key, waiter] of this.core.holdWaiters) {
       if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
       this.#passed.add(waiter);
-      this.take(waiter.needs);
+      // All work of a client shares one hold, which is counted already.
+      if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter));
     }
   }
 

@@ -1,7 +1,7 @@
 /**
  * A client's hold: resources for work that is no job, such as a request to a model server. It goes behind the jobs
- * that were waiting for them. Asking again extends it, and tells the client when a job wants it. A client that `waits`
- * keeps a place in the queue while it goes on asking, so that later jobs cannot starve it.
+ * that were waiting for them. Asking again extends it, and tells the client when a job wants it. A client that waits
+ * keeps its places in the queue (hold-places.ts) while it goes on asking, so that later jobs cannot starve it.
  *
  * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
  * the disk. A restarted broker therefore counts it as held until the client is back or dead.
@@ -9,22 +9,18 @@
 import { usesFault } from '@reelhost/protocol';
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { dispatch } from '../jobs/dispatch.js';
-import { Hold, type HoldWaiter, isAhead, NO_JOB } from '../model/hold.js';
+import { Hold, isAhead, NO_JOB, type Place } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { type Needs, unitsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
 import { Budget } from './budget.js';
+import { dropPlaces, keepPlaces, placesOf } from './hold-places.js';
 import { awaitEnd, releaseHold } from './holds.js';
 import { freeUnits } from './units.js';
 
 type Request = RequestOf<'hold'>;
 type Wish = { readonly needs: Needs; readonly units: ResourceUnits | undefined };
-
-type Place = Pick<HoldWaiter, 'priority' | 'order'>;
-
-/** A waiting client loses its place if it does not ask again within this time. */
-const PLACE_MS = 5_000;
 
 const keyOf = (holdId: string): string => `hold.${holdId}`;
 
@@ -39,11 +35,16 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const wish = wishOf(core, request);
   core.holds.delete(key);
-  const place = request.waits === true ? placeOf(core, key, wish.needs, present !== undefined) : null;
-  const obstacle = obstacleOf(core, wish, place);
+  // `waits` alone stands for one piece of work, which starts when the hold is granted.
+  const waiters = request.waiters ?? (request.waits === true ? [0] : []);
+  const places = placesOf(core, key, waiters, wish.needs, present !== undefined);
+  const [first = null] = places.values();
+  const obstacle = obstacleOf(core, wish, first);
   // A wish that no end of a job can meet must keep no job waiting.
   const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
-  keepPlace(core, key, obstacle !== null && isPossible ? place : null, wish.needs);
+  const goesOnWaiting = obstacle !== null || request.waiters !== undefined;
+  if (isPossible && goesOnWaiting) keepPlaces(core, key, { ...wish, name: request.name, places });
+  else dropPlaces(core, key);
   if (obstacle === null) keep(core, peer, request, wish, present);
   else if (present !== undefined) {
     const { needs, units } = present.run.terms;
@@ -84,37 +85,6 @@ function wishOf({ policy }: Core, request: Request): Wish {
   });
   const uses = { ...request.uses, ...Object.fromEntries(named.map(([name, units]) => [name, units.length])) };
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
-}
-
-function placeOf(core: Core, key: string, needs: Needs, isHeld: boolean): Place {
-  const kept = core.holdWaiters.get(key);
-  if (kept === undefined) return lastPlace(core, needs);
-  return isHeld ? kept : raisedPlace(core, kept);
-}
-
-/** Behind every job that waits for the same resources, whatever its priority. */
-function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
-  const isRival = (other: Needs): boolean =>
-    other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
-  const priority = claims.reduce(
-    (least, { job, needs }) => (isRival(needs) ? Math.min(least, job.priority) : least),
-    0,
-  );
-  return { priority, order: lanes.lastOrder };
-}
-
-/** Later jobs can starve a job of low priority, and a client behind it. So the client takes their priority, up to 0. */
-function raisedPlace({ claims, executions }: Core, { priority, order }: Place): Place {
-  const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
-  return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
-}
-
-function keepPlace(core: Core, key: string, place: Place | null, needs: Needs): void {
-  core.holdWaiters.get(key)?.timer.cancel();
-  if (place !== null) {
-    const timer = after(core, PLACE_MS, () => keepPlace(core, key, null, needs));
-    core.holdWaiters.set(key, { priority: place.priority, order: place.order, needs, timer });
-  } else if (core.holdWaiters.delete(key)) core.dispatchWanted = true;
 }
 
 function obstacleOf(core: Core, { needs, units = {} }: Wish, place: Place | null): string | null {

@@ -7,6 +7,7 @@
  * the first free units are left to it.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
+import type { HoldWaiter } from '../model/hold.js';
 import type { ExecutionTerms } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
@@ -14,9 +15,15 @@ import type { Core } from '../state.js';
 /** Picks free units for needs that the budget has granted. Undefined if none of the resources has names. */
 export function pickUnits(core: Core, needs: Needs): ResourceUnits | undefined {
   const picked = Object.entries(needs.uses).flatMap(([name, count]) =>
-    core.policy.units.has(name) ? [[name, freeUnits(core, name).slice(0, count)] as const] : [],
+    core.policy.units.has(name) ? [[name, unitsForJobs(core, name).slice(0, count)] as const] : [],
   );
   return picked.length === 0 ? undefined : Object.fromEntries(picked);
+}
+
+/** The free units. Those that a client waits for come last: it cannot use others, and a job can. */
+function unitsForJobs(core: Core, name: string): string[] {
+  const awaited = new Set([...core.holdWaiters.values()].flatMap(({ units }) => unitsOf(units, name)));
+  return freeUnits(core, name).sort((a, b) => Number(awaited.has(a)) - Number(awaited.has(b)));
 }
 
 export function freeUnits(core: Core, name: string): string[] {
@@ -28,6 +35,15 @@ export function freeUnits(core: Core, name: string): string[] {
     unnamed += countOf(run.terms.needs?.uses ?? {}, name) - held.length;
   }
   return [...free].slice(unnamed);
+}
+
+/** What a waiting client keeps from later jobs. Of named units that is only the free ones among its own. */
+export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Needs {
+  const uses = { ...needs.uses };
+  for (const [name, wanted] of Object.entries(units)) {
+    uses[name] = freeUnits(core, name).filter((unit) => wanted.includes(unit)).length;
+  }
+  return { ...needs, uses };
 }
 
 /** What a holder takes of the capacity that the policy has now. */

@@ -3,7 +3,7 @@ import { type DemandView, type ResourcesView, usesFault, type WaitingView, whole
 import { stoppingDependency } from '../jobs/dependencies.js';
 import { opOf } from '../jobs/job-contents.js';
 import { routeOf } from '../jobs/settlement.js';
-import { NO_JOB } from '../model/hold.js';
+import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
@@ -49,8 +49,7 @@ function busyView(core: Core, job: Job): WaitingView | undefined {
 
 function obstacleView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
-  const budget = new Budget(core);
-  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs);
+  const budget = budgetBefore(core, job);
   const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
   const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
@@ -73,12 +72,16 @@ function obstacleView(core: Core, job: Job): WaitingView {
     case 'host':
       return {
         reason: 'host',
-        ...rivals(core, job, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
+        ...rivals(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
       };
     case 'resource': {
       const resources = budget.scarce(needs as Needs);
       const isRival = (other: Needs | null): boolean => resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
-      return { reason: 'resource', ...rivals(core, job, `resource ${resources.join(' and ')}`, isRival), resources };
+      return {
+        reason: 'resource',
+        ...rivals(core, job, needs, `resource ${resources.join(' and ')}`, isRival),
+        resources,
+      };
     }
     case 'slot':
     case null:
@@ -87,12 +90,26 @@ function obstacleView(core: Core, job: Job): WaitingView {
   }
 }
 
+/** What running work and earlier jobs leave. It does not count clients that wait for a hold. */
+function budgetBefore(core: Core, job: Job): Budget {
+  const budget = new Budget(core);
+  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs);
+  return budget;
+}
+
 function rivals(
   core: Core,
   job: Job,
+  needs: Needs | null,
   what: string,
   isRival: (needs: Needs | null) => boolean,
 ): { message: string; jobs: string[] } {
+  const requests = [...core.holdWaiters.values()]
+    .filter((waiter) => !isAhead(job, waiter) && isRival(waiter.needs))
+    .map(({ name }) => `an earlier request of the ${name}`);
+  if (requests.length > 0 && budgetBefore(core, job).lack(needs) === null) {
+    return { message: `${what}, behind ${requests.join(' and ')}`, jobs: [] };
+  }
   const holders = new Set<string>();
   for (const other of core.executions.values())
     if (isRival(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
@@ -109,7 +126,8 @@ function rivals(
   let message = what;
   const names = holders.size > 0 ? [...clients, named([...holders])] : clients;
   if (names.length > 0) message += `, held by ${names.join(' and ')}`;
-  if (ahead.length > 0) message += `, behind ${named(ahead)}`;
+  const waiters = ahead.length > 0 ? [named(ahead), ...requests] : requests;
+  if (waiters.length > 0) message += `, behind ${waiters.join(' and ')}`;
   return { message, jobs: [...holders, ...ahead].slice(0, SHOWN_JOBS) };
 }
 

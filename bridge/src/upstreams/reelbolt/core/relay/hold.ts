@@ -1,14 +1,15 @@
 /**
- * The relay's hold at the broker. All requests share one, but each asks for it, and the broker says no as soon as a job
- * waits. So overlapping requests cannot starve a job. Without `uses` the hold still keeps exclusive jobs apart.
+ * The relay's hold at the broker. All requests share one, but each has its own place in the broker's queue from its arrival,
+ * also while the server is full. An answer is for the oldest request alone, and is no if an earlier job waits. So requests
+ * and jobs start in the order of arrival. Without `uses` the hold still keeps exclusive jobs apart.
  *
  * The broker announces nothing, so the relay polls while a request waits. With an unload command it also keeps the hold
  * and polls while the model may be loaded, and runs the command before it releases the hold.
  */
 import type { HoldState } from '../../../../core/work.js';
 import { log, type Turn } from '../turn.js';
-import { closeAbandoned, failCall, SERVER_STOP_MS } from './call-ends.js';
-import { type Call, callsIn, hasUses, type Relay, serverLoad } from './relay-state.js';
+import { closeAbandoned, closeCall, failCall, SERVER_STOP_MS } from './call-ends.js';
+import { type Call, callsIn, hasUses, modelCalls, type Relay, serverLoad } from './relay-state.js';
 
 const POLL_MS = 200;
 /** The hold of a frozen bridge ends this long after its work would have. */
@@ -22,9 +23,8 @@ const UNLOAD_IDLE_MS = 300_000;
 export function holdOn(turn: Turn, relay: Relay): void {
   const { state, now, orders } = turn;
   const { hold } = relay;
-  const load = serverLoad(relay);
-  const isIdle = load === 0 && now >= hold.keepUntil;
-  const isNeeded = load < relay.settings.concurrency && callsIn(relay, 'waiting').length > 0;
+  const isIdle = serverLoad(relay) === 0 && now >= hold.keepUntil;
+  const isNeeded = callsIn(relay, 'waiting').length > 0;
   const isKept = isIdle && relay.model === 'loaded';
   if (isKept && (hold.isWanted || state.drain !== null || now >= relay.activeAt + UNLOAD_IDLE_MS)) {
     relay.model = 'unloading';
@@ -36,61 +36,74 @@ export function holdOn(turn: Turn, relay: Relay): void {
     hold.mayExist = false;
     orders.push({ kind: 'releaseHold' });
   }
-  if (state.broker === 'ready' && now >= hold.askAt && (isNeeded || isKept || hold.mustAsk)) ask(turn, relay, isNeeded);
+  const isUrgent = isNeeded && hold.obstacle === null && hasRoom(relay);
+  const isDue = now >= hold.askAt && (isNeeded || isKept || hold.mustAsk);
+  if (state.broker === 'ready' && (isUrgent || isDue)) ask(turn, relay);
 }
 
-function ask({ now, orders }: Turn, relay: Relay, waits: boolean): void {
+/** An abandoned call takes no room: it is closed for the next one. */
+function hasRoom(relay: Relay): boolean {
+  return relay.model !== 'unloading' && modelCalls(relay).length < relay.settings.concurrency;
+}
+
+function waitersOf(relay: Relay): number[] {
+  return callsIn(relay, 'waiting').map(({ number }) => number);
+}
+
+function ask({ now, orders }: Turn, relay: Relay): void {
   const { hold, settings } = relay;
   const { uses, units } = settings;
   const deadlines = [...relay.calls.values()].map(({ deadline }) => deadline);
   const afterMs = SERVER_STOP_MS + UNLOAD_TIMEOUT_MS + MARGIN_MS;
   const timeoutMs = Math.round(Math.max(now, ...deadlines) - now) + afterMs;
+  const waiters = waitersOf(relay);
   hold.tickets += 1;
-  hold.question = { lastCall: relay.lastNumber, waits };
+  hold.question = { waiters };
   hold.mayExist = true;
-  const request = { name: 'model relay', uses, units, timeoutMs, waits };
+  const request = { name: 'model relay', uses, units, timeoutMs, waiters };
   orders.push({ kind: 'takeHold', ticket: hold.tickets, request });
 }
 
 export function holdAnswered(turn: Turn, relay: Relay, ticket: number, state: HoldState, message: string): void {
   const { hold } = relay;
   if (hold.question === null || ticket !== hold.tickets) return;
-  const { lastCall, waits } = hold.question;
+  const { waiters } = hold.question;
   const isGranted = state === 'held' || (state === 'unsupported' && !hasUses(relay));
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.obstacle = isGranted ? null : message;
-  // The broker keeps our place in its queue until a question says that nothing waits any more.
-  hold.mustAsk = state === 'unknown' ? hold.mustAsk : waits && hold.isWanted;
+  // The broker keeps a place until a question no longer names its call.
+  if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
     // The broker counts no hold of ours, so a job may have the resources.
-    const running = callsIn(relay, 'running').filter(({ route }) => route.method === 'POST');
-    for (const call of running) failCall(turn, relay, call, { code: 'busy', message });
+    for (const call of modelCalls(relay)) failCall(turn, relay, call, { code: 'busy', message });
     closeAbandoned(turn, relay);
     hold.mayExist = false;
   }
   for (const call of callsIn(relay, 'waiting')) {
     if (isGranted) {
-      // The timeout of the hold does not cover a call that came after the question.
-      if (call.number <= lastCall && mayStart(turn, relay, call)) startCall(turn, relay, call);
+      if (call.number === waiters[0] && mayStart(turn, relay, call)) startCall(turn, relay, call);
     } else if (state === 'unsupported') {
       log(turn, 'error', 'model.hold_failed', { reason: message });
       failCall(turn, relay, call, { code: 'disabled', message });
     }
   }
-  const isUrgent = isGranted && relay.model !== 'unloading' && callsIn(relay, 'waiting').length > 0;
-  hold.askAt = turn.now + (isUrgent ? 0 : POLL_MS);
+  const hasNews = state !== 'unknown' && waitersOf(relay).join() !== waiters.join();
+  hold.askAt = turn.now + (hasNews ? 0 : POLL_MS);
 }
 
 function mayStart(turn: Turn, relay: Relay, call: Call): boolean {
   const { state, now } = turn;
   const isWanted = state.link.phase === 'open' && state.generation === call.generation && now < call.deadline;
-  return isWanted && relay.model !== 'unloading' && serverLoad(relay) < relay.settings.concurrency;
+  return isWanted && hasRoom(relay);
 }
 
-export function startCall({ orders }: Turn, relay: Relay, call: Call): void {
+export function startCall(turn: Turn, relay: Relay, call: Call): void {
   const { number, route, body, isStream } = call;
-  orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
+  const [abandoned] = relay.abandoned.keys();
+  const isFull = route.method === 'POST' && serverLoad(relay) >= relay.settings.concurrency;
+  if (isFull && abandoned !== undefined) closeCall(turn, relay, abandoned);
+  turn.orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
   call.phase = 'running';
   call.body = null;
   if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';

@@ -4,7 +4,7 @@
  */
 import { printable } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
-import { type ModelList, UNKNOWN_SERVER } from '../../../../core/model-server.js';
+import { type ModelEvent, type ModelList, UNKNOWN_SERVER } from '../../../../core/model-server.js';
 import { log, type TurnOf } from '../../../../core/turn.js';
 import type { Relay } from './relay-state.js';
 
@@ -32,6 +32,8 @@ export function listed(turn: TurnOf<unknown>, relay: Relay, { serverKind: shown,
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
   const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
   if (isNew || relay.problem !== null) log(turn, 'info', 'model.listed', { serverKind, models: list.models.length });
+  // Some servers list their models without a key, so a list refutes only the failure of a listing.
+  if (relay.problem !== null) relay.isKeyRejected = false;
   relay.problem = null;
   relay.listAt = turn.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
   if (!isNew) return;
@@ -45,9 +47,15 @@ function isOfferable(name: string): boolean {
   return name.trim() !== '' && utf8Bytes(name, modelNameBytes) <= modelNameBytes && printable(name) === name;
 }
 
-export function listingFailed(turn: TurnOf<unknown>, relay: Relay, reason: string): void {
+export function listingFailed(
+  turn: TurnOf<unknown>,
+  relay: Relay,
+  failure: ModelEvent & { kind: 'listingFailed' },
+): void {
+  const { reason, isKeyRejected } = failure;
   if (relay.problem !== reason) log(turn, 'warn', 'model.unreachable', { reason: `the model server: ${reason}` });
   relay.problem = reason;
+  relay.isKeyRejected = isKeyRejected;
   relay.listAt = turn.now + RETRY_MS;
 }
 

@@ -54,8 +54,8 @@ class Hold {
   obstacle: string | null = null;
   /** The number of questions so far, which is the ticket of the last. */
   tickets = 0;
-  /** The one unanswered question. */
-  question: { readonly lastCall: number; readonly waits: boolean } | null = null;
+  /** The one unanswered question, with the numbers of the calls that were waiting. */
+  question: { readonly waiters: readonly number[] } | null = null;
   askAt = 0;
   /** A question is due even if no call waits. */
   mustAsk = false;
@@ -83,6 +83,8 @@ export class Relay {
   listAt = 0;
   /** Why the last listing failed. */
   problem: string | null = null;
+  /** The server has rejected the API key, or its absence, and has not accepted one since. */
+  isKeyRejected = false;
   readonly counts = { served: 0, failed: 0, refused: 0 };
 
   constructor(readonly settings: RelaySettings) {}
@@ -98,9 +100,14 @@ export function callsIn({ calls }: Relay, phase: Call['phase']): Call[] {
   return [...calls.values()].filter((call) => call.phase === phase);
 }
 
-/** The requests that the server works on. Listing the models takes no resource. */
+/** The running calls that use the model. Listing the models takes no resource. */
+export function modelCalls(relay: Relay): Call[] {
+  return callsIn(relay, 'running').filter(({ route }) => route.method === 'POST');
+}
+
+/** The requests that the server works on. */
 export function serverLoad(relay: Relay): number {
-  return relay.abandoned.size + callsIn(relay, 'running').filter(({ route }) => route.method === 'POST').length;
+  return relay.abandoned.size + modelCalls(relay).length;
 }
 
 export function hasUses({ settings }: Relay): boolean {
@@ -108,7 +115,7 @@ export function hasUses({ settings }: Relay): boolean {
 }
 
 export function relayView(relay: Relay, isUnused: boolean): ModelRelayView {
-  const { settings, list, problem, unloadProblem, calls, abandoned, counts } = relay;
+  const { settings, list, problem, unloadProblem, isKeyRejected, calls, abandoned, counts } = relay;
   const waiting = callsIn(relay, 'waiting').length;
   const { url, concurrency } = settings;
   const { serverKind = null, models = [] } = list ?? {};
@@ -121,6 +128,7 @@ export function relayView(relay: Relay, isUnused: boolean): ModelRelayView {
     active: calls.size - waiting + abandoned.size,
     waiting,
     ...(unloadProblem !== null && { unloadProblem }),
+    ...(isKeyRejected && { isKeyRejected }),
     ...counts,
     ...(isUnused && { isUnused }),
   };

@@ -8,8 +8,14 @@ function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
   rig.answering = true;
   rig.brokerUp().welcome([], welcome);
   const orders = (kind) => rig.effects.filter((order) => order.kind === kind);
-  const answerHold = (state) =>
+  const answerOnce = (state) =>
     rig.input({ kind: 'holdAnswered', ticket: orders('takeHold').at(-1).ticket, state, message: state });
+  /** After a start the relay asks again, to give up that request's place. */
+  const answerHold = (state) => {
+    const started = orders('callModel').length;
+    answerOnce(state);
+    return orders('callModel').length > started ? answerHold(state) : rig;
+  };
   const ask = (requestId, state = 'held', timeoutSec = 0, stream = true) => {
     const before = orders('takeHold').length;
     const payload = { requestId, method: 'POST', path: '/v1/chat/completions', body: '{}', stream, timeoutSec };
@@ -38,7 +44,7 @@ function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
     }
   };
   const count = (kind) => orders(kind).length;
-  return { finish, cancel, poll, count, rig, orders, answerHold, ask, respond, pong, errors, textOf };
+  return { finish, cancel, poll, count, rig, orders, answerOnce, answerHold, ask, respond, pong, errors, textOf };
 }
 
 test('a gateway that does not read gets one window, the server is paused, and heartbeats go on', () => {
@@ -85,7 +91,7 @@ test('a request waits for a job, and keeps its place at the broker', () => {
   expect([count('callModel'), statusOf(rig.state, rig.now).model]).toMatchObject([0, { active: 0, waiting: 1 }]);
   poll('held');
   expect([count('callModel'), errors()]).toEqual([1, []]);
-  expect(orders('takeHold').every(({ request }) => request.waits)).toBe(true);
+  expect(orders('takeHold').map(({ request }) => request.waiters)).toEqual([...Array(10).fill([1]), []]);
 });
 
 test('requests beyond the concurrency start in their order, each after the jobs that wait by then', () => {
@@ -123,7 +129,46 @@ test('the broker hears when no request waits any more, and is then left alone', 
   ask('a', 'refused');
   cancel('a');
   poll('refused', 2_000);
-  expect(orders('takeHold').map(({ request }) => request.waits)).toEqual([true, false]);
+  expect(orders('takeHold').map(({ request }) => request.waiters)).toEqual([[1], []]);
+});
+
+test('a request takes its place while the server is full, and an answer starts only the oldest', () => {
+  const { orders, answerOnce, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
+  const lastWaiters = () => orders('takeHold').at(-1).request.waiters;
+  for (const id of 'abcd') ask(id);
+  poll('held', 1_000);
+  expect([count('callModel'), lastWaiters()]).toEqual([2, [3, 4]]);
+  finish(1);
+  finish(2);
+  answerOnce('held');
+  expect([count('callModel'), lastWaiters()]).toEqual([3, [4]]);
+  poll('wanted', 1_000);
+  expect([count('callModel'), count('releaseHold')]).toEqual([3, 0]);
+});
+
+test('a cancelled request is closed for a waiting one, but not while that waits for a job', () => {
+  const { orders, ask, cancel, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
+  for (const id of 'ab') ask(id, 'held', 0, false);
+  for (const id of 'ab') cancel(id);
+  expect([ask('c'), orders('abortCall')]).toEqual([3, [{ kind: 'abortCall', call: 1 }]]);
+  ask('d', 'wanted');
+  poll('wanted', 5_000);
+  expect([count('callModel'), count('abortCall'), count('releaseHold')]).toEqual([3, 1, 0]);
+});
+
+test('a rejected key is shown until the server accepts one where it has rejected it', () => {
+  const { rig, ask, finish } = relaying();
+  const isRejected = () => statusOf(rig.state, rig.now).model.isKeyRejected === true;
+  const list = () => rig.input({ kind: 'modelsListed', serverKind: 'llamacpp', models: ['a'] });
+  rig.input({ kind: 'listingFailed', reason: 'no', isKeyRejected: true });
+  expect(isRejected()).toBe(true);
+  list();
+  expect(isRejected()).toBe(false);
+  rig.input({ kind: 'callAnswered', call: ask('a'), status: 401, contentType: null, bytes: 0 });
+  list();
+  expect(isRejected()).toBe(true);
+  finish(ask('b'));
+  expect(isRejected()).toBe(false);
 });
 
 test('the number of waiting requests has a limit', () => {
@@ -194,7 +239,7 @@ test.each(['wanted', 'held'])('a request polls for its place during a slow unloa
   const before = count('takeHold');
   ask('b', state);
   poll(state, 10_000);
-  expect([count('takeHold') - before, orders('takeHold').at(-1).request.waits]).toEqual([41, true]);
+  expect([count('takeHold') - before, orders('takeHold').at(-1).request.waiters]).toEqual([41, [2]]);
   expect([count('unloadModel'), count('releaseHold'), count('callModel')]).toEqual([1, 0, 1]);
   rig.input({ kind: 'modelUnloaded', problem: null });
   poll('held');

@@ -20,7 +20,7 @@ export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void
     case 'modelsListed':
       return listed(turn, relay, input);
     case 'listingFailed':
-      return listingFailed(turn, relay, input.reason);
+      return listingFailed(turn, relay, input);
     case 'holdAnswered':
       return holdAnswered(turn, relay, input.ticket, input.state, input.message);
     case 'brokerConnected':

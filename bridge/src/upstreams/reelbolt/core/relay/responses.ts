@@ -4,7 +4,7 @@
  */
 import type { RunnerDraft } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
-import type { ModelEvent } from '../../../../core/model-server.js';
+import { type ModelEvent, rejectsKey } from '../../../../core/model-server.js';
 import type { OpenLink } from '../state.js';
 import { nextId, openLink, send, type Turn } from '../turn.js';
 import { completeCall, failCall } from './call-ends.js';
@@ -29,6 +29,8 @@ export function answered(turn: Turn, relay: Relay, call: Call, head: ModelEvent 
   const isUsable = given !== null && given.length <= LLM_LIMITS.contentTypeBytes && /^[\x20-\x7e]+$/.test(given);
   const payload = { requestId: call.requestId, status, contentType: isUsable ? given : undefined };
   call.status = status;
+  if (rejectsKey(status)) relay.isKeyRejected = true;
+  else if (status < 300 && call.route.method === 'POST') relay.isKeyRejected = false;
   if (status < 300) call.completion = Completion.of(given, call.isStream && call.route.path === '/v1/chat/completions');
   sendCounted(turn, link, { type: 'llm.response.start', id: nextId(turn), payload });
 }

@@ -1,0 +1,61 @@
+/**
+ * The places in the queue of a client that waits for a hold. Each piece of its work has its own, taken when the broker
+ * first hears of it. Only the oldest holds jobs back, and no later work inherits its place.
+ */
+import type { HoldWaiter, Place } from '../model/hold.js';
+import { countOf, type Needs } from '../model/needs.js';
+import { after, type Core } from '../state.js';
+
+/** A waiting client loses its places if it does not ask again within this time. */
+const PLACE_MS = 5_000;
+
+export function placesOf(
+  core: Core,
+  key: string,
+  waiters: readonly number[],
+  needs: Needs,
+  isHeld: boolean,
+): Map<number, Place> {
+  const known = core.holdWaiters.get(key)?.places;
+  const last = lastPlace(core, needs);
+  const places = new Map<number, Place>();
+  for (const waiter of waiters) {
+    const kept = known?.get(waiter);
+    const mayRise = kept !== undefined && places.size === 0 && !isHeld;
+    places.set(waiter, mayRise ? raisedPlace(core, kept) : (kept ?? last));
+  }
+  return places;
+}
+
+/** Behind every job that waits for the same resources, whatever its priority. */
+function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
+  const isRival = (other: Needs): boolean =>
+    other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
+  const priority = claims.reduce(
+    (least, { job, needs }) => (isRival(needs) ? Math.min(least, job.priority) : least),
+    0,
+  );
+  return { priority, order: lanes.lastOrder };
+}
+
+/** Later jobs can starve a job of low priority, and a client behind it. So the client takes their priority, up to 0. */
+function raisedPlace({ claims, executions }: Core, { priority, order }: Place): Place {
+  const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
+  return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
+}
+
+export function keepPlaces(core: Core, key: string, waiter: Omit<HoldWaiter, keyof Place | 'timer'>): void {
+  const [first] = waiter.places.values();
+  if (first === undefined) return dropPlaces(core, key);
+  const before = core.holdWaiters.get(key);
+  before?.timer.cancel();
+  const timer = after(core, PLACE_MS, () => dropPlaces(core, key));
+  core.holdWaiters.set(key, { ...waiter, ...first, timer });
+  // The jobs between the old place and the new one may start now.
+  core.dispatchWanted ||= before !== undefined && (before.order !== first.order || before.priority !== first.priority);
+}
+
+export function dropPlaces(core: Core, key: string): void {
+  core.holdWaiters.get(key)?.timer.cancel();
+  if (core.holdWaiters.delete(key)) core.dispatchWanted = true;
+}
