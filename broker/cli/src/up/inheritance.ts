@@ -21,7 +21,9 @@ export function dropInheritance(): void {
   const threads = readdirSync('/proc/self/task');
   for (const thread of threads) attempt(() => setPriority(Number(thread), 0));
   runTool('ionice', '-c', '0', '-p', ...threads);
-  runTool('chrt', '--all-tasks', '--other', '--pid', '0', String(process.pid));
+  // BusyBox changes only the main thread, from which children inherit. Its chrt has no `-a` and no long options.
+  const policy = ['-o', '-p', '0', String(process.pid)];
+  if (!runTool('chrt', '-a', ...policy)) runTool('chrt', ...policy);
   // The set of process 1 leaves out the CPUs that the administrator has isolated.
   const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
   runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
@@ -36,10 +38,11 @@ function closeIfInherited(fd: number): void {
   if (flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0) closeSync(fd);
 }
 
-/** For system calls that Node lacks. */
-function runTool(tool: string, ...args: string[]): void {
+/** For system calls that Node lacks. @returns whether it succeeded */
+function runTool(tool: string, ...args: string[]): boolean {
   const program = systemProgram(tool);
-  if (program !== undefined) spawnSync(program, args, { stdio: 'ignore', timeout: TOOL_TIMEOUT_MS, env: {} });
+  if (program === undefined) return false;
+  return spawnSync(program, args, { stdio: 'ignore', timeout: TOOL_TIMEOUT_MS, env: {} }).status === 0;
 }
 
 function attempt<T>(step: () => T): T | undefined {

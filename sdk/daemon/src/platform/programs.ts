@@ -14,7 +14,10 @@ export function niced(
   priority: keyof typeof NICENESS,
 ): [file: string, args: readonly string[]] {
   const increment = NICENESS[priority] - getPriority();
-  return NICE === undefined || increment <= 0 ? [file, args] : [NICE, ['-n', String(increment), '--', file, ...args]];
+  if (NICE === undefined || increment <= 0) return [file, args];
+  // BusyBox would take `--` for the program.
+  const separator = file.startsWith('-') ? ['--'] : [];
+  return [NICE, ['-n', String(increment), ...separator, file, ...args]];
 }
 
 /** Why a program cannot be started in this folder and with this `PATH`; null if it can. */

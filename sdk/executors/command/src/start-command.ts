@@ -18,6 +18,8 @@ export const NO_DIRECTORY = 'NO_DIRECTORY';
 const ENV = '/usr/bin/env';
 /** How `env` and `nice` exit when they cannot start the program. */
 const FAILURES: Readonly<Record<number, string>> = { 125: NO_DIRECTORY, 126: 'EACCES', 127: 'ENOENT' };
+/** Older GNU coreutils call themselves by their path; later ones and all others by their name. */
+const WRAPPER_PREFIX = /^(?:\/\S*\/)?(?:env|nice): /;
 
 let canEnvEnter: boolean | undefined;
 
@@ -27,19 +29,27 @@ export async function startCommand(
   priority: Priority | undefined,
   signal: AbortSignal,
 ): Promise<StartCommand | undefined> {
-  const { cwd } = launch;
-  // Only where this process has a higher priority, for the sake of another task.
+  const entering = await enteringCommand(launch, signal);
+  if (entering === undefined) return undefined;
+  // Only where this process has a higher priority, for the sake of another task. `nice` goes first: that of uutils
+  // does not name a program that fails to start, and leaves SIGPIPE ignored.
   const [program, argv] =
-    priority === undefined ? [launch.program, launch.argv] : niced(launch.program, launch.argv, priority);
-  const isNiced = argv !== launch.argv;
+    priority === undefined ? [entering.program, entering.argv] : niced(entering.program, entering.argv, priority);
+  return { program, argv, cwd: entering.cwd, isNiced: argv !== entering.argv };
+}
+
+async function enteringCommand(
+  { program, argv, cwd }: Launch,
+  signal: AbortSignal,
+): Promise<Omit<StartCommand, 'isNiced'> | undefined> {
   canEnvEnter ??= NICE !== undefined && (await runScript(`exec ${ENV} -C / ${ENV}`, [], signal)).exitCode === 0;
   if (!canEnvEnter || NICE === undefined) {
-    const { exitCode } = await runScript('cd "$1" && { command -v "$2" || :; }', [cwd, launch.program], signal);
-    return exitCode === 0 ? { program, argv, cwd, isNiced } : undefined;
+    const { exitCode } = await runScript('cd "$1" && { command -v "$2" || :; }', [cwd, program], signal);
+    return exitCode === 0 ? { program, argv, cwd } : undefined;
   }
   // `env` would take such a name for a variable or an option.
   const shield = /=|^-$/.test(program) ? [NICE, '-n', '0', '--'] : [];
-  return { program: ENV, argv: ['-C', cwd, '--', ...shield, program, ...argv], cwd: '/', isNiced };
+  return { program: ENV, argv: ['-C', cwd, '--', ...shield, program, ...argv], cwd: '/' };
 }
 
 /** The error code, if a run has ended before its program started. `stderr` is the beginning of that stream. */
@@ -47,7 +57,7 @@ export function startFailure({ program, cwd }: Launch, exitCode: number, stderr:
   const code = FAILURES[exitCode];
   // The program may call `env` itself, as in a `#!` line. That message has another name.
   const name = code === NO_DIRECTORY ? cwd : program;
-  const isOurs = [ENV, NICE].some((wrapper) => stderr.startsWith(`${wrapper}: `));
+  const isOurs = WRAPPER_PREFIX.test(stderr);
   // Depending on the locale, the message escapes other characters.
   const plainStart = /^[\w./ =+-]*/.exec(name)?.[0] ?? '';
   const [line = ''] = stderr.split('\n');
