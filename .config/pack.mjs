@@ -25,9 +25,11 @@ try {
   const tarballs = Object.values(JSON.parse(report));
   const host = tarballs.find(({ name }) => name === HOST).filename;
   const lines = tarballs.map(({ filename, size }) => `${filename}  ${Math.ceil(size / 1024)} KiB`);
+  // SQLite needs an install script only before Node-API 10. The other scripts would compile modules that we never load.
+  const flags = Number(process.versions.napi) >= 10 ? '--global --ignore-scripts' : '--global';
   lines.push(
     '',
-    `Install the command with: npm install --global --prefix ~/.local '${join(destination, host).replaceAll("'", "'\\''")}'`,
+    `Install the command with: npm install ${flags} --prefix ~/.local '${join(destination, host).replaceAll("'", "'\\''")}'`,
   );
   const others = readdirSync(destination).filter((file) => /^reelhost-\d.*\.tgz$/.test(file) && file !== host);
   if (others.length > 0) lines.push(`The pattern reelhost-[0-9]*.tgz also matches ${others.join(', ')}.`);
