@@ -132,6 +132,8 @@ export class Driver {
         return link.send(order.generation, order.text);
       case 'ping':
         return link.ping(order.generation, order.mark);
+      case 'httpGet':
+        return link.get(order.generation, order.path);
       case 'closeLink':
         return link.close(order.generation, order.code, order.reason);
       case 'destroyLink':

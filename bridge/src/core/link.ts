@@ -2,6 +2,11 @@
  * What the socket to a gateway reports, and what it can be asked to do. It moves messages and knows no meaning of them.
  */
 
+/** The body of a 200 response, or why there is none. */
+export type HttpReply =
+  | { readonly ok: true; readonly data: Uint8Array }
+  | { readonly ok: false; readonly problem: string };
+
 /** Events of one connection. An upstream numbers its connections; events of an older one change nothing. */
 export type LinkEvent = {
   readonly generation: number;
@@ -21,6 +26,8 @@ export type LinkEvent = {
   | { readonly kind: 'binaryReceived' }
   /** `mark`: that of its ping. The peer has then read everything that was sent before that ping. */
   | { readonly kind: 'pongReceived'; readonly mark?: number }
+  /** `wallMs`: the local wall clock at this event. */
+  | { readonly kind: 'httpAnswered'; readonly reply: HttpReply; readonly wallMs: number }
 );
 
 export type LinkOrder = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
@@ -28,5 +35,7 @@ export type LinkOrder = { readonly generation: number } /** Destroys all other c
   | { readonly kind: 'destroyLink' }
   | { readonly kind: 'ping'; readonly mark?: number }
   | { readonly kind: 'send'; readonly text: string }
+  /** A plain request to the same server. `path` is relative to the WebSocket's URL. It ends with the connection. */
+  | { readonly kind: 'httpGet'; readonly path: string }
   | { readonly kind: 'closeLink'; readonly code: number; readonly reason: string }
 );

@@ -7,11 +7,11 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { USER_AGENT } from '@reelhost/daemon/internal';
-import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
-import { HttpsProxyAgent } from 'https-proxy-agent';
 import WebSocket from 'ws';
 import { ConfigError } from '../config-error.js';
 import type { LinkEvent } from '../core/link.js';
+import { httpGet } from './http-get.js';
+import { type RouteOptions, routeOf } from './route.js';
 
 /** With more unsent data than this the link is pressed: progress waits. */
 const PRESSED_BYTES = 1024 * 1024;
@@ -19,6 +19,8 @@ const PRESSED_BYTES = 1024 * 1024;
 const PAUSE_BYTES = 4 * 1024 * 1024;
 /** With more unsent data than this the connection ends. */
 const MAX_BUFFERED_BYTES = 40 * 1024 * 1024;
+/** For the whole of a plain request. */
+const GET_MS = 20_000;
 
 export const UPGRADE_FIX = 'it must forward the Upgrade and Connection headers';
 
@@ -30,15 +32,13 @@ export type Endpoint = {
   readonly maxMessageBytes: number;
 };
 
-export type DialOptions = Endpoint & {
-  /** Trusted root certificates in PEM. Undefined: the default ones. */
-  readonly ca: readonly string[] | undefined;
-  readonly environment: ProxyVariables;
-};
+export type DialOptions = Endpoint & RouteOptions;
 
 type Current = {
   readonly generation: number;
   readonly socket: WebSocket;
+  /** The plain requests that have no answer yet. */
+  readonly requests: Set<AbortController>;
   pressed: boolean;
 };
 
@@ -54,34 +54,27 @@ export class SocketLink {
   /** Opens connection number `generation` and destroys all others but `keep`. */
   dial(generation: number, keep?: number): void {
     for (const other of this.#open.keys()) if (other !== keep) this.destroy(other);
-    const { url, subprotocol, headers, maxMessageBytes, ca, environment } = this.options;
-    const isSecure = url.protocol === 'wss:';
-    const port = url.port === '' ? 443 : Number(url.port);
+    const { url, subprotocol, headers, maxMessageBytes } = this.options;
     const failed = (message: string, rateLimitedSec: number | null = null): LinkEvent => {
       return { kind: 'linkFailed', generation, message, rateLimitedSec };
     };
     let socket: WebSocket;
     let route = 'direct';
     try {
-      const host = url.hostname.replace(/^\[|\]$/g, '');
-      const trust = ca === undefined ? {} : { ca: [...ca] };
-      const proxy = isSecure ? proxyFor(host, port, environment) : undefined;
-      if (proxy !== undefined) route = proxyName(new URL(proxy));
+      const { name, options } = routeOf(this.options);
+      route = name;
       socket = new WebSocket(url, subprotocol, {
         headers: { ...USER_AGENT, ...headers?.() },
         perMessageDeflate: false,
         maxPayload: maxMessageBytes,
         followRedirects: false,
-        ...trust,
-        ...(proxy === undefined
-          ? {}
-          : { agent: new HttpsProxyAgent(proxy, { ...trust, headers: USER_AGENT }), ...verifiedAs(host) }),
+        ...options,
       });
     } catch (error) {
       queueMicrotask(() => this.emit(failed(causeOf(error, url, route))));
       return;
     }
-    const current: Current = { generation, socket, pressed: false };
+    const current: Current = { generation, socket, requests: new Set(), pressed: false };
     this.#open.set(generation, current);
     let skewMs: number | null = null;
     let failure: LinkEvent | null = null;
@@ -117,7 +110,7 @@ export class SocketLink {
       failure ??= failed(causeOf(error, url, route));
     });
     socket.on('close', (code, reason) => {
-      this.#open.delete(generation);
+      this.#forget(current);
       if (!isOpened) return this.emit(failure ?? failed(`no connection (${code})`));
       // The gateway's message was too large. Code 1009 would blame ours.
       this.emit({ kind: 'linkClosed', generation, code: tooLarge ? 1006 : code, reason: reason.toString('utf8') });
@@ -141,15 +134,30 @@ export class SocketLink {
     if (socket?.readyState === WebSocket.OPEN) socket.ping(mark?.toString());
   }
 
+  /** Emits `httpAnswered`, unless that connection ends first. */
+  get(generation: number, path: string): void {
+    const current = this.#open.get(generation);
+    if (current === undefined) return;
+    const request = new AbortController();
+    const timer = setTimeout(() => request.abort(), GET_MS);
+    current.requests.add(request);
+    void httpGet(this.options, path, request.signal).then((reply) => {
+      clearTimeout(timer);
+      current.requests.delete(request);
+      if (this.#open.has(generation)) this.emit({ kind: 'httpAnswered', generation, reply, wallMs: Date.now() });
+    });
+  }
+
   /** Begins the close handshake. The upstream destroys the socket when that takes too long. */
   close(generation: number, code: number, reason: string): void {
     this.#open.get(generation)?.socket.close(code, reason.slice(0, 120));
   }
 
   destroy(generation: number): void {
-    const socket = this.#open.get(generation)?.socket;
-    if (socket === undefined) return;
-    this.#open.delete(generation);
+    const current = this.#open.get(generation);
+    if (current === undefined) return;
+    const { socket } = current;
+    this.#forget(current);
     socket.removeAllListeners();
     socket.on('error', () => undefined);
     socket.terminate();
@@ -157,6 +165,11 @@ export class SocketLink {
 
   stop(): void {
     for (const generation of this.#open.keys()) this.destroy(generation);
+  }
+
+  #forget(current: Current): void {
+    this.#open.delete(current.generation);
+    for (const request of current.requests) request.abort();
   }
 
   #measure(current: Current): void {
@@ -172,11 +185,6 @@ export class SocketLink {
 }
 
 const UNKNOWN_CHAIN = /^(?:SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT|UNABLE_TO_(?:VERIFY|GET_ISSUER)_.*)$/;
-
-/** The proxy without its password. */
-function proxyName(proxy: URL): string {
-  return `proxy ${proxy.hostname}:${proxy.port === '' ? '80' : proxy.port}`;
-}
 
 /** Describes an error for a person. Never quotes a foreign error: that text may hold the password of a proxy. */
 function causeOf(error: unknown, url: URL, route: string): string {

@@ -1,0 +1,30 @@
+/** How a server is reached: the proxy and the trusted authorities. The WebSocket and plain requests take the same route. */
+import type { RequestOptions } from 'node:https';
+import { USER_AGENT } from '@reelhost/daemon/internal';
+import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
+import { HttpsProxyAgent } from 'https-proxy-agent';
+
+export type RouteOptions = {
+  /** A `ws:` or `wss:` URL. */
+  readonly url: URL;
+  /** Trusted root certificates in PEM. Undefined: the default ones. */
+  readonly ca: readonly string[] | undefined;
+  readonly environment: ProxyVariables;
+};
+
+export type Route = {
+  /** `direct`, or the proxy without its password. */
+  readonly name: string;
+  readonly options: Pick<RequestOptions, 'ca' | 'agent'>;
+};
+
+/** `signal` also ends the wait for a silent proxy. @throws if the proxy's URL is invalid */
+export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSignal): Route {
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const trust = ca === undefined ? {} : { ca: [...ca] };
+  const proxy = url.protocol === 'wss:' ? proxyFor(host, Number(url.port || 443), environment) : undefined;
+  if (proxy === undefined) return { name: 'direct', options: trust };
+  const { hostname, port } = new URL(proxy);
+  const agent = new HttpsProxyAgent(proxy, { ...trust, headers: USER_AGENT, signal });
+  return { name: `proxy ${hostname}:${port || 80}`, options: { ...trust, agent, ...verifiedAs(host) } };
+}
