@@ -13,6 +13,11 @@ export const IGNORED_FLAGS: readonly { readonly why: string; readonly flags: rea
   { why: 'output is complete when the container exits', flags: ['--grace-period <sec>'] },
   { why: 'there is no microVM; see --log-level', flags: ['--sandbox-log-level <level>'] },
   {
+    why: "there is no microVM to jail; a benchmark runs as its image's user",
+    flags: ['--jail-uid <n>', '--jail-gid <n>'],
+  },
+  { why: 'reelhost never pauses for a RAID array', flags: ['--no-raid-pause'] },
+  {
     why: 'reelhost does not tune the host',
     flags: [
       ...['--no-tuning', '--aslr', '--smt', '--turbo', '--nmi-watchdog', '--numa-balancing', '--timer-migration'],

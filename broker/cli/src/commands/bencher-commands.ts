@@ -38,7 +38,9 @@ export function declareBencherCommands(maker: CommandMaker): void {
     .option('--allow-io-uring', 'let benchmarks use io_uring')
     .option('--engine <socket>', 'the container engine (DOCKER_HOST)')
     .option('--cpus <list>', 'the CPUs for benchmarks, such as 2-5,7')
-    .option('--image-cache-bytes <n>', 'size of the image cache', parseWhole)
+    .option('--image-cache-bytes <n>', 'size of the image cache (BENCHER_IMAGE_CACHE_SIZE)', parseWhole)
+    // The name in Bencher's runner.
+    .addOption(new Option('--image-cache-size <n>').env('BENCHER_IMAGE_CACHE_SIZE').argParser(parseWhole).hideHelp())
     .option('--max-processes <n>', 'processes in one container', parseWhole)
     .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
@@ -53,6 +55,7 @@ export function declareBencherCommands(maker: CommandMaker): void {
     }
   }
   up.action(async (flags: BencherUpFlags) => {
+    flags['imageCacheBytes'] ??= flags['imageCacheSize'];
     maker.end(await (await import('../bencher/bencher-up.js')).bencherUp(flags, [...notes]));
   });
 }
