@@ -1,16 +1,20 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { readServerMessage, writeRunnerMessage } from './index.js';
+import { readServerMessage, readServerVersion, writeRunnerMessage } from './index.js';
 
 const job = '6f1c2b1e-0d0a-4a55-9a0e-3f6f0c1f7a11';
 const golden = (name) => readFileSync(new URL(`../corpus/${name}.json`, import.meta.url));
 const read = (value) => readServerMessage(Buffer.from(JSON.stringify(value)));
-const empty = { exit_code: 0, stdout: '', stderr: '', output: {} };
+const empty = { exit_code: 0, stdout: '', stderr: '' };
 const plain = JSON.parse(golden('server/job'));
 
 test.each([
   ['ready', { poll_timeout: 55 }],
+  [
+    'paused',
+    { reasons: [{ kind: 'maintenance', marker: true, lock: false }], since: '2026-12-27T07:00:00Z', poll_timeout: 30 },
+  ],
   ['running', {}],
   ['heartbeat', {}],
   ['completed', { job, results: [{ ...empty, stdout: '{"a":{"latency":{"value":1}}}' }] }],
@@ -56,6 +60,25 @@ test.each([
 ])('reads %s', (name, fields) => {
   expect(readServerMessage(golden(`server/${name}`))).toMatchObject({ event: name.split('.')[0], ...fields });
 });
+
+test.each([
+  ['0.5.99', false, false],
+  ['0.6.9', false, false],
+  ['0.6.12', false, false],
+  ['0.6.13', true, false],
+  ['0.6.14', true, true],
+  ['0.7.0-rc.1', true, true],
+  ['1.0.0', true, true],
+])('in version %s, failed is final: %s, and paused is known: %s', (version, isFailureFinal, knowsPaused) => {
+  expect(readServerVersion(Buffer.from(JSON.stringify({ version })))).toMatchObject({ isFailureFinal, knowsPaused });
+});
+
+test.each(['', 'null', '{"version":6}', '{"version":"0.6"}', '{"version":"0.6.17x"}'])(
+  '%j names no version',
+  (text) => {
+    expect(readServerVersion(Buffer.from(text))).toBeNull();
+  },
+);
 
 test('half a surrogate pair is never sent', () => {
   expect(writeRunnerMessage({ event: 'failed', job, results: [], error: '\ud83d 😀' })).toContain('"\ufffd 😀"');

@@ -7,3 +7,4 @@ export {
   writeRunnerMessage,
 } from './runner-messages.js';
 export { type ClaimedJob, readServerMessage, type ServerMessage } from './server-messages.js';
+export { readServerVersion, type ServerVersion, VERSION_PATH } from './server-version.js';

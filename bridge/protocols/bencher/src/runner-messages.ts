@@ -4,7 +4,7 @@ export type Iteration = {
   readonly exit_code: number;
   readonly stdout?: string | undefined;
   readonly stderr?: string | undefined;
-  /** File contents by path. If present, the server parses these and ignores stdout. */
+  /** File contents by path. If present, even empty, the server parses these and ignores stdout. */
   readonly output?: Readonly<Record<string, string>> | undefined;
 };
 
@@ -14,9 +14,23 @@ export type Terminal =
   | { readonly event: 'failed'; readonly job: string; readonly results: readonly Iteration[]; readonly error: string }
   | { readonly event: 'canceled'; readonly job: string };
 
-/** `ready` has no `runner` field: the server answers any version but its own with `update` instead of a job. */
+type PauseReason =
+  | { readonly kind: 'maintenance'; readonly marker: boolean; readonly lock: boolean }
+  | { readonly kind: 'other' };
+
+/** Takes the place of `ready`. The server claims no job, and answers `no_job` when the poll ends. */
+type Paused = {
+  readonly event: 'paused';
+  readonly reasons: readonly [PauseReason, ...PauseReason[]];
+  /** RFC 3339. */
+  readonly since: string;
+  readonly poll_timeout: number;
+};
+
+/** No message has a `runner` field: the server answers any version but its own with `update` instead of a job. */
 export type RunnerMessage =
   | { readonly event: 'ready'; readonly poll_timeout: number }
+  | Paused
   | { readonly event: 'running' }
   | { readonly event: 'heartbeat' }
   | Terminal;
@@ -34,12 +48,6 @@ export function messageBytes(message: RunnerMessage): number {
   return Buffer.byteLength(writeRunnerMessage(message));
 }
 
-/** Even an empty `output` would hide stdout. */
-function withoutEmpty({ exit_code, stdout, stderr, output = {} }: Iteration): Iteration {
-  return {
-    exit_code,
-    stdout: stdout || undefined,
-    stderr: stderr || undefined,
-    output: Object.keys(output).length === 0 ? undefined : output,
-  };
+function withoutEmpty({ exit_code, stdout, stderr, output }: Iteration): Iteration {
+  return { exit_code, stdout: stdout || undefined, stderr: stderr || undefined, output };
 }

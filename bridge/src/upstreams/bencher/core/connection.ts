@@ -2,7 +2,7 @@
 import { type RunnerMessage, writeRunnerMessage } from '@reelhost/bencher-protocol';
 import { backoffMs, between } from '../../../core/back-off.js';
 import { dropped } from './outbox.js';
-import { log, openLink, type Problem, type Turn } from './state.js';
+import { isInPoll, log, openLink, type Problem, type Turn } from './state.js';
 
 const CONNECT_MS = 20_000;
 const CLOSE_MS = 1_000;
@@ -45,6 +45,9 @@ export function heard(turn: Turn): void {
   if (state.link.phase !== 'proving') return;
   state.link = {
     phase: 'idle',
+    openedAt: now,
+    server: null,
+    lookup: { requests: 0, dueAt: now },
     pending: [],
     claimedJob: '',
     heardAt: now,
@@ -98,7 +101,7 @@ function deadlineOf({ state: { link, settings } }: Turn): number {
   const [oldest] = link.pending;
   if (oldest !== undefined) return oldest.sentAt + REPLY_MS;
   if (link.phase === 'executing') return link.heardAt + REPLY_MS;
-  const pollEnd = link.phase === 'polling' ? link.polledAt + settings.pollTimeoutSec * 1_000 : link.heardAt;
+  const pollEnd = isInPoll(link) ? link.polledAt + settings.pollTimeoutSec * 1_000 : link.heardAt;
   return Math.min(link.heardAt, pollEnd) + SILENCE_MS;
 }
 

@@ -7,14 +7,14 @@ import { RUNNING_STAGE } from '@reelhost/daemon/benchmark';
 import type { OpOutcome } from '../../../core/work.js';
 import { send } from './connection.js';
 import { post } from './outbox.js';
+import { interruption } from './pause.js';
 import { failed, measuresOf, terminalOf } from './results.js';
-import { type Job, log, record, type Turn } from './state.js';
-import { requestOf, taskIdOf } from './tasks.js';
+import { type Job, log, openLink, record, type Turn } from './state.js';
+import { GRACE_SEC, requestOf, taskIdOf } from './tasks.js';
 
 /** How long a terminal message waits for the cancelled container to stop. */
 const STOP_MS = 4_000;
 const RESTARTED = 'the runner restarted before the benchmark began; submit the job again';
-const PAUSED = "the runner's owner paused it during the benchmark; submit the job again";
 const FAILURES: ReadonlyMap<string, string> = new Map([
   ['cancelled', 'the job was cancelled on the runner'],
   ['not_found', 'the runner restarted and has no record of the benchmark; submit the job again'],
@@ -24,8 +24,16 @@ const FAILURES: ReadonlyMap<string, string> = new Map([
 export function claimed(turn: Turn, claim: ClaimedJob): void {
   const { state, now } = turn;
   const { uuid } = claim;
-  const startBy = now + state.settings.maxWaitMs;
-  state.job = { uuid, claim, measures: measuresOf(claim), startBy, stage: 'pulling', stop: null };
+  state.job = {
+    uuid,
+    claim,
+    measures: measuresOf(claim),
+    timeoutSec: claim.config.timeout,
+    claimedAt: now,
+    hasClaimDeadline: false,
+    stage: 'pulling',
+    stop: null,
+  };
   log(turn, 'info', 'job.accepted', { jobId: uuid, jobType: 'benchmark' });
   enter(turn, state.job, 'pulling');
   submit(turn);
@@ -54,7 +62,7 @@ export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
   const { job, cancelling, settings } = turn.state;
   cancelling.delete(id);
   if (job === null || id !== taskIdOf(job)) return;
-  if (outcome.ok && job.stage !== 'pulling' && job.stop?.terminal.event !== 'canceled') {
+  if (outcome.ok && job.stage !== 'pulling' && job.stop?.isFinal !== true) {
     // The progress may have been missed, and the server rejects a `completed` without `running`.
     progressed(turn, id, RUNNING_STAGE);
     return finish(turn, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
@@ -66,27 +74,45 @@ export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
   submit(turn);
 }
 
-/** Cancels the job at the broker. It ends with `terminal`, unless that is a `failed` and the result comes first. */
-export function stop(turn: Turn, terminal: Terminal): void {
+/** Cancels the job at the broker. It ends with `terminal`, unless the result comes first and the stop is not final. */
+export function stop(turn: Turn, terminal: Terminal, isFinal = false): void {
   const { job, cancelling } = turn.state;
   if (job === null || job.stop !== null) return;
-  job.stop = { terminal, by: turn.now + STOP_MS };
+  job.stop = { terminal, by: turn.now + STOP_MS, isFinal };
   cancelling.add(taskIdOf(job));
   turn.orders.push({ kind: 'cancelTask', id: taskIdOf(job) });
 }
 
 export function expire(turn: Turn): void {
-  const { job, settings } = turn.state;
+  const { job } = turn.state;
   if (job === null) return;
-  if (job.stop !== null && turn.now >= job.stop.by) return finish(turn, job.stop.terminal);
-  // The protocol has no hand-back, and a suspended benchmark would report wrong times.
-  if (job.stage === 'running' && turn.state.isPausedNow === true) return stop(turn, failed(job.uuid, PAUSED));
-  if (job.stage === 'running' || turn.now < job.startBy) return;
-  const why = job.stage === 'pulling' ? 'its image was not pulled' : 'the host was busy or paused';
-  stop(
-    turn,
-    failed(job.uuid, `the benchmark did not start within ${settings.maxWaitMs / 1_000} s (--max-wait-sec): ${why}`),
-  );
+  if (job.stop !== null && turn.now >= job.stop.by) finish(turn, job.stop.terminal);
+  else if (job.stage === 'running') interrupt(turn, job);
+  else limitWait(turn, job);
+}
+
+/** The protocol has no hand-back, and the server stores the timings of every `completed`, however disturbed. */
+function interrupt(turn: Turn, job: Job): void {
+  const error = interruption(turn.state);
+  if (error === null) return;
+  // After a restart the benchmark may have ended long before the pause. Only the broker knows, and its result counts.
+  const isRestored = job.claim === null;
+  if (isRestored && turn.state.broker !== 'ready') return;
+  stop(turn, failed(job.uuid, error), !isRestored);
+}
+
+/** Fails a job that waits too long. A server with a deadline of its own would soon cancel it without a reason. */
+function limitWait(turn: Turn, job: Job): void {
+  const { state, now } = turn;
+  job.hasClaimDeadline = openLink(state)?.server?.hasClaimDeadline ?? job.hasClaimDeadline;
+  const ownSec = state.settings.maxWaitMs / 1_000;
+  const serverSec = job.hasClaimDeadline && job.timeoutSec !== undefined ? job.timeoutSec + GRACE_SEC : Infinity;
+  const limitSec = Math.min(ownSec, serverSec);
+  if (now < job.claimedAt + limitSec * 1_000) return;
+  const limit = serverSec < ownSec ? `the job's timeout plus ${GRACE_SEC} s` : '--max-wait-sec';
+  const host = state.paused ? 'the host was paused' : 'the host was busy';
+  const why = job.stage === 'pulling' ? `its image was not pulled${state.paused ? `, and ${host}` : ''}` : host;
+  stop(turn, failed(job.uuid, `the benchmark did not start within ${limitSec} s (${limit}): ${why}`));
 }
 
 /** Only the connection that claimed a job accepts these. Any other ignores them without a reply. */
@@ -94,7 +120,7 @@ export function signal(turn: Turn, job: string, event: 'running' | 'heartbeat'):
   const { link } = turn.state;
   if (link.phase !== 'executing') return;
   send(turn, { event });
-  link.pending.push({ kind: 'liveness', job, sentAt: turn.now });
+  link.pending.push({ kind: 'liveness', event, job, sentAt: turn.now });
 }
 
 function failureOf(code: string, message: string): string {
@@ -104,7 +130,7 @@ function failureOf(code: string, message: string): string {
 
 function enter(turn: Turn, job: Job, stage: Job['stage']): void {
   job.stage = stage;
-  record(turn, job.uuid, { uuid: job.uuid, measures: job.measures, stage });
+  record(turn, job.uuid, { uuid: job.uuid, measures: job.measures, timeoutSec: job.timeoutSec, stage });
 }
 
 function finish(turn: Turn, terminal: Terminal): void {

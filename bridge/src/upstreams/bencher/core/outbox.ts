@@ -2,26 +2,34 @@
  * Terminal messages, from the journal to the server's ack.
  *
  * The server rejects a message by dropping the connection, without a reason. It does so for a `completed` whose
- * `running` never arrived (until its heartbeat timeout has failed the job), for a `canceled` of an ended job, and for
- * any message over its limit. So the number of drops decides what is sent next, and when.
+ * `running` never arrived (until its heartbeat timeout has passed), for any message over its limit, and up to 0.6.12 for
+ * a `canceled` of an ended job. So the drops decide what is sent next, and when.
  */
 import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import { failed, shortened } from './results.js';
-import { type Delivery, log, record, type State, type Turn } from './state.js';
+import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type Turn } from './state.js';
 
-/** The wait after each drop. Together they outlast the server's default heartbeat timeout of 90 s. */
+/** The server's default heartbeat timeout of 90 s, and a margin. */
+const UNSTARTED_MS = 95_000;
+/** The longest wait meanwhile. It is short, because the job's deadline may soon follow that timeout. */
+const UNSTARTED_RESEND_MS = 15_000;
+/** The wait after each drop that counts. */
 const RESEND_MS = [0, 2_000, 4_000, 8_000, 15_000, 30_000, 30_000, 30_000];
 /** After those the message is parked: it no longer delays new jobs, and the wait doubles between these bounds. */
 const PARKED_MS = { first: 300_000, last: 86_400_000 };
 /** From so many drops on, the network is an unlikely cause. */
 const SUSPECT_DROPS = 3;
+/** From so many on, a `failed` is sent. Where that may be final, it waits a minute: the server's trouble may pass. */
+const EXPLAIN_DROPS = { replaceable: 4, final: 6 };
+/** How long a new connection waits for the server's version before it sends a suspect message. */
+const VERSION_MS = 3_000;
 /** Every server is taken to accept this size. */
 export const MIN_MESSAGE_BYTES = 16_384;
 const LEAN_CHARS = 1_000;
 
 export function post(turn: Turn, terminal: Terminal): void {
   record(turn, terminal.job, { terminal });
-  turn.state.outbox.set(terminal.job, { terminal, drops: 0, isExplained: false, sendAt: turn.now });
+  turn.state.outbox.set(terminal.job, deliveryOf(terminal, turn.now));
   const how = terminal.event === 'failed' ? `failed: ${terminal.error}` : terminal.event;
   log(turn, 'info', 'job.ending', { jobId: terminal.job, how });
 }
@@ -31,22 +39,38 @@ export function isDelivering({ outbox }: State): boolean {
   return [...outbox.values()].some(({ drops }) => drops <= RESEND_MS.length);
 }
 
-/** A large message that keeps being dropped first loses its logs. Then a `failed` explains it; a later `completed` overrides that. */
-export function nextMessage({ terminal, drops, isExplained }: Delivery): {
-  kind: 'terminal' | 'explanation';
-  message: Terminal;
-} {
+export function isDue({ now }: Turn, link: OpenLink, { sendAt, drops }: Delivery): boolean {
+  const needsVersion = drops >= EXPLAIN_DROPS.replaceable && link.server === null;
+  return now >= sendAt && !(needsVersion && now < link.openedAt + VERSION_MS);
+}
+
+/** A large message that keeps being dropped first loses its logs. Then a `failed` explains it. */
+export function nextMessage(
+  { server }: OpenLink,
+  { terminal, drops, isExplained }: Delivery,
+): { kind: 'terminal' | 'explanation'; message: Terminal } {
   if (drops < SUSPECT_DROPS || messageBytes(terminal) <= MIN_MESSAGE_BYTES)
     return { kind: 'terminal', message: terminal };
   const message = shortened(terminal, LEAN_CHARS);
   const bytes = messageBytes(message);
-  if (drops === SUSPECT_DROPS || isExplained || bytes <= MIN_MESSAGE_BYTES) return { kind: 'terminal', message };
+  const isReplaceable = server?.isFailureFinal === false;
+  const isEarly = drops < (isReplaceable ? EXPLAIN_DROPS.replaceable : EXPLAIN_DROPS.final);
+  const mayReplace = isExplained && server?.isFailureFinal !== true;
+  if (isEarly || mayReplace || bytes <= MIN_MESSAGE_BYTES) return { kind: 'terminal', message };
   if (terminal.event === 'failed') return { kind: 'terminal', message: { ...terminal, results: [] } };
-  const error = `the server drops the result of ${bytes} bytes, probably as too large: raise its request_body_max_bytes. The runner keeps the result and sends it again later`;
+  const next = isReplaceable ? '. The runner keeps the result and sends it again later' : ', and submit the job again';
+  const error = `the server drops the result of ${bytes} bytes, probably as too large: raise its request_body_max_bytes${next}`;
   return { kind: 'explanation', message: failed(terminal.job, error) };
 }
 
-export function explained(delivery: Delivery): void {
+/** The server has acknowledged the `failed`. The result is kept unless the server is known to discard it. */
+export function explained(turn: Turn, { server }: OpenLink, delivery: Delivery): void {
+  const jobId = delivery.terminal.job;
+  if (server?.isFailureFinal === true) {
+    const reason = `gave up the result of job ${jobId}: the server drops it, probably as too large; set max_message_bytes to its request_body_max_bytes`;
+    log(turn, 'error', 'result.abandoned', { jobId, reason });
+    return remove(turn, jobId);
+  }
   delivery.isExplained = true;
   // One more try at once: if the job was only `claimed`, the `failed` has unlocked it.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
@@ -58,15 +82,23 @@ export function acknowledged(turn: Turn, { terminal }: Delivery): void {
 }
 
 export function dropped(turn: Turn, delivery: Delivery): void {
+  const { state, now } = turn;
   const { job: jobId, event } = delivery.terminal;
-  const parkedMs = Math.min(PARKED_MS.first * 2 ** (delivery.drops - RESEND_MS.length), PARKED_MS.last);
-  const waitMs = RESEND_MS[delivery.drops] ?? parkedMs;
-  delivery.sendAt = turn.now + waitMs;
-  delivery.drops += 1;
+  delivery.firstDropAt ??= now;
+  const sinceMs = now - delivery.firstDropAt;
+  // The server may still wait for `running`. Then the drop says nothing about the message, and does not count.
+  const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < UNSTARTED_MS;
+  const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
+  delivery.sendAt = now + waitMs;
+  if (!mayBeUnstarted) delivery.drops += 1;
   // It carries no result, and the server has ended the job.
   if (event === 'canceled' && delivery.drops >= SUSPECT_DROPS) return remove(turn, jobId);
-  const reason = `the server did not acknowledge the result of job ${jobId}; resending in ${waitMs / 1_000} s`;
+  const reason = `the server did not acknowledge the result of job ${jobId}; resending in ${Math.round(waitMs / 1_000)} s`;
   log(turn, 'warn', 'result.unacknowledged', { jobId, drops: delivery.drops, reason });
+}
+
+function resendMs(drops: number): number {
+  return RESEND_MS[drops] ?? Math.min(PARKED_MS.first * 2 ** (drops - RESEND_MS.length), PARKED_MS.last);
 }
 
 function remove(turn: Turn, job: string): void {

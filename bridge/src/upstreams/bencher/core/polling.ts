@@ -7,6 +7,7 @@
  */
 import { send } from './connection.js';
 import { isDelivering } from './outbox.js';
+import { pausedMessage } from './pause.js';
 import { type OpenLink, type Turn, wantsJob } from './state.js';
 
 /** The server looks for a job once a second however long a poll is, and its rate limit counts only connections. */
@@ -18,11 +19,22 @@ const PROBE_MS = 1_000;
 export function pollWhenDue(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (hasLongPoll(turn, link)) return probeHost(turn);
-  if (link.phase !== 'idle' || !wantsJob(state) || isDelivering(state) || now < link.polledAt + MIN_POLL_MS) return;
+  if (link.phase !== 'idle' || isDelivering(state) || now < link.polledAt + MIN_POLL_MS) return;
+  if (!wantsJob(state)) return reportPause(turn, link);
   const isFreeNow = !state.host.isBusy && state.host.answeredAt === now;
   if (!isFreeNow && !state.settings.claimsWhileBusy) return probeHost(turn);
   send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
   link.phase = 'polling';
+  link.polledAt = now;
+}
+
+/** The poll is always short, because a resume takes effect only at its end. It would also delay a job's result. */
+function reportPause(turn: Turn, link: OpenLink): void {
+  const { state, now } = turn;
+  const message = pausedMessage(state, link, SHORT_POLL_SEC);
+  if (message === null || state.job !== null) return;
+  send(turn, message);
+  link.phase = 'paused';
   link.polledAt = now;
 }
 

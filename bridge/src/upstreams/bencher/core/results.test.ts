@@ -56,6 +56,16 @@ test('build time and file sizes replace the output, and files of one name stay a
   ]);
 });
 
+test('a failed iteration reports no build time, and its stdout is not parsed instead', () => {
+  const failure = { exitCode: 2, durationMs: 400, files: [{ path: 'app', bytes: 5 }] };
+  const config = { cmd: ['make'], build_time: true };
+  expect(one(failure, config).results).toEqual([{ exit_code: 2, stdout: '42', output: {} }]);
+  expect(one({ ...failure, stderr: long }, config).results[0].output).toEqual({});
+  expect(one(failure, { ...config, file_size: true }).results[0].output).toEqual({
+    'metrics.json': '{"app":{"file-size":{"value":5}}}',
+  });
+});
+
 test('a result of another shape fails the job', () => {
   expect(JSON.parse(sent(null))).toMatchObject({ event: 'failed', results: [] });
 });

@@ -7,6 +7,8 @@ import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/bench
 import type { Measures } from './state.js';
 import { imageNameOf } from './tasks.js';
 
+type Output = Iteration['output'];
+
 /** The server's limit for the name of a benchmark. */
 const MAX_NAME_BYTES = 1_024;
 /** Even fully escaped, an error fits the smallest message limit. */
@@ -60,9 +62,10 @@ export function shortened(terminal: Terminal, chars: number): Terminal {
     exit_code,
     stdout: isParsed && output === undefined ? stdout : cut(stdout, chars),
     stderr: cut(stderr, chars),
-    output: isParsed
-      ? output
-      : Object.fromEntries(Object.entries(output ?? {}).map(([path, text]) => [path, cut(text, chars)])),
+    output:
+      isParsed || output === undefined
+        ? output
+        : Object.fromEntries(Object.entries(output).map(([path, text]) => [path, cut(text, chars)])),
   }));
   return { ...terminal, results };
 }
@@ -75,29 +78,29 @@ function cut(text: string, chars: number): string {
 
 function iterationOf(iteration: BenchmarkIteration, measures: Measures): Iteration {
   const { exitCode, stdout, stderr, files } = iteration;
-  const entries =
-    measures.buildTime !== null || measures.fileSize
-      ? [['metrics.json', metricsOf(iteration, measures)]]
-      : files.map(({ path, text = '' }) => [path, text]);
-  return {
-    exit_code: exitCode,
-    stdout,
-    stderr,
-    output: entries.length === 0 ? undefined : Object.fromEntries(entries),
-  };
+  const isMeasured = measures.buildTime !== null || measures.fileSize;
+  return { exit_code: exitCode, stdout, stderr, output: isMeasured ? metricsOf(iteration, measures) : textsOf(files) };
+}
+
+function textsOf(files: BenchmarkIteration['files']): Output {
+  return files.length === 0 ? undefined : Object.fromEntries(files.map(({ path, text = '' }) => [path, text]));
 }
 
 /** In Bencher Metric Format, under the names that Bencher's own runner uses, so that a history continues. */
-function metricsOf({ durationMs, files }: BenchmarkIteration, { buildTime, fileSize }: Measures): string {
+function metricsOf({ exitCode, durationMs, files }: BenchmarkIteration, { buildTime, fileSize }: Measures): Output {
   const metrics = new Map<string, object>();
-  if (buildTime !== null) metrics.set(buildTime, { 'build-time': { value: Math.round(durationMs / 10) / 100 } });
+  // A build that failed early would enter the history as a fast one.
+  if (buildTime !== null && exitCode === 0) {
+    metrics.set(buildTime, { 'build-time': { value: Math.round(durationMs / 10) / 100 } });
+  }
   const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
   for (const { path, bytes } of fileSize ? files : []) {
     const isAmbiguous = files.some((other) => other.path !== path && baseName(other.path) === baseName(path));
     const name = benchmarkName(isAmbiguous ? path : baseName(path));
     metrics.set(name, { ...metrics.get(name), 'file-size': { value: bytes } });
   }
-  return JSON.stringify(Object.fromEntries(metrics));
+  // An empty output keeps the server from parsing stdout instead.
+  return metrics.size === 0 ? {} : { 'metrics.json': JSON.stringify(Object.fromEntries(metrics)) };
 }
 
 function benchmarkName(text: string): string {

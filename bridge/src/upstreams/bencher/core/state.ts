@@ -1,5 +1,5 @@
 /** What the machine knows. Only a step changes it. Times are milliseconds of a clock that never goes back. */
-import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
+import type { ClaimedJob, ServerVersion, Terminal } from '@reelhost/bencher-protocol';
 import type { HostState, TurnOf } from '../../../core/turn.js';
 import { FOREVER } from '../../../core/upstream.js';
 
@@ -24,10 +24,15 @@ export type Job = {
   readonly measures: Measures;
   /** Holds the pull token and the environment, so it is never journaled. Null after a restart. */
   readonly claim: ClaimedJob | null;
-  readonly startBy: number;
+  /** Undefined in a row of 0.4.0 or earlier. */
+  readonly timeoutSec?: number | undefined;
+  /** After a restart: the time of that. */
+  readonly claimedAt: number;
+  /** The server is known to cancel the job if it waits beyond its timeout. */
+  hasClaimDeadline: boolean;
   stage: 'pulling' | 'waiting' | 'running';
-  /** Set once the local job is being cancelled. */
-  stop: { readonly terminal: Terminal; readonly by: number } | null;
+  /** Set once the local job is being cancelled. `isFinal`: a result that arrives meanwhile does not count. */
+  stop: { readonly terminal: Terminal; readonly by: number; readonly isFinal: boolean } | null;
 };
 
 /** A terminal message that the server has not acknowledged. */
@@ -35,6 +40,8 @@ export type Delivery = {
   readonly terminal: Terminal;
   /** How often the server accepted the connection, got the message and did not acknowledge it. */
   drops: number;
+  /** Null until a drop, also one that `drops` does not count. */
+  firstDropAt: number | null;
   /** The server has acknowledged a `failed` that says why the message does not arrive. */
   isExplained: boolean;
   sendAt: number;
@@ -42,13 +49,18 @@ export type Delivery = {
 
 /** A sent message whose reply is outstanding. */
 export type Pending = { readonly job: string; readonly sentAt: number } & (
-  | { readonly kind: 'liveness' }
+  | { readonly kind: 'liveness'; readonly event: 'running' | 'heartbeat' }
   | { readonly kind: 'terminal' | 'explanation'; readonly delivery: Delivery }
 );
 
-/** `idle`, `polling` and `executing` mirror the server's state of the connection. */
+/** `phase` mirrors the server's state of the connection. `paused` is a poll in which it claims no job. */
 export type OpenLink = {
-  phase: 'idle' | 'polling' | 'executing';
+  phase: 'idle' | 'polling' | 'paused' | 'executing';
+  readonly openedAt: number;
+  /** Null while the version is unknown. `wallLeadMs`: the local wall clock minus the core's, at the answer. */
+  server: (ServerVersion & { readonly wallLeadMs: number }) | null;
+  /** The requests for the version so far, and when the next is due. */
+  readonly lookup: { requests: number; dueAt: number };
   /** Oldest first. The server replies in this order, and all its acks look alike. */
   pending: Pending[];
   /** While `executing`: the job's UUID. */
@@ -81,11 +93,13 @@ export type State = HostState & {
   problem: Problem | null;
   skewMs: number | null;
   hasExecutor: boolean;
-  /** The owner ran `pause --now`. */
-  isPausedNow?: boolean;
+  /** Why and since when the host is paused. `code` is that of the work gate. */
+  pause: { readonly code: string; readonly since: number; readonly holdsRunning: boolean } | null;
   /** The broker's last answer on other work, and when it may be asked again. */
   readonly host: { isBusy: boolean; answeredAt: number; probeAt: number };
   job: Job | null;
+  /** The last job whose `running` the server has acknowledged. */
+  startedJob: string | null;
   /** Broker jobs whose cancel is not confirmed. */
   readonly cancelling: Set<string>;
   readonly outbox: Map<string, Delivery>;
@@ -96,15 +110,15 @@ export type State = HostState & {
 export type Turn = TurnOf<State>;
 
 /** A job's row of the journal: first its stage, then its terminal message. */
-type Row = Pick<Job, 'uuid' | 'measures' | 'stage'> | { readonly terminal: Terminal };
+type Row = Pick<Job, 'uuid' | 'measures' | 'timeoutSec' | 'stage'> | { readonly terminal: Terminal };
 
 export function restore(settings: Settings, rows: readonly string[], paused: boolean, now: number): State {
   const outbox = new Map<string, Delivery>();
   let job: Job | null = null;
   for (const text of rows) {
     const row = JSON.parse(text) as Row;
-    if ('terminal' in row) outbox.set(row.terminal.job, { ...row, drops: 0, isExplained: false, sendAt: now });
-    else job = { ...row, claim: null, startBy: now + settings.maxWaitMs, stop: null };
+    if ('terminal' in row) outbox.set(row.terminal.job, deliveryOf(row.terminal, now));
+    else job = { ...row, claim: null, claimedAt: now, hasClaimDeadline: false, stop: null };
   }
   return {
     settings,
@@ -121,12 +135,18 @@ export function restore(settings: Settings, rows: readonly string[], paused: boo
     host: { isBusy: false, answeredAt: Number.NEGATIVE_INFINITY, probeAt: now },
     lowSpace: null,
     paused,
+    pause: null,
     job,
+    startedJob: null,
     cancelling: new Set(),
     outbox,
     drain: null,
     ended: false,
   };
+}
+
+export function deliveryOf(terminal: Terminal, now: number): Delivery {
+  return { terminal, drops: 0, firstDropAt: null, isExplained: false, sendAt: now };
 }
 
 /** Null removes the row. A failed removal costs only a duplicate, so it need not be durable. */
@@ -138,6 +158,11 @@ export function record(turn: Turn, id: string, row: Row | null): void {
 
 export function openLink({ link }: State): OpenLink | null {
   return 'pending' in link ? link : null;
+}
+
+/** Whether the server waits for the end of a poll. Until then it ignores every message. */
+export function isInPoll({ phase }: OpenLink): boolean {
+  return phase === 'polling' || phase === 'paused';
 }
 
 /** A claim cannot be handed back, so the runner polls only while this holds. */

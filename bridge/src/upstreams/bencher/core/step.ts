@@ -8,8 +8,10 @@ import { received, speak } from './channel.js';
 import * as connection from './connection.js';
 import { drainOn, stopRequested } from './draining.js';
 import * as job from './job.js';
+import { pauseChanged } from './pause.js';
 import { hostProbed } from './polling.js';
 import { openLink, type State, type Turn } from './state.js';
+import { versionAnswered } from './version.js';
 
 /** `now` never goes back; `random` is in [0, 1). */
 export function step(state: State, input: UpstreamInput, now: number, random: number): UpstreamStep {
@@ -42,6 +44,11 @@ function applyLink(turn: Turn, event: LinkEvent): void {
       if (link !== null) received(turn, link, readServerMessage(event.data));
       return;
     }
+    case 'httpAnswered': {
+      const link = openLink(turn.state);
+      if (link !== null) versionAnswered(turn, link, event.reply, event.wallMs);
+      return;
+    }
     case 'linkPressed':
     case 'binaryReceived':
       return;
@@ -65,8 +72,7 @@ function applyLocal(turn: Turn, input: Exclude<UpstreamInput, LinkEvent>): void 
     case 'taskSettled':
       return job.settled(turn, input.id, input.outcome);
     case 'pauseChanged':
-      state.isPausedNow = input.isPausedNow === true;
-      return;
+      return pauseChanged(turn, input);
     case 'stopRequested':
       return stopRequested(turn, input.reason);
   }

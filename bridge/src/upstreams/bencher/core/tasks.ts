@@ -9,7 +9,7 @@ const MAX_TIMEOUT_MS = 86_400_000;
 /** The executor enforces the job's timeout, which keeps the output. The broker's is a backstop. */
 const BACKSTOP_MS = 120_000;
 /** The server cancels a job 60 s after its timeout, by default, and drops its output. The rest is for the stop and the result. */
-const GRACE_SEC = 45;
+export const GRACE_SEC = 45;
 
 /** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. */
 export function taskIdOf({ uuid, stage }: Pick<Job, 'uuid' | 'stage'>): string {

@@ -4,6 +4,7 @@ import { jobPayload, ServerModel } from '@reelhost/fixtures/bencher';
 import { restore, SHORT_POLL_SEC, statusOf, step } from './index.js';
 
 const TICK_MS = 250;
+const WALL_START_MS = Date.parse('2026-01-01T00:00:00Z');
 const SETTINGS = {
   runner: 'reelhost',
   pollTimeoutSec: SHORT_POLL_SEC,
@@ -24,6 +25,10 @@ export class World {
   isOffline = false;
   replyDelayMs = 0;
   isHostBusy = false;
+  isPullStuck = false;
+  isCancelLate = false;
+  /** Replaces the answer to a request for the version. Null: there is none. */
+  versionReply;
   runSec = 3;
   result = { iterations: [iteration()] };
   readonly journal = new Map<string, string>();
@@ -38,6 +43,7 @@ export class World {
   #followed = new Set();
 
   constructor(readonly settings = {}) {
+    this.server.version = '0.6.12';
     this.restart();
   }
 
@@ -105,8 +111,8 @@ export class World {
   }
 
   #advance(id, task) {
-    if (!task.exclusive) task.outcome ??= { ok: true, resultText: '{"iterations":[]}' };
-    if (!task.outcome && !task.endsAt && !this.isHostBusy) {
+    if (!task.exclusive && !this.isPullStuck) task.outcome ??= { ok: true, resultText: '{"iterations":[]}' };
+    if (task.exclusive && !task.outcome && !task.endsAt && !this.isHostBusy) {
       this.runs += 1;
       task.endsAt = this.now + this.runSec * 1_000;
       if (this.runSec > 0) this.input({ kind: 'taskProgressed', id, progress: { stage: 'running' } });
@@ -120,6 +126,7 @@ export class World {
     const { kind, id, generation } = order;
     const reply = (event) => this.#replies.push({ at: this.now + this.replyDelayMs, event: { ...event, generation } });
     if (kind === 'dial') this.#dial(reply);
+    if (kind === 'httpGet') this.#answerVersion(reply);
     if (kind === 'probeHost') this.input({ kind: 'hostProbed', isBusy: this.isHostBusy });
     if (kind === 'ping' && this.server.ping(this.peer)) reply({ kind: 'pongReceived' });
     if (kind === 'closeLink' || kind === 'destroyLink') this.server.disconnect(this.peer);
@@ -132,7 +139,14 @@ export class World {
     this.#followed.add(id);
     if (!this.tasks.has(id))
       this.tasks.set(id, { ...(order.request ?? { outcome: { ok: false, code: 'not_found' } }) });
-    if (kind === 'cancelTask') this.tasks.get(id).outcome ??= { ok: false, code: 'cancelled' };
+    if (kind === 'cancelTask' && !this.isCancelLate) this.tasks.get(id).outcome ??= { ok: false, code: 'cancelled' };
+  }
+
+  #answerVersion(reply) {
+    if (this.versionReply === null) return;
+    const data = Buffer.from(JSON.stringify({ version: this.server.version }));
+    const wallMs = WALL_START_MS + this.now + Math.max(this.replyDelayMs, TICK_MS);
+    reply({ kind: 'httpAnswered', reply: this.versionReply ?? { ok: true, data }, wallMs });
   }
 
   #dial(reply) {

@@ -1,0 +1,42 @@
+/** A host that may not work: what the server is told, and why a running benchmark ends. */
+import type { RunnerMessage } from '@reelhost/bencher-protocol';
+import type { PauseDetails } from '../../../core/upstream.js';
+import type { OpenLink, State, Turn } from './state.js';
+
+const OWNER = 'owner';
+/** By the code of the work gate. */
+const INTERRUPTIONS: ReadonlyMap<string, string> = new Map([
+  [OWNER, "the runner's owner paused it"],
+  ['in_use', "the runner's host came into use"],
+  ['on_battery', "the runner's host went on battery"],
+  ['outside_hours', "the runner's working hours ended"],
+  ['presence_unknown', 'the runner could no longer tell whether its host is in use'],
+]);
+
+type Change = { readonly holdsRunning?: boolean; readonly details?: PauseDetails | undefined };
+
+export function pauseChanged({ state, now }: Turn, { holdsRunning = false, details }: Change): void {
+  if (!state.paused) {
+    state.pause = null;
+    return;
+  }
+  state.pause = { code: details?.code ?? OWNER, since: state.pause?.since ?? details?.since ?? now, holdsRunning };
+}
+
+/** The error for a running benchmark, or null while it may go on. */
+export function interruption({ pause }: State): string | null {
+  if (pause?.holdsRunning !== true) return null;
+  return `${INTERRUPTIONS.get(pause.code) ?? 'the runner was paused'} during the benchmark; submit the job again`;
+}
+
+/** Null unless the host is paused and the server of this connection is known to accept the message. */
+export function pausedMessage({ pause }: State, { server }: OpenLink, pollSec: number): RunnerMessage | null {
+  if (pause === null || server?.knowsPaused !== true) return null;
+  return {
+    event: 'paused',
+    // The owner's pause corresponds to the maintenance marker of Bencher's runner. No kind fits a `[guest]` rule.
+    reasons: [pause.code === OWNER ? { kind: 'maintenance', marker: true, lock: false } : { kind: 'other' }],
+    since: new Date(pause.since + server.wallLeadMs).toISOString().replace(/\.\d+Z$/, 'Z'),
+    poll_timeout: pollSec,
+  };
+}
