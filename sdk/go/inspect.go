@@ -93,7 +93,25 @@ func (c *Client) Status(ctx context.Context, jobID string) (info JobInfo, err er
 	if err != nil {
 		return info, err
 	}
-	return info, json.Unmarshal(reply.Job, &info)
+	return jobInfoOf(reply.Job)
+}
+
+// mostAttempts is what our broker names where Tay says "infinity".
+const mostAttempts = 65_535
+
+// jobInfoOf is not a method of JobInfo: a struct that embeds JobInfo would inherit UnmarshalJSON.
+func jobInfoOf(text json.RawMessage) (JobInfo, error) {
+	var job struct {
+		JobInfo
+		MaxAttempts json.RawMessage `json:"max_attempts"`
+	}
+	err := json.Unmarshal(text, &job)
+	if string(job.MaxAttempts) == `"infinity"` {
+		job.JobInfo.MaxAttempts = mostAttempts
+	} else if err == nil && job.MaxAttempts != nil {
+		err = json.Unmarshal(job.MaxAttempts, &job.JobInfo.MaxAttempts)
+	}
+	return job.JobInfo, err
 }
 
 // Retry queues a failed or cancelled job again under its id. Client.Job follows the new run. It returns the ids of the

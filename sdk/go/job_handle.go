@@ -313,7 +313,7 @@ func (h *JobHandle) ask(ctx context.Context) error {
 		if fault == nil && info.State == "cancelled" {
 			fault = &core.Fault{Type: "cancelled", Message: "the job was cancelled"}
 		} else if fault == nil {
-			fault = &core.Fault{Type: outcome.Error.Code, Message: outcome.Error.Message}
+			fault = &core.Fault{Type: outcome.Error.Code, Message: cmp.Or(outcome.Error.Message, "the job was discarded")}
 		}
 		outcome = &core.Message{Error: fault}
 	}

@@ -3,9 +3,11 @@
  * sends repeatable requests again. All others end as `unknown_outcome`. The owner decides what a message means.
  */
 import {
+  checkJson,
   type Envelope,
   EXTENSION,
   encode,
+  JSON_LIMITS,
   type MessageFields,
   type Push,
   readPush,
@@ -16,6 +18,9 @@ import { Deferred } from './deferred.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
+
+/** Tay ends the connection for a message beyond these. The request would be repeated, and end the next one too. */
+const TAY_LIMITS = { ...JSON_LIMITS, maxDepth: 32 };
 
 /** The fields of `hello`, and how long to wait for replies. */
 export interface ConnectionOptions {
@@ -235,6 +240,12 @@ export class ClientConnection implements LinkOwner {
     for (const effect of effects) {
       switch (effect.type) {
         case 'send': {
+          const excess = this.terms.extension ? undefined : checkJson(effect.text, TAY_LIMITS);
+          if (excess !== undefined) {
+            const message = `the request cannot be sent to a Tay v1 broker: ${excess.replaceAll('_', ' ')}`;
+            this.#fail(effect.requestId, new BrokerError('value_limit', message));
+            break;
+          }
           this.#link.send(effect.text);
           const waiting = this.#waiting.get(effect.requestId);
           if (waiting !== undefined && waiting.timer === undefined) startTimer(waiting);

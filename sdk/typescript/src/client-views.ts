@@ -1,15 +1,16 @@
 /** Jobs, sessions, executors and schedules in the SDK's names, and how to read them from replies. */
-import type {
-  Envelope,
-  JobError,
-  JobState,
-  JobView,
-  JsonObject,
-  JsonValue,
-  RuntimeView,
-  ScheduleView,
-  SessionState,
-  SessionView,
+import {
+  type Envelope,
+  type JobError,
+  type JobState,
+  type JobView,
+  type JsonObject,
+  type JsonValue,
+  MAX_RETRIES,
+  type RuntimeView,
+  type ScheduleView,
+  type SessionState,
+  type SessionView,
 } from '@reelhost/protocol';
 import { BrokerError } from './errors.js';
 
@@ -139,7 +140,8 @@ export function readJob(envelope: Envelope): JobInfo {
     task: job.task,
     state: job.state,
     attempt: job.attempt,
-    maxAttempts: job.max_attempts,
+    // Tay says "infinity" where our broker names the largest number.
+    maxAttempts: typeof job.max_attempts === 'number' ? job.max_attempts : MAX_RETRIES + 1,
     queue: job.queue,
     scheduledAt: job.scheduled_at,
     completedAt: job.completed_at,
@@ -171,7 +173,8 @@ export function readScheduleInfo(envelope: Envelope): ScheduleInfo {
     id: schedule.id,
     task: schedule.task,
     kind: schedule.kind,
-    timezone: schedule.timezone,
+    // Tay names none for an interval.
+    timezone: schedule.timezone ?? '+00',
     overlap: schedule.overlap,
     catchUp: schedule.catch_up,
     nextAt: schedule.next_at,

@@ -114,10 +114,8 @@ func (c *Client) fill() {
 }
 
 func (c *Client) sendRequest(request *Request) {
-	if request.IsExtended && !c.terms.Extension {
-		missing := &Refusal{Request: request.Kind}
-		missing.Code, missing.Message = "not_supported", "the broker does not speak "+Extension
-		c.event(Replied{request, &Message{}, missing})
+	if fault := c.unsendable(request); fault != nil {
+		c.event(Replied{request, &Message{}, &Refusal{Request: request.Kind, Fault: *fault}})
 		return
 	}
 	var fields []field
@@ -128,6 +126,20 @@ func (c *Client) sendRequest(request *Request) {
 		fields = append(fields, field{"watch", true})
 	}
 	c.sent[c.send(request.Kind, fields...)] = request
+}
+
+// unsendable returns why a broker without the extension cannot take a request, or nil.
+func (c *Client) unsendable(request *Request) *Fault {
+	if c.terms.Extension {
+		return nil
+	}
+	if request.IsExtended {
+		return &Fault{Code: "not_supported", Message: "the broker does not speak " + Extension}
+	}
+	if err := checkForTay(request.Fields); err != nil {
+		return &Fault{Code: "value_limit", Message: err.Error()}
+	}
+	return nil
 }
 
 func (c *Client) hello() []field {

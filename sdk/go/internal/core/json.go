@@ -15,7 +15,10 @@ import (
 const (
 	// maxLevels is how deep a result may be: one level less than a frame.
 	maxLevels = 32
-	// maxValuesV1 is how many values a result may have on a connection without the extension.
+	// Without the extension the peer may be Tay itself, which ends the connection for a frame beyond these.
+	tayFrameLevels = 32
+	tayFrameValues = 10_000
+	// maxValuesV1 is how many values a result may have there.
 	maxValuesV1      = 9_990
 	maxKeyBytes      = 4_096
 	maxIntegerDigits = 4_300
@@ -50,11 +53,20 @@ func Check(text json.RawMessage, extension bool) error {
 	if !json.Valid(text) || !utf8.Valid(text) {
 		return errors.New("it is not JSON in UTF-8")
 	}
-	maxValues := len(text)
 	if !extension {
-		maxValues = maxValuesV1
+		return checkValues(text, tayFrameLevels-1, maxValuesV1)
 	}
-	return checkValues(text, maxValues)
+	return checkValues(text, maxLevels, len(text))
+}
+
+// checkForTay returns why Tay could not read a request with these fields, or nil.
+func checkForTay(fields map[string]any) error {
+	const envelopeValues = 3
+	text, err := Marshal(fields)
+	if err != nil {
+		return err
+	}
+	return checkValues(text, tayFrameLevels, tayFrameValues-envelopeValues)
 }
 
 // EncodeChecked is Encode and Check for what a broker with the extension gets.
@@ -117,7 +129,7 @@ func locate(value reflect.Value, path string, cause error) (string, error) {
 }
 
 // checkValues finds in valid JSON what the protocol forbids beyond the grammar: other peers could not read it.
-func checkValues(text []byte, maxValues int) error {
+func checkValues(text []byte, maxDepth, maxValues int) error {
 	type level struct {
 		isObject, atKey bool
 		names           map[string]bool
@@ -180,8 +192,8 @@ func checkValues(text []byte, maxValues int) error {
 			i = end - 1
 		}
 		values++
-		if depth > maxLevels || (depth == maxLevels && c != '{' && c != '[') {
-			return fmt.Errorf("it has more than %d levels", maxLevels)
+		if depth > maxDepth || (depth == maxDepth && c != '{' && c != '[') {
+			return fmt.Errorf("it has more than %d levels", maxDepth)
 		}
 		if values > maxValues {
 			return fmt.Errorf("it has more than %d values", maxValues)

@@ -21,7 +21,7 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypedDict, Typ
 from .connection import Connection, chance, check_names
 from .errors import BrokerError, TaskError
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
-from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION
+from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -176,7 +176,7 @@ class _Requests(Generic[H]):
 
     def status(self, job_id: str) -> Future[JobInfo]:
         """A job as it is now."""
-        return self._ask("status", {"job_id": job_id}, _member("job"))
+        return self._ask("status", {"job_id": job_id}, _job_info)
 
     def cancel(self, job_id: str, wait: float = 0) -> Future[bool]:
         """Cancels a job. True when its executor has reported the end within `wait` seconds (at most 20)."""
@@ -244,11 +244,11 @@ class _Requests(Generic[H]):
             "catch_up": catch_up,
             "options": _options(timeout, retries, queue) | terms,
         }
-        return self._ask("schedule", fields, _member("schedule"), extended=bool(terms))
+        return self._ask("schedule", fields, _schedule_info, extended=bool(terms))
 
     def cancel_schedule(self, id: str) -> Future[ScheduleInfo]:
         """Ends a schedule. The jobs that it has made go on."""
-        return self._ask("cancel_schedule", {"schedule_id": id}, _member("schedule"))
+        return self._ask("cancel_schedule", {"schedule_id": id}, _schedule_info)
 
     def inspect(
         self,
@@ -329,6 +329,18 @@ def _hand_on(answer: Future[R], read: Callable[[Message], R], reply: Future[Mess
 
 def _member(name: str) -> Callable[[Message], Any]:
     return lambda reply: reply.members(name)
+
+
+def _job_info(reply: Message) -> Any:
+    """Tay says "infinity" where our broker names the largest number."""
+    job = reply.members("job")
+    return job | {"max_attempts": MAX_RETRIES + 1} if job.get("max_attempts") == "infinity" else job
+
+
+def _schedule_info(reply: Message) -> Any:
+    """Tay names no time zone for an interval."""
+    schedule = reply.members("schedule")
+    return schedule | {"timezone": schedule.get("timezone") or "+00"}
 
 
 def _options(timeout: float, retries: int | None, queue: str | None) -> dict[str, Any]:

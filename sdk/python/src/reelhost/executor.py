@@ -328,7 +328,7 @@ class Executor:
         report: Report
         try:
             value = result()
-            report = success(value, terms.max_result_bytes)
+            report = success(value, terms.max_result_bytes, terms.extension)
             if "ops" in self._declarations[order.task] and not report.content.startswith("{"):
                 raise TaskError("result_invalid", "the result of an op must be an object")
         except BaseException as error:

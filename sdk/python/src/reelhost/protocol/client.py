@@ -16,7 +16,7 @@ from typing import Any, Final
 from ..errors import BrokerError
 from . import limits
 from .link import Link
-from .wire import Message
+from .wire import Message, tay_excess, write_message
 
 CONNECT_WITHIN: Final = 5.0
 """How long requests wait for the first connection."""
@@ -73,6 +73,15 @@ class _Request:
     deadline: float
     job_id: str | None
     """The job of an `enqueue`, until its outcome is known."""
+
+
+def _beyond_tay(request: _Request) -> BrokerError | None:
+    """Why a broker without the extension cannot take a request."""
+    if request.extended:
+        return BrokerError("not_supported", f"the broker does not speak {limits.EXTENSION}, which {request.type} needs")
+    text = write_message(request.type, "x", request.fields)[4:].decode()
+    excess = tay_excess(text, limits.TAY_FRAME_LEVELS, limits.TAY_FRAME_VALUES)
+    return None if excess is None else BrokerError("value_limit", f"{request.type} cannot be sent: {excess}")
 
 
 class ClientCore(Link):
@@ -243,9 +252,9 @@ class ClientCore(Link):
             if request is None:
                 return
             del self._unsent[request.number]
-            if request.extended and not self.terms.extension:
-                words = f"the broker does not speak {limits.EXTENSION}, which {request.type} needs"
-                self._finish(request, None, BrokerError("not_supported", words))
+            error = None if self.terms.extension else _beyond_tay(request)
+            if error is not None:
+                self._finish(request, None, error)
                 continue
             watch = {"watch": True} if request.job_id is not None and self.terms.extension else {}
             patient += request.patient
@@ -281,7 +290,8 @@ class ClientCore(Link):
             if error is None:
                 self._settled(Settled(job_id, "completed", result=message.raw("result")))
             elif error.code == "task_failed":
-                self._settled(Settled(job_id, "discarded", error=error.job_error or {"message": str(error)}))
+                discarded = {"message": "the job was discarded"}
+                self._settled(Settled(job_id, "discarded", error=error.job_error or discarded))
             elif error.code in ("task_cancelled", "job_cancelled"):
                 cancelled = {"type": "cancelled", "message": "the job was cancelled"}
                 self._settled(Settled(job_id, "cancelled", error=error.job_error or cancelled))

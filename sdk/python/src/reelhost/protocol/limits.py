@@ -29,6 +29,13 @@ MAX_SOFTWARE_BYTES: Final = 128
 MAX_PROGRESS_BYTES: Final = 4_096
 MAX_VALUE_LEVELS: Final = 32
 """Levels of one value inside a message. A leaf counts as a level."""
+TAY_FRAME_LEVELS: Final = 32
+TAY_FRAME_VALUES: Final = 10_000
+TAY_KEY_BYTES: Final = 4_096
+"""Without the extension the peer may be Tay itself, which ends the connection for a frame beyond these three."""
+TAY_RESULT_VALUES: Final = 9_990
+"""Leaves room for the fields around a result."""
+MAX_RETRIES: Final = 65_534
 DEFAULT_CLOSE_GRACE: Final = 8.0
 
 OUR_FAULT: Final = frozenset(

@@ -15,9 +15,9 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from ..errors import JobCancelled, TaskError
-from .limits import MAX_ERROR_DETAILS_BYTES, MAX_ERROR_TYPE_BYTES, MAX_VALUE_LEVELS
+from .limits import MAX_ERROR_DETAILS_BYTES, MAX_ERROR_TYPE_BYTES, MAX_VALUE_LEVELS, TAY_FRAME_LEVELS, TAY_RESULT_VALUES
 from .redaction import redact, well_formed
-from .wire import ProtocolFault, RawJson, read_json, write_json
+from .wire import ProtocolFault, RawJson, read_json, tay_excess, write_json
 
 _PLAIN_KEY = re.compile(r"[A-Za-z_]\w*")
 _MAX_TEXT = 4_000
@@ -99,7 +99,7 @@ def _is_text(text: str) -> bool:
     return True
 
 
-def success(value: Any, max_bytes: int) -> Report:
+def success(value: Any, max_bytes: int, extension: bool = True) -> Report:
     """The report of what a handler returned. Raises `TaskError` when it cannot be sent."""
     try:
         text = json_text(value)
@@ -108,6 +108,9 @@ def success(value: Any, max_bytes: int) -> Report:
     size = len(text) if text.isascii() else len(text.encode())
     if size > max_bytes:
         raise TaskError("result_too_large", f"the result has {size} bytes, allowed are {max_bytes}")
+    excess = None if extension else tay_excess(text, TAY_FRAME_LEVELS - 1, TAY_RESULT_VALUES)
+    if excess is not None:
+        raise TaskError("result_invalid", f"the result cannot be sent: {excess}")
     return Report("succeeded", text)
 
 

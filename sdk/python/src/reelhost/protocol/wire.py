@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, TypeGuard
 
 from ..errors import BrokerError
-from .limits import MAX_FRAME_BYTES, MAX_ID_BYTES, MAX_TYPE_BYTES
+from .limits import MAX_FRAME_BYTES, MAX_ID_BYTES, MAX_TYPE_BYTES, TAY_KEY_BYTES
 
 _HALF_PAIR = re.compile(r"\\u[dD][89a-fA-F]")
 _blanks = re.compile(r"[ \t\n\r]*").match
@@ -59,6 +59,21 @@ def read_json(text: str) -> Any:
         return value
     except (ValueError, RecursionError) as error:
         raise ProtocolFault("malformed_json", f"this is not JSON: {error}") from None
+
+
+def tay_excess(text: str, levels: int, values: int) -> str | None:
+    """Why Tay could not read this JSON text, or None. A leaf counts as a level, and a key is no value."""
+    level, count = [json.loads(text)], 0
+    for _ in range(levels):
+        count += len(level)
+        if count > values:
+            return f"it has more than {values} values"
+        objects = [each for each in level if isinstance(each, dict)]
+        if any(len(key.encode()) > TAY_KEY_BYTES for each in objects for key in each):
+            return f"it has a key of more than {TAY_KEY_BYTES} bytes"
+        level = [member for each in level if isinstance(each, list) for member in each]
+        level += [member for each in objects for member in each.values()]
+    return f"it has more than {levels} levels" if level else None
 
 
 class Message:
