@@ -43,14 +43,19 @@ export function openStatusFile(
     if (rest.state !== last) since = now;
     if (reason !== null && !rest.healthy) lastError = { message: reason, at: now.toISOString() };
     last = rest.state;
+    const wallTime = (time: number): string => new Date(now.getTime() + time - at).toISOString();
     const status: BridgeStatusFile = {
       schema: 'reelhost.bridge-status/1',
       pid: process.pid,
       ...facts,
       ...rest,
+      jobs: rest.jobs.map(({ pauseLimits, ...job }) => ({
+        ...job,
+        ...(pauseLimits && { resumeBy: wallTime(pauseLimits.resumeBy), finishBy: wallTime(pauseLimits.finishBy) }),
+      })),
       since: since.toISOString(),
       ...(reason === null ? {} : { reason }),
-      nextAttemptAt: dialAt === null ? null : new Date(now.getTime() + dialAt - at).toISOString(),
+      nextAttemptAt: dialAt === null ? null : wallTime(dialAt),
       ...note(),
       ...(lastError === null ? {} : { lastError }),
       updatedAt: now.toISOString(),

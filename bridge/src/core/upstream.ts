@@ -2,7 +2,7 @@
  * The place for a remote protocol. An upstream is one folder in ../upstreams: a machine that turns inputs into rows to
  * commit and orders to carry out. It owns no socket, no timer and no file.
  */
-import type { BridgeView } from '@reelhost/daemon/host-files';
+import type { BridgeJob, BridgeView } from '@reelhost/daemon/host-files';
 import type { LinkEvent, LinkOrder } from './link.js';
 import type { ModelEvent, ModelOrder } from './model-server.js';
 import type { WorkEvent, WorkOrder } from './work.js';
@@ -64,7 +64,13 @@ export type JournalRow = { readonly id: string; readonly validUntil: number; rea
 
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly orders: readonly UpstreamOrder[] };
 
-export type StatusView = BridgeView & {
+/** `pauseLimits`: its `resumeBy` and `finishBy` on the core's clock. */
+export type JobView = BridgeJob & {
+  readonly pauseLimits?: { readonly resumeBy: number; readonly finishBy: number } | undefined;
+};
+
+export type StatusView = Omit<BridgeView, 'jobs'> & {
+  readonly jobs: readonly JobView[];
   readonly reason: string | null;
   /** When the gateway is dialled next. Null unless the bridge waits for that. */
   readonly dialAt: number | null;

@@ -8,7 +8,7 @@ import type { ConfiguredUpstream, UpstreamDefinition } from '../../definition.js
 import { gatewayUrl } from '../../link/gateway-url.js';
 import { wholeNumber } from '../../whole-number.js';
 import { checkClock } from './clock-check.js';
-import { BridgeState, DEFAULT_SETTINGS, readAssignment, type Settings, statusOf, step } from './core/index.js';
+import { BridgeState, DEFAULT_SETTINGS, readRow, type Settings, statusOf, step } from './core/index.js';
 import { deviceIdentity, type Identity, poolIdentity } from './identity.js';
 import { declareRelay, relayOf } from './relay-flags.js';
 
@@ -100,7 +100,7 @@ function configure(command: Command): ConfiguredUpstream {
         instance: randomUUID(),
         relay: relay?.settings,
       };
-      return upstreamOf(new BridgeState(settings, rows.map(readAssignment), paused, now), identity, url);
+      return upstreamOf(new BridgeState(settings, rows.map(readRow), paused, now), identity, url);
     },
   };
 }

@@ -13,6 +13,7 @@ import type { JobView, StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
+import { HANDED_BACK_REASON, OWNER_ENDINGS } from './owner-endings.js';
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
@@ -72,6 +73,8 @@ export interface JobEntry {
   readonly suspended?: true;
   /** It is cancelled here, and its gateway has it again. */
   readonly handedBack?: true;
+  /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
+  readonly failedRun?: true;
   readonly ops: readonly OpEntry[];
 }
 
@@ -96,8 +99,6 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
-/** The `closeReason` of a session whose job went back to the gateway. */
-export const HANDED_BACK_REASON = 'handed_back';
 export const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
@@ -201,15 +202,15 @@ export async function readSession(client: Broker, sessionId: string): Promise<Jo
   return entryOf((await jobsOf(client, sessionId)).filter((job) => job.session_id === sessionId));
 }
 
-/** The sessions that were handed back at `since` (Unix milliseconds) or later. */
-export async function handedBackSessions(client: Broker, since: number): Promise<Fields[]> {
+/** The sessions that were closed for this reason at `since` (Unix milliseconds) or later. */
+export async function closedSessions(client: Broker, reason: string, since: number): Promise<Fields[]> {
   const found: Fields[] = [];
   for (let cursor: string | null | undefined; cursor !== null; ) {
     // `id` also matches the beginning of any label.
-    const page = await inspect(client, 'sessions', { id: HANDED_BACK_REASON, limit: PAGE, cursor });
+    const page = await inspect(client, 'sessions', { id: reason, limit: PAGE, cursor });
     for (const session of page.data.map(fieldsOf)) {
       const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
-      if (isRecent && fieldsOf(session['labels'])['closeReason'] === HANDED_BACK_REASON) found.push(session);
+      if (isRecent && fieldsOf(session['labels'])['closeReason'] === reason) found.push(session);
     }
     cursor = page.nextCursor;
   }
@@ -268,9 +269,11 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   const failed = counted.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => counted.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
-  const handedBack = remote?.['closeReason'] === HANDED_BACK_REASON;
+  const closeReason = textOf(remote?.['closeReason']) ?? '';
+  const byOwner = OWNER_ENDINGS.get(closeReason);
   // Between two ops nothing runs, and the job goes on all the same.
-  const state = handedBack ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
+  const state =
+    byOwner !== undefined ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
   const isOver = state !== 'running' && state !== 'waiting';
   return {
     id: jobId ?? (session_id || id),
@@ -291,9 +294,9 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
           .sort()
           .at(-1) ?? null)
       : null,
-    reason: handedBack ? 'handed back to the gateway' : (failed.at(-1)?.reason ?? null),
+    reason: byOwner ?? failed.at(-1)?.reason ?? null,
     failedOps: failed.length,
-    ...(handedBack && { handedBack }),
+    ...(byOwner !== undefined && (closeReason === HANDED_BACK_REASON ? { handedBack: true } : { failedRun: true })),
     ...(jobs.some((job) => job.suspended_since !== undefined) && { suspended: true }),
     ops,
   };

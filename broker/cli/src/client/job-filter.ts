@@ -5,8 +5,8 @@ import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 import { type Broker, inspect } from './connection.js';
 import {
+  closedSessions,
   entryOf,
-  handedBackSessions,
   inBatches,
   type JobEntry,
   type JobState,
@@ -17,6 +17,7 @@ import {
   wholeOf,
 } from './history.js';
 import { isSingleJob } from './job-ids.js';
+import { OWNER_ENDINGS } from './owner-endings.js';
 import { taskKeys } from './task-names.js';
 
 /** Each state is also a flag of its own. */
@@ -145,9 +146,9 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
   }
-  // A job that was handed back between two ops has no cancelled op.
-  if (states.includes('cancelled')) {
-    const sessions = await handedBackSessions(client, since);
+  // A job that the owner ended between two ops has no cancelled op.
+  for (const reason of states.includes('cancelled') ? OWNER_ENDINGS.keys() : []) {
+    const sessions = await closedSessions(client, reason, since);
     keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
   }
   // Between two ops a session has no running job.

@@ -57,3 +57,27 @@ it('speaks only of jobs when all are suspended', () => {
     'No job runs now.',
   ]);
 });
+
+const at = (minute: number): string => new Date(2027, 0, 15, 10, minute).toISOString();
+const compile = { ...remote('a', 'gateway', 'Podcast 12'), resumeBy: at(15), finishBy: at(42) };
+
+it('says how long a job that nobody replays can wait, and warns of a longer pause', () => {
+  const work = { jobs: [{ ...compile, isReplayed: false }], modelRequests: 0 };
+  const effect = effectOf(work, work, [job('a', 'video.compile', { from: 'gateway', suspended: true })], 0);
+  expect(effect).toMatchObject({ notSuspended: [], handedBack: [] });
+  expect(effect.suspended).toEqual([compile]);
+  const text = describeEffect(effect, false, at(16)).join('\n');
+  expect(text).toMatch(/resume by .*10:15 and finish by .*10:42, or its workflow run fails/);
+  expect(text).toContain('This pause ends too late');
+  expect(describeEffect(effect, false, at(14)).join('\n')).not.toContain('too late');
+  expect(effectOf(work, work, [job('a', 'staging', { from: 'gateway' })], 0).notSuspended).toEqual([compile]);
+  expect(effectOf(work, { jobs: [], modelRequests: 0 }, [], 0).handedBack).toEqual([]);
+});
+
+it('says what the next bridge will do while none runs', () => {
+  const jobs = [{ ...remote('b', 'gateway', 'Trailer'), isReplayed: true }];
+  const work = { jobs, modelRequests: 0, isBridgeDown: true };
+  const effect = effectOf(work, work, [job('b', 'video.compile', { from: 'gateway', suspended: true })], 0);
+  expect(effect).toMatchObject({ suspended: [], notSuspended: [], handedBack: [{ what: 'Trailer' }] });
+  expect(describeEffect(effect, false)[0]).toBe('The next bridge hands 1 job back to the gateway.');
+});

@@ -3,9 +3,16 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { BRIDGES, readBridgeStatus } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { handedBackSessions, type JobEntry } from '../client/history.js';
+import { closedSessions, type JobEntry } from '../client/history.js';
 import { shortId, withoutDashes } from '../client/job-ids.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
+import {
+  describePauseLimits,
+  HANDED_BACK_REASON,
+  PAUSE_TOO_LONG_REASON,
+  type PauseLimits,
+  withPauseLimits,
+} from '../client/owner-endings.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
@@ -17,17 +24,26 @@ const POLL_MS = 100;
 const WAIT_POLL_MS = 500;
 const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
+const LIMITS_MAY_CHANGE = 'Each op has its own time limit. "reelhost status" shows the present one.';
+const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
+const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
 /** The host knows its jobs, but not what they have started through a daemon. */
 export const NO_JOB_RUNS = 'No job runs now.';
 
-interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'> {
+interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<PauseLimits> {
   /** Why it is not suspended, if its executor says so. */
   readonly reason?: string;
 }
 
+interface RemoteJob extends NamedJob {
+  readonly isReplayed?: boolean | undefined;
+}
+
 export interface RemoteWork {
-  readonly jobs: readonly NamedJob[];
+  readonly jobs: readonly RemoteJob[];
+  /** The gateway's bridge is down, and `jobs` has those whose leases it left for the next one. */
+  readonly isBridgeDown?: boolean;
   readonly modelRequests: number;
 }
 
@@ -36,25 +52,37 @@ export interface PauseEffect {
   readonly suspended: readonly NamedJob[];
   readonly notSuspended: readonly NamedJob[];
   readonly handedBack: readonly NamedJob[];
-  /** Bencher's protocol has no hand-back. */
+  /** Bencher's jobs, and a gateway's that had no time left for a pause. */
   readonly failed: readonly NamedJob[];
   readonly abortedModelRequests: number;
   /** Jobs that are cancelled or handed back, and that their executors have not stopped yet. */
   readonly stopping: number;
+  /** The gateway learns of the pause only from the next bridge. */
+  readonly isBridgeDown?: true;
 }
 
 export async function readRemoteWork(options: PathOptions): Promise<RemoteWork> {
-  const jobs: NamedJob[] = [];
+  const jobs: RemoteJob[] = [];
   let modelRequests = 0;
+  let isBridgeDown = false;
   for (const bridge of BRIDGES) {
     const status = await readBridgeStatus(runningHost(options).stateDir, Date.now(), bridge);
-    if (!status.alive) continue;
     const from = bridge === 'bencher' ? bridge : 'gateway';
-    for (const { jobId, jobType, name, ending } of status.jobs)
-      if (!ending) jobs.push({ id: jobId, from, what: name ?? jobType });
-    modelRequests += status.model?.active ?? 0;
+    for (const { jobId, jobType, name, ending, leaseLeftMs, isReplayed, resumeBy, finishBy } of status.jobs) {
+      const isLeased = from === 'gateway' && (leaseLeftMs ?? 0) > (status.ageMs ?? Number.POSITIVE_INFINITY);
+      if (ending || !(status.alive || isLeased)) continue;
+      jobs.push({
+        id: jobId,
+        from,
+        what: name ?? jobType,
+        isReplayed,
+        ...(resumeBy && finishBy && { resumeBy, finishBy }),
+      });
+    }
+    if (status.alive) modelRequests += status.model?.active ?? 0;
+    else if (from === 'gateway') isBridgeDown = true;
   }
-  return { jobs, modelRequests };
+  return { jobs, modelRequests, isBridgeDown };
 }
 
 /** Returns when nothing runs any more or, unless `waitsForAll`, when the rest had time enough to stop. */
@@ -67,14 +95,30 @@ export async function awaitEffect(options: PathOptions, before: RemoteWork, wait
   }
 }
 
-/** A bridge's status file lags, so it may never have listed a job that it had just accepted. The broker has its session. */
-export async function withLateHandBacks(
+/**
+ * Adds the jobs whose sessions the bridge has closed for the pause. Its status file lags, so it may never have listed
+ * one that it had just accepted, and it does not say why a job is gone.
+ */
+export async function withClosedSessions(
+  options: PathOptions,
+  effect: PauseEffect,
+  since: number,
+): Promise<PauseEffect> {
+  const [handedBack, failed] = await Promise.all([
+    withClosedFor(options, effect.handedBack, HANDED_BACK_REASON, since),
+    withClosedFor(options, effect.failed, PAUSE_TOO_LONG_REASON, since),
+  ]);
+  return { ...effect, handedBack, failed };
+}
+
+async function withClosedFor(
   options: PathOptions,
   known: readonly NamedJob[],
+  reason: string,
   since: number,
 ): Promise<NamedJob[]> {
   const { socket } = runningHost(options);
-  const sessions = await askBroker(socket, ANSWER_WITHIN_MS, (client) => handedBackSessions(client, since)).catch(
+  const sessions = await askBroker(socket, ANSWER_WITHIN_MS, (client) => closedSessions(client, reason, since)).catch(
     () => [],
   );
   const late = sessions.flatMap(({ labels, task }): NamedJob[] => {
@@ -92,18 +136,31 @@ export function effectOf(
   running: readonly JobEntry[],
   stopping: number,
 ): PauseEffect {
-  const isAmong = (jobs: readonly NamedJob[], { id }: { readonly id: string }): boolean =>
+  const isAmong = (jobs: readonly Pick<JobEntry, 'id'>[], { id }: Pick<JobEntry, 'id'>): boolean =>
     jobs.some((job) => withoutDashes(job.id) === withoutDashes(id));
   const gone = before.jobs.filter((job) => !isAmong(now.jobs, job));
   const own = running.filter((job) => !isAmong([...before.jobs, ...now.jobs], job));
+  const working = running.filter(({ suspended, isIdle }) => !suspended && !isIdle);
+  const kept = withPauseLimits(now.jobs).filter((job) => !isAmong(working, job));
+  const rest = now.jobs.filter((job) => !isAmong(kept, job));
+  const forNextBridge = rest.filter((job) => now.isBridgeDown && job.from === 'gateway' && !isAmong(working, job));
+  const isGateways = ({ from }: Pick<JobEntry, 'from'>): boolean => from === 'gateway';
   return {
-    suspended: own.filter(({ suspended }) => suspended).map(named),
-    notSuspended: [...own.filter(({ suspended, isIdle }) => !suspended && !isIdle).map(named), ...now.jobs],
-    handedBack: gone.filter(({ from }) => from === 'gateway'),
-    failed: gone.filter(({ from }) => from === 'bencher'),
+    suspended: [...kept.map(listed), ...own.filter(({ suspended }) => suspended).map(named)],
+    notSuspended: [
+      ...own.filter((job) => working.includes(job)).map(named),
+      ...rest.filter((job) => !isAmong(forNextBridge, job)).map(listed),
+    ],
+    handedBack: [...gone, ...forNextBridge].filter((job) => isGateways(job) && job.isReplayed !== false).map(listed),
+    failed: gone.filter(({ from }) => from === 'bencher').map(listed),
     abortedModelRequests: Math.max(0, before.modelRequests - now.modelRequests),
     stopping,
+    ...(now.isBridgeDown && [...now.jobs, ...own].some(isGateways) && { isBridgeDown: true }),
   };
+}
+
+function listed({ isReplayed: _, ...job }: RemoteJob): NamedJob {
+  return job;
 }
 
 function named({ id, from, what, name, ops }: JobEntry): NamedJob {
@@ -111,21 +168,37 @@ function named({ id, from, what, name, ops }: JobEntry): NamedJob {
   return { id, from, what: name ?? what, ...(stage === 'partly paused' && detail && { reason: detail }) };
 }
 
-export function describeEffect(effect: PauseEffect, isWaiting: boolean): string[] {
-  const { suspended, notSuspended, handedBack, failed, abortedModelRequests, stopping } = effect;
+/** `until`: the end of the pause, if it has one. */
+export function describeEffect(effect: PauseEffect, isWaiting: boolean, until: string | null = null): string[] {
+  const { suspended, notSuspended, handedBack, failed, abortedModelRequests, stopping, isBridgeDown } = effect;
+  const [first] = withPauseLimits([...suspended, ...notSuspended]);
+  const failedAt = (from: NamedJob['from']): NamedJob[] => failed.filter((job) => job.from === from);
   const lines = [
     ...section(suspended, (jobs) => `Suspended ${jobs}. Suspended jobs keep their memory, also on a GPU.`),
-    ...(suspended.length > 0 ? ['Anything that they started through a daemon (docker run) is not suspended.'] : []),
-    ...section(handedBack, (jobs) => `Handed ${jobs} back to the gateway.`),
-    ...section(failed, (jobs) => `Stopped ${jobs} of Bencher, which will show as failed there.`),
+    ...(suspended.some(({ from }) => from === 'local')
+      ? ['Anything that they started through a daemon (docker run) is not suspended.']
+      : []),
+    ...section(handedBack, (jobs) =>
+      isBridgeDown ? `The next bridge hands ${jobs} back to the gateway.` : `Handed ${jobs} back to the gateway.`,
+    ),
+    ...section(failedAt('gateway'), (jobs) => `Stopped ${jobs} with no time left for a pause. The workflow run fails:`),
+    ...section(failedAt('bencher'), (jobs) => `Stopped ${jobs} of Bencher, which will show as failed there.`),
     ...(abortedModelRequests > 0 ? [`Aborted ${count(abortedModelRequests, 'model request')}.`] : []),
     ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
+    ...(first === undefined ? [] : [LIMITS_MAY_CHANGE]),
+    ...(first !== undefined && until !== null && until > first.resumeBy ? [ENDS_TOO_LATE] : []),
+    ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
   if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
   return [
     ...lines,
-    'Containers, third-party executors and tasks with ignore_pause are not suspended.',
+    ...(withPauseLimits(notSuspended).length > 0
+      ? ["A gateway job's transfer goes on; its next ffmpeg is suspended."]
+      : []),
+    ...(notSuspended.some(({ resumeBy }) => resumeBy === undefined)
+      ? ['Containers, third-party executors and tasks with ignore_pause are not suspended.']
+      : []),
     isWaiting ? 'Waiting for them to end.' : 'To wait: reelhost pause --now --wait. To end a job: reelhost cancel ID',
   ];
 }
@@ -137,6 +210,7 @@ function section(jobs: readonly NamedJob[], heading: (counted: string) => string
     .flatMap((job) => [
       `  ${shortId(job)}  ${cut(job.what, NAME_CHARS)}`,
       ...(job.reason ? [`    ${job.reason}`] : []),
+      ...withPauseLimits([job]).map((limits) => `    ${describePauseLimits(limits)}`),
     ]);
   const more = jobs.length - MAX_JOBS_SHOWN;
   return [heading(count(jobs.length, 'job')), ...shown, ...(more > 0 ? [`  and ${more} more`] : [])];

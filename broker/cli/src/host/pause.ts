@@ -4,6 +4,7 @@ import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
 import { versionWarnings } from '../client/host-version.js';
 import { locateNamedHost } from '../client/locate-host.js';
+import { OLDER_BRIDGE } from '../client/owner-endings.js';
 import { isUpStopping, readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -12,7 +13,7 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type Heard, pauseHost, resumeHost } from './pause-control.js';
-import { awaitEffect, describeEffect, NO_JOB_RUNS, readRemoteWork, withLateHandBacks } from './pause-now.js';
+import { awaitEffect, describeEffect, NO_JOB_RUNS, readRemoteWork, withClosedSessions } from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
 /** The options of `pause`. */
@@ -39,15 +40,17 @@ export async function pause(given: PauseOptions): Promise<number> {
   const how = until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
   if (now) {
     const seen = await awaitEffect(options, remote, options.json === true && options.wait === true);
-    const effect = { ...seen, handedBack: await withLateHandBacks(options, seen.handedBack, since) };
+    const effect = await withClosedSessions(options, seen, since);
     const running = effect.notSuspended.length + effect.stopping;
     const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
     if (options.json === true) return code;
-    print(...describeEffect(effect, options.wait === true), ...exemptLines(exempt));
+    print(...describeEffect(effect, options.wait === true, until), ...exemptLines(exempt));
     if (effect.suspended.length > 0 && isUpStopping(readUpStatus(runningHost(options).stateDir)))
       print(
         'The host is stopping, and may wait for them. "reelhost resume" or another "reelhost stop" continues them.',
       );
+    if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined))
+      remark(OLDER_BRIDGE);
     if (running > 0) await warnOfOlderHost(options);
     if (options.wait !== true || running === 0) return code;
     await awaitEffect(options, remote, true);

@@ -1,8 +1,10 @@
 /** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
+import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
+import { withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
@@ -33,7 +35,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const jobs = remote.length + awaited;
   // SIGINT continues suspended jobs; SIGTERM does not.
   const isSuspended = isPausedNow(readGate(stateDir));
-  const continues = awaited + limited > 0 && isSuspended;
+  const continues = awaited + limited + withPauseLimits(remote).length > 0 && isSuspended;
   // A second signal would not wait for the jobs.
   const wasStopping = isUpStopping(readUpStatus(stateDir));
   if (!wasStopping && patience === 'all') await askUp(stateDir, up, { type: 'drain' });
@@ -47,9 +49,17 @@ export async function stop(options: StopOptions): Promise<number> {
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited));
     if (continues) print(CONTINUES);
+    print(...priceLines(remote, patience));
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
-  if (options.json === true) printJson({ schema: 'reelhost.stop/1', pid: up.pid, stopped: !isUpAlive(up), jobs });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.stop/1',
+      pid: up.pid,
+      stopped: !isUpAlive(up),
+      jobs,
+      ...(patience === 'none' && endedNow(remote)),
+    });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);
   return ExitCode.done;
 }
@@ -67,6 +77,24 @@ async function localJobs(
   const countOf = (kind: Patience): number =>
     awaitedJobs(broker, executors, kind)?.filter(({ jobId }) => local.has(jobId)).length ?? 0;
   return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
+}
+
+/** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
+function endedNow(remote: readonly BridgeJob[]): { handedBack: string[]; failedRuns: string[] } {
+  const idsOf = (isReplayed: boolean): string[] =>
+    remote.filter((job) => job.isReplayed === isReplayed && job.op !== 'close').map(({ jobId }) => jobId);
+  return { handedBack: idsOf(true), failedRuns: idsOf(false) };
+}
+
+function priceLines(remote: readonly BridgeJob[], patience: Patience): string[] {
+  const { handedBack, failedRuns } = endedNow(remote);
+  const runs = count(failedRuns.length, 'workflow run');
+  if (patience !== 'none')
+    return failedRuns.length === 0 ? [] : [`"reelhost stop --now", or the bridge's drain limit, would fail ${runs}`];
+  return [
+    ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),
+    ...(failedRuns.length === 0 ? [] : [`this fails ${runs} at the gateway, which must be started again`]),
+  ];
 }
 
 function announcement(awaited: number, limited: number): string[] {

@@ -1,5 +1,6 @@
 /** `reelhost cancel`: the end of what runs. */
 
+import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { stateDirOf } from '@reelhost/daemon/internal';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
@@ -8,7 +9,6 @@ import { withBroker } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { inspect } from '../client/connection.js';
 import {
-  HANDED_BACK_REASON,
   hasFailedWithDependency,
   inBatches,
   type JobEntry,
@@ -26,18 +26,22 @@ import {
 } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
+import { HANDED_BACK_REASON, OLDER_BRIDGE, OWNER_STOPPED_REASON } from '../client/owner-endings.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
-const HANDED_BACK = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
-const UNWRITTEN = 'the hand-back request cannot be written to the state directory';
+const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
+const DRAINS = 'This host takes no gateway job for 2 minutes, so that another one is chosen.';
+const RUN_FAILS = 'Its workflow run fails, and must be started again: no other host can take this job over.';
+const UNWRITTEN = 'the request to the bridge cannot be written to the state directory';
 
-type Cancellation =
-  | { readonly id: string; readonly text: string; readonly stopped: boolean }
-  | { readonly refusal: string };
+/** The fields of `cancel --json`. */
+type Cancelled = { readonly id: string; readonly stopped: boolean } & Pick<JobEntry, 'handedBack' | 'failedRun'>;
+
+type Cancellation = ({ readonly text: string } & Cancelled) | { readonly refusal: string };
 
 /** The options of `cancel`. */
 export interface CancelOptions extends PathOptions, FilterFlags {
@@ -67,7 +71,7 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   for (const end of ends) {
     if ('refusal' in end) refusals.push(end.refusal);
     else if (options.json !== true) print(end.text);
-    else printJson({ schema: 'reelhost.cancel/1', id: end.id, stopped: end.stopped }, ends.length > 1);
+    else printCancelled(end, ends.length > 1);
   }
   remarkOnDependents(dependents);
   if (refusals.length > 0) throw new CommandError(ExitCode.usage, refusals.join('\n'));
@@ -78,14 +82,14 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
 async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
   const startedAt = Date.now();
   const { states = UNFINISHED } = filter;
-  const ends = new Map<string, { readonly state: JobState; readonly stopped: boolean }>();
+  const ends = new Map<string, { readonly state: JobState } & Cancelled>();
   const { foreign, dependents } = await withBroker(options, async (client, { stateDir, runs }) => {
     const cancelState = async (state: JobState, until: number): Promise<number> => {
       const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, runs);
       const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= until);
       await inBatches(earlier, async (job) => {
         const end = await cancelJob(client, job, stateDir, job.state === 'waiting');
-        if ('id' in end) ends.set(job.id, { state, stopped: end.stopped });
+        if ('id' in end) ends.set(job.id, { ...end, state });
       });
       return foreign;
     };
@@ -97,8 +101,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
       if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
     }
   });
-  if (options.json === true)
-    for (const [id, { stopped }] of ends) printJson({ schema: 'reelhost.cancel/1', id, stopped }, true);
+  if (options.json === true) for (const end of ends.values()) printCancelled(end, true);
   const all = [...ends.values()];
   const parts = [
     ...states.map((state) => `${all.filter((end) => end.state === state).length} ${state}`),
@@ -106,9 +109,15 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   ];
   if (ends.size === 0) remark(`no ${states.join(' or ')} job to cancel`);
   else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
+  const failedRuns = all.filter(({ failedRun }) => failedRun).length;
+  if (failedRuns > 0) remark(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
   remarkOnForeign(foreign);
   remarkOnDependents(dependents);
   return ExitCode.done;
+}
+
+function printCancelled({ id, stopped, handedBack, failedRun }: Cancelled, isOneOfMany: boolean): void {
+  printJson({ schema: 'reelhost.cancel/1', id, stopped, handedBack, failedRun }, isOneOfMany);
 }
 
 /** Cleans up. @returns how many jobs have failed with a dependency since the command began */
@@ -140,14 +149,7 @@ async function cancelJob(
   if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
   const answer = job.from === 'gateway' ? await handBack(job.id, stateDir) : undefined;
   if (answer === 'ending') return refused('it has just ended');
-  if (answer === 'handedBack') {
-    // The bridge has closed the session. Closing it again waits for its program.
-    const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, HANDED_BACK_REASON);
-    const text = stopped
-      ? 'is stopped here and handed back to the gateway'
-      : 'is handed back to the gateway once its program has stopped';
-    return { id: job.id, stopped, text: `${shortId(job)} ${text}. ${HANDED_BACK}` };
-  }
+  if (typeof answer === 'object') return endedByBridge(client, job, answer);
   const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
   if (live.length === 0) {
     if (answer === 'unwritten') return refused(`${UNWRITTEN}; free some disk space, or run: reelhost stop --now`);
@@ -175,10 +177,31 @@ async function cancelJob(
   }
 }
 
+async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJob): Promise<Cancellation> {
+  const { id } = job;
+  const reason = held.isReplayed === false ? OWNER_STOPPED_REASON : HANDED_BACK_REASON;
+  // The bridge has closed the session. Closing it again waits for its program.
+  const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, reason);
+  if (held.isReplayed === false) {
+    const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;
+    return { id, stopped, failedRun: true, text };
+  }
+  if (held.isReplayed === undefined) remark(OLDER_BRIDGE);
+  const text = stopped
+    ? 'is stopped here and handed back to the gateway'
+    : 'is handed back to the gateway once its program has stopped';
+  return {
+    id,
+    stopped,
+    handedBack: true,
+    text: `${shortId(job)} ${text}. ${held.drainsAfterCancel ? DRAINS : REJECTS}`,
+  };
+}
+
 function consequenceOf({ from }: JobEntry, answer: HandBack | undefined): string {
   if (from === 'bencher') return '; Bencher records it as failed, and its submitter must submit it again';
   if (answer === 'unwritten') return `; ${UNWRITTEN}, so the job may fail at the gateway`;
-  return answer === 'ignored' ? '; the bridge did not confirm a hand-back, so the job may fail at the gateway' : '';
+  return answer === 'ignored' ? '; the bridge did not confirm the cancel, so the job may fail at the gateway' : '';
 }
 
 async function closeSession(

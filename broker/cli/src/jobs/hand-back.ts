@@ -1,4 +1,4 @@
-/** Cancels a gateway's job on this host: asks the bridge to hand it back. Only the bridge knows a job between two ops. */
+/** Cancels a gateway's job on this host: asks the bridge to end it. Only the bridge knows a job between two ops. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeCancelFile, type BridgeJob, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { type BrokerClient, sessionTaskKey } from '@reelhost/sdk';
@@ -14,10 +14,10 @@ const ANSWER_WITHIN_MS = 5_000;
 const SHORTEST_ID = 4;
 
 /**
- * `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer.
+ * A job: the bridge ends it, and had reported this of it. `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer.
  * `unwritten`: the request could not be written, as on a full disk.
  */
-export type HandBack = 'handedBack' | 'unheld' | 'ending' | 'ignored' | 'unwritten';
+export type HandBack = BridgeJob | 'unheld' | 'ending' | 'ignored' | 'unwritten';
 
 export async function handBack(jobId: string, stateDir: string): Promise<HandBack> {
   const find = async (): Promise<BridgeJob | undefined> =>
@@ -29,11 +29,11 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
   for (const until = Date.now() + ANSWER_WITHIN_MS; Date.now() < until; await wait(POLL_MS)) {
     const { alive, jobs } = await readBridgeStatus(stateDir);
     const held = jobs.filter(({ ending }) => !ending);
-    if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return 'handedBack';
+    if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return job;
     // Repeated, because another command may have replaced the file meanwhile.
     if (!writeRequest(stateDir, job, held)) return 'unwritten';
-    // The next bridge reads the request at its start. Without one the lease ends, and the work moves on too.
-    if (!alive) return 'handedBack';
+    // The next bridge reads the request at its start. Without one the lease ends, to the same effect.
+    if (!alive) return job;
   }
   return 'ignored';
 }

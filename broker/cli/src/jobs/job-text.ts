@@ -33,8 +33,8 @@ export function stateText({ state, reason, errorType = '', progress, waiting, sk
 }
 
 /** The same for a job, which may have many ops. */
-export function resultText({ state, reason, ops, failedOps, handedBack }: JobEntry): string {
-  if (handedBack) return `${state}: ${reason}`;
+export function resultText({ state, reason, ops, failedOps, handedBack, failedRun }: JobEntry): string {
+  if (handedBack || failedRun) return `${state}: ${reason}`;
   const last = ops.at(-1);
   if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);
   const failures = failedOps === 0 ? '' : `, ${failedOps} of ${count(ops.length, 'op')} failed: ${reason ?? ''}`;

@@ -132,7 +132,9 @@ function printHead(job: JobEntry, colors: Colors): void {
     `, began ${formatMoment(new Date(job.startedAt))}${took && `, ${job.state === 'running' ? 'running for' : 'took'} ${took}`}`;
   const last = job.ops.at(-1);
   const state =
-    last?.state === job.state && !job.handedBack ? stateText(last) : [job.state, job.reason].filter(Boolean).join(': ');
+    last?.state === job.state && !job.handedBack && !job.failedRun
+      ? stateText(last)
+      : [job.state, job.reason].filter(Boolean).join(': ');
   print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);

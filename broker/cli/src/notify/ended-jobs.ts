@@ -37,6 +37,7 @@ export async function readNotices(
 function nameOf(client: BrokerClient, job: JobEntry): string {
   const { id, task, what } = job;
   if (task === LOCAL_RUN_TASK) return encodeName(what);
+  if (job.failedRun) return `${redactLine(jobName(job))}, ${job.reason}`;
   if (!isCommandTask(task)) return `${redactLine(jobName(job))}${job.handedBack ? ', handed back' : ''}`;
   return commandName(queuedCommand(requireStateDir(client), task, id)?.argv ?? ['command']);
 }

@@ -27,6 +27,7 @@ const host = {
     },
     stats: { journal: { jobs: { available: 2_000 } }, space: { free_bytes: 2 ** 36 } },
   },
+  work: { isOpen: true },
   bridge: { alive: true, freeSlots: 0, slots: 2, jobs: [{ jobId: 'c3', jobType: 'video.compile', name: 'Trailer' }] },
   bencher: {},
 };

@@ -1,9 +1,11 @@
 /** The work of a host in a few lines: whose it is, how far, how long still, what next, is there room. */
 
+import { isPausedNow } from '@reelhost/daemon/work-gate';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
 import { ID_SHOWN, shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName } from '../client/job-names.js';
+import { describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
@@ -37,7 +39,16 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
     ...(failedToday === 0 ? [] : [failedText(failedToday)]),
   ].join(' · ');
   const withHint = `  ${facts} (reelhost jobs --failed)`;
-  return ['', ...lines, failedToday > 0 && withHint.length <= columns ? withHint : `  ${facts}`];
+  const limits = pauseLimitLines(host).map((line) => colors.yellow(`  ${line}`));
+  return ['', ...lines, ...limits, failedToday > 0 && withHint.length <= columns ? withHint : `  ${facts}`];
+}
+
+/** During `pause --now`: how long each of the gateway's jobs can wait, the most urgent first. */
+export function pauseLimitLines({ work, bridge }: HostStatus): string[] {
+  if (!bridge.alive || !isPausedNow(work)) return [];
+  return withPauseLimits(bridge.jobs).map(
+    (job) => `${plain(shortId({ id: job.jobId, from: 'gateway' }))}: ${describePauseLimits(job)}`,
+  );
 }
 
 export function waitingCount({ stats }: BrokerStatus): number {

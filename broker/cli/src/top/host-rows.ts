@@ -2,7 +2,7 @@
 
 import { GATEWAY_PAUSE } from '../client/bridge-status.js';
 import { describeGate } from '../client/work-gate.js';
-import { failedText } from '../status/job-lines.js';
+import { failedText, pauseLimitLines } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar } from '../terminal/progress-text.js';
@@ -50,7 +50,9 @@ export function notices({ host }: Snapshot): string[] {
   const problems = [...troubles, ...warnings].map(
     ({ message, fix }) => `${cut(message, MAX_MESSAGE_CELLS)}${fix ? `; ${fix}` : ''}`,
   );
-  return [...pause, ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(plain);
+  return [...pause, ...pauseLimitLines(host), ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(
+    plain,
+  );
 }
 
 /** Counted resources, and the slots that the host offers to others. */

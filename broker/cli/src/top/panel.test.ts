@@ -6,7 +6,7 @@ import { render } from './view.js';
 
 const NOW = 1_800_000_000_000;
 const HOST = {
-  ...{ state: 'healthy', troubles: [], warnings: [], resources: [], up: null, bridge: {}, bencher: {} },
+  ...{ state: 'healthy', troubles: [], warnings: [], resources: [], up: null, bridge: { jobs: [] }, bencher: {} },
   work: { isOpen: true, code: null },
   broker: { answers: true },
 };
@@ -40,6 +40,19 @@ describe('keys', () => {
   it("do not offer to retry a gateway's job", () => {
     const { screen } = play({ failed: [job('f', 'failed', { from: 'gateway' })] }, ['j', 'r']);
     expect(screen).toContain('Only the server that sent f0000000 can retry it.');
+  });
+
+  it("name the price for a gateway's job before they act", () => {
+    const resumeBy = new Date(2027, 0, 15, 10, 42).toISOString();
+    const jobs = [
+      { jobId: 'a', isReplayed: false, resumeBy, finishBy: resumeBy },
+      { jobId: 'b', isReplayed: true },
+    ];
+    const running = ['a', 'b'].map((id) => job(id, 'running', { from: 'gateway', name: 'long '.repeat(40) }));
+    const shown = (...keys) => play({ host: { ...HOST, bridge: { jobs } }, running }, keys).screen.replace(/\s+/g, ' ');
+    expect(shown('j', 'c')).toContain('Its workflow run fails and must be started again. Cancel a0000000');
+    expect(shown('j', 'j', 'c')).toContain('Hand back b0000000');
+    expect(shown('P')).toMatch(/hands 1 job back .* A workflow run fails unless you resume before .*10:42\. \[y/);
   });
 
   it('keep a pause, with its end and note', () => {

@@ -4,6 +4,7 @@
  */
 import type { Key } from './keys.js';
 import { outputRows } from './output-text.js';
+import { cancelQuestion, pauseQuestion } from './questions.js';
 import type { JobRow, Snapshot } from './snapshot.js';
 
 export const LISTS = ['running', 'waiting', 'failed'] as const;
@@ -130,7 +131,7 @@ function press(panel: Panel, key: Key): Step {
   if (key === 'u') return run(panel, { name: 'resume', args: [], subject: HOST });
   if (key === 'P') {
     const command: Command = { name: 'pause', args: ['--now', ...keptPauseFlags(panel.snapshot)], subject: HOST };
-    return confirm(panel, 'Pause now? Local jobs are suspended, and gateway jobs are handed back.', command);
+    return confirm(panel, pauseQuestion(panel.snapshot.host), command);
   }
   if (!['o', 'enter', 'c', 'r', '+', '-'].includes(key)) return { panel };
   const job = selectedJob(panel);
@@ -150,8 +151,7 @@ function pressOnJob(panel: Panel, job: JobRow, key: Key): Step {
   if (key === 'o' || key === 'enter') return { panel: { ...panel, output: { text: '', scroll: 0 } } };
   if (key === 'c') {
     if (isOver) return refuse(panel, `${shortId} has already ended.`);
-    const verb = job.from === 'gateway' ? 'Hand back' : 'Cancel';
-    return confirm(panel, `${verb} ${shortId}, ${name}?`, { name: 'cancel', args: [id], subject: id });
+    return confirm(panel, cancelQuestion(panel.snapshot.host, job), { name: 'cancel', args: [id], subject: id });
   }
   if (key === 'r') {
     if (job.from !== 'local') return refuse(panel, `Only the server that sent ${shortId} can retry it.`);

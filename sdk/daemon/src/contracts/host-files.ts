@@ -93,6 +93,13 @@ export interface BridgeJob {
   readonly op: string | null;
   /** It has ended here; the gateway has not confirmed that yet. */
   readonly ending: boolean;
+  /** If the host's owner ends it, its engine replays it. False: its workflow run fails. Since 0.5.0. */
+  readonly isReplayed?: boolean | undefined;
+  /** After a cancel of it, the host takes no job of the gateway for 2 minutes. */
+  readonly drainsAfterCancel?: boolean;
+  /** Only if `pause --now` suspends it: it fails unless the pause, and the job itself, are over by then. */
+  readonly resumeBy?: string;
+  readonly finishBy?: string;
   /** The job's name and organisation, if the gateway gave them. Printable, and for showing only. */
   readonly name?: string | undefined;
   readonly org?: string | undefined;
@@ -117,7 +124,7 @@ export interface BridgeControlFile {
   readonly requestedAt: string;
 }
 
-/** `bridge.cancel.json`: the assignments that the owner has cancelled. The bridge hands them back to the gateway. */
+/** `bridge.cancel.json`: the assignments that the owner has cancelled. The bridge ends them. */
 export interface BridgeCancelFile {
   readonly schema: 'reelhost.bridge-cancel/1';
   readonly jobs: readonly Pick<BridgeJob, 'jobId' | 'epoch'>[];

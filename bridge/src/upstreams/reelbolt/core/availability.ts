@@ -20,6 +20,7 @@ const GRACE_MS: Readonly<Record<Obstacle, number>> = {
   disk_full: 0,
   broker_unavailable: 5_000,
   host_taken: 5_000,
+  work_cancelled: 0,
 };
 /** An obstacle that returns this soon is a relapse. Each one in a row doubles how long the host must then be well. */
 const RELAPSE_MS = 60_000;
@@ -66,10 +67,16 @@ function obstaclesOf(state: BridgeState): Obstacle[] {
   if (state.paused || state.isPausedByGateway) obstacles.push('paused_by_user');
   if (openLink(state)?.updateRequired != null) obstacles.push('update_required');
   if (state.lowSpace !== null || state.broker === 'full') obstacles.push('disk_full');
+  if (drainsForCancel(state)) obstacles.push('work_cancelled');
   if (state.broker !== 'ready') obstacles.push('broker_unavailable');
   // Our own engine client waits for a busy host, and gives up on a draining one.
   if (state.isHostTaken && !isOwnGateway(state)) obstacles.push('host_taken');
   return obstacles;
+}
+
+/** See hand-back.ts. Our own gateway offers a rejected job to another host. */
+export function drainsForCancel(state: BridgeState): boolean {
+  return state.cancelledWork.size > 0 && openLink(state) !== null && !isOwnGateway(state);
 }
 
 function sendDrain(turn: Turn, link: OpenLink, payload: { reason: string; deadlineSec?: number }): void {

@@ -44,7 +44,7 @@ const MOVE_MS = 15_000;
 export function dialWhenDue(turn: Turn): void {
   const { state, now } = turn;
   const { link, drain, ended } = state;
-  if (link.phase !== 'down' || now < link.redialAt || ended || state.isOfflineForPause) return;
+  if (link.phase !== 'down' || now < link.redialAt || ended) return;
   const isHeld = holdsLease(state, now);
   if (drain !== null && (drain.fast || !isHeld)) return;
   state.dials += 1;

@@ -11,9 +11,10 @@ import { backoffMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
 import { leave } from './connection.js';
 import { endJob, failure } from './endings.js';
+import { endForOwner } from './hand-back.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
-import { type Drain, HANDED_BACK, type OpenLink } from './state.js';
+import type { Drain, OpenLink } from './state.js';
 import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 
 /** How long `bye` waits for the answer to the last heartbeat. */
@@ -70,10 +71,12 @@ function endOn(turn: Turn, drain: Drain): void {
   if (turn.state.ended) return;
   for (const job of turn.state.jobs.values()) {
     if (job.ending !== null || turn.now < abandonAt(turn, drain, job.op !== null, job.lastOpAt)) continue;
-    const terminal = drain.fast
-      ? failure(HANDED_BACK, "the host's owner stopped the host", true)
-      : failure('shutting_down', 'this runner is shutting down', true);
-    endJob(turn, job, terminal, drain.fast ? { answerMs: 1_500, killMs: 1_000 } : { answerMs: 9_500, killMs: 8_000 });
+    if (drain.fast) endForOwner(turn, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
+    else
+      endJob(turn, job, failure('shutting_down', 'this runner is shutting down', true), {
+        answerMs: 9_500,
+        killMs: 8_000,
+      });
   }
   if (turn.now >= hardEndOf(drain)) return exit(turn, drain);
   // The broker continues to close a session that did not stop. It does not delay the end.

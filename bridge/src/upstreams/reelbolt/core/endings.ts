@@ -11,11 +11,13 @@
  */
 import { CANCEL_GRACE_SEC, type Cancel, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
+import { announceDrain } from './availability.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { isTearingDown, phaseOf } from './phase.js';
 import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
+import { tokenLimitOf } from './suspension.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
 /** Time between our answer to a cancel and its deadline, for a slow network. */
@@ -55,7 +57,12 @@ export function endJob(
   turn: Turn,
   job: Assignment,
   terminal: Terminal,
-  limits: { readonly answerMs: number; readonly killMs: number; readonly closeOpId?: string },
+  limits: {
+    readonly answerMs: number;
+    readonly killMs: number;
+    readonly closeOpId?: string;
+    readonly closeReason?: string;
+  },
 ): void {
   const { answerMs, closeOpId = null } = limits;
   const isActive = job.ending === null || isTearingDown(turn.state, job.jobId);
@@ -65,8 +72,8 @@ export function endJob(
   keepJob(turn, job);
   const how = terminal.type === 'complete' ? terminal.outcome : terminal.code;
   log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how });
-  const reason = how === HANDED_BACK ? how : undefined;
-  if (job.session !== null && isActive) tearDown(turn, job.jobId, job.session.localId, limits.killMs, reason);
+  if (job.session !== null && isActive)
+    tearDown(turn, job.jobId, job.session.localId, limits.killMs, limits.closeReason);
 }
 
 function openOps({ session, op, parked }: Assignment): AskedOp[] {
@@ -134,6 +141,8 @@ export function deliverEndings(turn: Turn): void {
     if (!due || link === null) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
+    // First, so that the engine does not choose this host for the replay.
+    if (isHandBack) announceDrain(turn);
     // Our gateway releases the op itself, and would record an `op_expired` as a failure.
     if (!isHandBack || !isOwnGateway(turn.state)) {
       if (terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;
@@ -171,6 +180,7 @@ export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, nu
   for (const job of turn.state.jobs.values()) {
     if (kept.get(job.jobId) === job.epoch) {
       log(turn, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
+      job.atOwnGateway ??= isOwnGateway(turn.state);
       link.resendsUntil = turn.now + REPLAY_MS;
       if (job.ending?.closeOpId != null) job.ending.sendBy = link.resendsUntil;
     } else {
@@ -188,7 +198,7 @@ export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, nu
 export function endOverdue(turn: Turn): void {
   for (const job of turn.state.jobs.values()) {
     if (job.ending !== null || turn.now < overdueAt(job)) continue;
-    const idle = turn.now < job.acceptedAt + job.timeoutSec * 1_000 + BACKSTOP_MS;
+    const idle = turn.now < tooOldAt(job);
     const text = idle ? `no op for ${job.idleTimeoutSec} s` : `the session is older than ${job.timeoutSec} s`;
     const limits = { answerMs: CANCEL_GRACE_SEC * 1_000, killMs: MAX_KILL_GRACE_MS };
     endJob(turn, job, failure('timeout', text, false), limits);
@@ -197,8 +207,12 @@ export function endOverdue(turn: Turn): void {
 
 /** When {@link endOverdue} ends the job. */
 function overdueAt(job: Assignment): number {
-  const age = job.acceptedAt + job.timeoutSec * 1_000 + BACKSTOP_MS;
+  const age = tooOldAt(job);
   return job.op === null ? Math.min(age, job.lastOpAt + job.idleTimeoutSec * 1_000 + BACKSTOP_MS) : age;
+}
+
+function tooOldAt(job: Assignment): number {
+  return job.wasSuspended === true ? tokenLimitOf(job) : job.acceptedAt + job.timeoutSec * 1_000 + BACKSTOP_MS;
 }
 
 /** Repeats the requests to close a session whose reply is overdue. `all`: the broker is back. */

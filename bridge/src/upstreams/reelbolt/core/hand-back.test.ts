@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { statusOf } from './index.js';
-import { JOB, Rig, SESSION } from './rig.test-kit.js';
+import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
 const NEXT = '00000000-0000-4000-8000-00000000000c';
 const cancel = { kind: 'ownerCancelled', jobId: JOB, epoch: 1 } as const;
@@ -59,6 +59,19 @@ describe('at our gateway', () => {
   });
 });
 
+it('cancelled work is still rejected after a restart of the bridge, until the same time', () => {
+  const rig = named().held().input(cancel).advance(60_000).reborn().brokerUp();
+  rig.welcome([], { software: 'reelhost-gateway' }).answered().advance(59_000);
+  expect(rig.assign({ jobId: NEXT }).of('reject')).toHaveLength(1);
+  expect(rig.advance(1_000).held({ jobId: NEXT }).of('accept')).toHaveLength(1);
+  expect(rig.reborn().state.cancelledWork.size).toBe(0);
+});
+
+it('a gateway up to 0.3.0 gets its job back at pause --now, also from a bridge that has just restarted', () => {
+  const rig = new Rig().connected().held().running('op-1').reborn().input(pauseNow);
+  expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
+});
+
 it('a gateway up to 0.3.0 gets a code for which it quarantines nobody', () => {
   const rig = new Rig().connected().held().running('op-1').input(cancel).sessionGone();
   expect(ends(rig)).toEqual(['fail']);
@@ -66,20 +79,62 @@ it('a gateway up to 0.3.0 gets a code for which it quarantines nobody', () => {
 });
 
 describe("at ReelBolt's gateway", () => {
-  it('a cancel releases the op with op_expired, and then fails the job', () => {
-    const rig = new Rig().atReelBolt().held().running('op-1').input(cancel).sessionGone();
-    expect(ends(rig)).toEqual(['op.response', 'fail']);
+  const jobType = 'remotion.workspace-session';
+  const attributes = { container: 'docker', runtimeImageDigest: `sha256:${'0'.repeat(64)}`, maxOutputBytes: 1_000 };
+  const runtimes = [media(), { tasks: { [`reelbolt.${jobType}.v1`]: { attributes } } }];
+  const moves = (rig: Rig) => rig.types.filter((type) => ['drain', 'op.response', 'fail', 'bye'].includes(type));
+  function desktop(): Rig {
+    const rig = new Rig({ slots: 2 });
+    rig.gatewayKind = 'reelbolt';
+    return rig.brokerUp(runtimes).welcome().answered();
+  }
+
+  it.each([
+    ['cancel', [cancel]],
+    ['pause --now', [pauseNow]],
+    ['stop --now', [stop, stop]],
+  ])('%s moves a Remotion session with drain, op_expired and fail', (_, inputs) => {
+    const rig = desktop().held({ jobType }).running('op-1', 'exec').mark();
+    for (const input of inputs) rig.input(input);
+    expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
+    expect(moves(rig.sessionGone()).slice(0, 3)).toEqual(['drain', 'op.response', 'fail']);
+    expect(rig.of('op.response')).toMatchObject([{ payload: { error: { code: 'op_expired' } } }]);
+    expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'shutting_down' } }]);
+  });
+
+  it('drain comes first also when there is no work to stop', () => {
+    expect(moves(desktop().held({ jobType }).advance(5_000).input(cancel))).toEqual(['drain', 'fail']);
+  });
+
+  it('after a cancel the host drains for 2 minutes, also on a new connection, and then reconnects', () => {
+    const rig = desktop().held({ jobType }).input(cancel).advance(60_000).reborn().brokerUp(runtimes);
+    expect(moves(rig.welcome().answered().advance(59_000))).toEqual(['drain']);
+    expect(statusOf(rig.state, rig.now)).toMatchObject({ healthy: true, freeSlots: 0 });
+    expect(moves(rig.advance(1_000))).toEqual(['drain', 'bye']);
+    rig.closed(1000).mark().welcome().held({ jobType, jobId: NEXT });
+    expect(rig.types).toEqual(['ready', 'accept']);
+  });
+
+  it('a pause moves the Remotion session, keeps the compile, and ends with a new connection', () => {
+    const rig = desktop().held().running('op-1').held({ jobType, jobId: NEXT }).input(pauseNow).advance(20_000);
+    expect(rig.of('fail')).toMatchObject([{ jobId: NEXT }]);
+    expect(statusOf(rig.state, rig.now).jobs).toMatchObject([{ jobId: JOB, ending: false, isReplayed: false }]);
+    expect(rig.mark().input({ kind: 'pauseChanged', paused: false }).did('dial')).toHaveLength(1);
+  });
+
+  it.each([
+    ['cancel', [cancel]],
+    ['stop --now', [stop, stop]],
+  ])('%s fails a compile, and does not record it as handed back', (_, inputs) => {
+    const rig = desktop().held().running('op-1');
+    for (const input of inputs) rig.input(input);
+    expect(rig.did('closeSession')).toMatchObject([{ reason: 'owner_stopped' }]);
+    expect(ends(rig.sessionGone()).slice(0, 2)).toEqual(['op.response', 'fail']);
     expect(rig.of('op.response')).toMatchObject([{ payload: { error: { code: 'op_expired' } } }]);
   });
 
-  it('pause --now sends drain and bye, nothing about the job, and dials again when the pause ends', () => {
-    const rig = new Rig().atReelBolt().held().running('op-1').mark().input(pauseNow);
-    expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
-    rig.sessionGone().closed(1000).advance(100_000);
-    expect(rig.types).toEqual(['drain', 'bye']);
-    expect(rig.of('drain')).toMatchObject([{ payload: { reason: 'paused_by_user' } }]);
-    expect(statusOf(rig.state, rig.now)).toMatchObject({ state: 'paused', healthy: true, jobs: [] });
-    expect(rig.did('dial')).toEqual([]);
-    expect(rig.input({ kind: 'pauseChanged', paused: false }).did('dial')).toHaveLength(1);
+  it('a cancelled compile has no replay, so the host neither drains nor rejects the next step', () => {
+    const rig = desktop().held().input(cancel).advance(2_000).held({ jobId: NEXT });
+    expect([rig.of('drain').length, rig.of('accept').length]).toEqual([0, 2]);
   });
 });

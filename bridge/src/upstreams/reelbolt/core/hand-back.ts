@@ -1,58 +1,71 @@
 /**
- * Hands jobs back to the gateway because the host's owner wants the machine. The session is closed at once, and `fail`
- * follows when its work has stopped. The engine client then replays the session elsewhere.
+ * What becomes of a job when the host's owner wants the machine. To end it, its session is closed at once, and `fail`
+ * follows when its work has stopped.
  *
- * At a pause, ReelBolt's own runner sends no `fail`. It stops its sessions, sends `drain` and `bye`, and stays offline
- * until the pause ends. Its gateway gets the same from us.
+ * That is a hand-back only if the engine replays the session: ours does for every job, ReelBolt's only for Remotion.
+ * Any other job takes its workflow run with it, so a pause suspends it instead (suspension.ts).
+ *
+ * ReelBolt's engine queues a replay for the desktops while one has not sent `drain`, and waits only 120 s for it. So
+ * the host drains there for as long as it rejects cancelled work (availability.ts).
  */
-import { announceDrain } from './availability.js';
-import { leave } from './connection.js';
+import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import { endJob, failure } from './endings.js';
-import { isOwnGateway } from './gateway-kind.js';
-import { loseJob } from './leases.js';
-import { declineAll } from './offers.js';
+import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
-import { openLink, type Turn } from './turn.js';
+import { dropRow, type Turn } from './turn.js';
 
-/** Limit for the work to stop. After it `fail` is sent anyway, and says so. */
-const STOP_WITHIN_MS = 30_000;
-const GRACE_MS = 2_000;
-/** How long cancelled work is rejected here. ReelBolt's engine fails a step that nobody takes within 300 s. */
+/** `answerMs`: limit for the work to stop. After it `fail` is sent anyway, and says so. */
+const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
+/** How long the replay of cancelled work is rejected here. */
 const REJECT_CANCELLED_MS = 120_000;
+
+/** Undefined for a job of an earlier version's journal, until a gateway has resumed it. */
+export function isReplayed({ atOwnGateway, jobType }: Assignment): boolean | undefined {
+  return jobType === CONTAINER_JOB_TYPE || atOwnGateway;
+}
+
+/** A job whose `close` is running has delivered its results. */
+export function hasWorkLeft({ ending, op }: Assignment): boolean {
+  return ending === null && op?.op !== 'close';
+}
 
 /** `reelhost cancel`. A broker client that cancels one op ends only that op. */
 export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
-  const { state, now } = turn;
+  const { state, now, rows } = turn;
   const job = state.jobs.get(jobId);
   if (job?.epoch !== epoch || !hasWorkLeft(job)) return;
-  for (const [workId, until] of state.cancelledWork) if (until <= now) state.cancelledWork.delete(workId);
-  if (job.workId !== undefined) state.cancelledWork.set(job.workId, now + REJECT_CANCELLED_MS);
-  handBack(turn, job, "the host's owner cancelled it there");
+  if (isReplayed(job) !== false) {
+    const work = { workId: job.workId ?? jobId, rejectUntil: now + REJECT_CANCELLED_MS };
+    state.cancelledWork.set(work.workId, work.rejectUntil);
+    rows.push({ id: rowIdOf(work.workId), validUntil: work.rejectUntil, text: writeCancelledWork(work) });
+  }
+  endForOwner(turn, job, "the host's owner cancelled it there", STOP_LIMITS);
+}
+
+export function forgetCancelledWork(turn: Turn): void {
+  const { cancelledWork } = turn.state;
+  for (const [workId, until] of cancelledWork) {
+    if (turn.now < until) continue;
+    cancelledWork.delete(workId);
+    dropRow(turn, rowIdOf(workId));
+  }
 }
 
 /** Runs in every step, so it also covers the jobs that a restarted bridge has restored. */
 export function handBackWhilePaused(turn: Turn): void {
-  const { state } = turn;
-  state.isOfflineForPause &&= state.isPausedNow;
-  if (!state.isPausedNow) return;
-  const jobs = [...state.jobs.values()].filter(hasWorkLeft);
-  if (jobs.length === 0) return;
-  if (openLink(state) === null || isOwnGateway(state)) {
-    for (const job of jobs) handBack(turn, job, "the host's owner paused the host");
-    return;
+  if (!turn.state.isPausedNow) return;
+  for (const job of turn.state.jobs.values()) {
+    if (hasWorkLeft(job) && isReplayed(job)) endForOwner(turn, job, "the host's owner paused the host", STOP_LIMITS);
   }
-  for (const job of jobs) loseJob(turn, job, 'paused_by_user', HANDED_BACK);
-  declineAll(turn, { reason: 'paused_by_user', message: 'paused by the user' });
-  announceDrain(turn);
-  leave(turn, 'shutdown', 0);
-  state.isOfflineForPause = true;
 }
 
-/** A job whose `close` is running has delivered its results. */
-function hasWorkLeft({ ending, op }: Assignment): boolean {
-  return ending === null && op?.op !== 'close';
+/** The session's close reason tells the host's history whether the work moves. */
+export function endForOwner(turn: Turn, job: Assignment, message: string, limits: typeof STOP_LIMITS): void {
+  const isLost = isReplayed(job) === false;
+  const closeReason = isLost ? 'owner_stopped' : HANDED_BACK;
+  endJob(turn, job, failure(isLost ? 'shutting_down' : HANDED_BACK, message, true), { ...limits, closeReason });
 }
 
-function handBack(turn: Turn, job: Assignment, message: string): void {
-  endJob(turn, job, failure(HANDED_BACK, message, true), { answerMs: STOP_WITHIN_MS, killMs: GRACE_MS });
+function rowIdOf(workId: string): string {
+  return `cancelled ${workId}`;
 }

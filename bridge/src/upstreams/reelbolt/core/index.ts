@@ -5,7 +5,7 @@
 export * from './capabilities.js';
 export { verdictOf } from './close-codes.js';
 export { LEASE_MS } from './leases.js';
-export { readAssignment, writeAssignment } from './records.js';
+export { readAssignment, readRow, writeAssignment } from './records.js';
 export type { RelaySettings } from './relay/relay-state.js';
 export * from './state.js';
 export { statusOf } from './status.js';

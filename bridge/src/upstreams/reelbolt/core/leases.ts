@@ -25,10 +25,10 @@ export function listedJobs({ state, now }: Turn, phases: readonly Phase[]): { jo
 }
 
 /** Stops a job whose lease is lost. Nothing with its epoch is sent again. */
-export function loseJob(turn: Turn, job: Assignment, why: string, closeReason?: string): void {
+export function loseJob(turn: Turn, job: Assignment, why: string): void {
   log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why });
   dropJob(turn, job.jobId);
-  if (job.session !== null) tearDown(turn, job.jobId, job.session.localId, LOST_GRACE_MS, closeReason);
+  if (job.session !== null) tearDown(turn, job.jobId, job.session.localId, LOST_GRACE_MS);
 }
 
 /** Sends a heartbeat and remembers which jobs it listed. */

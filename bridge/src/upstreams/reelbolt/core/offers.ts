@@ -11,6 +11,7 @@ import {
 } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
 import { misfitOf } from './capabilities.js';
+import { isOwnGateway } from './gateway-kind.js';
 import { LEASE_MS, loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { opRequested } from './ops.js';
@@ -31,8 +32,8 @@ type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 export function assigned(turn: Turn, message: AssignMessage): void {
   const { state, now } = turn;
   const { jobId, payload } = message;
-  const job = jobOf(message, now);
   state.assignsNameSessions ||= message.sessionId !== undefined;
+  const job = jobOf(message, now, isOwnGateway(state));
   const held = state.jobs.get(jobId);
   const offered = state.offers.get(jobId);
   const known = held ?? offered?.job;
@@ -160,7 +161,7 @@ function workIdOf({ display, spec }: Assign): string | undefined {
   return `${executionId}|${typeof stepId === 'string' ? stepId : ''}`.slice(0, MAX_WORK_ID_LENGTH);
 }
 
-function jobOf(message: AssignMessage, now: number): Assignment {
+function jobOf(message: AssignMessage, now: number, atOwnGateway: boolean): Assignment {
   const { payload } = message;
   return {
     jobId: message.jobId,
@@ -174,6 +175,7 @@ function jobOf(message: AssignMessage, now: number): Assignment {
     display: payload.display,
     orgId: payload.orgId,
     workId: workIdOf(payload),
+    atOwnGateway,
     acceptedAt: now,
     leaseUntil: now + LEASE_MS,
     lastOpAt: now,

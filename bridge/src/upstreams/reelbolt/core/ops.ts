@@ -14,10 +14,11 @@ import { noise } from './noise.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
 import type { Assignment, OpRequest, RunningOp } from './state.js';
+import { trackWait } from './suspension.js';
 import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
-const TIMEOUT_BACKSTOP_MS = 15_000;
+export const TIMEOUT_BACKSTOP_MS = 15_000;
 /** `close` computes nothing, so it gets no more time than this. */
 const CLOSE_TIMEOUT_MS = 30_000;
 /** Shortest time between two progress messages of an op. */
@@ -55,7 +56,8 @@ export function opRequested(turn: Turn, message: OpRequest): void {
     return;
   }
   if (job.op !== null) {
-    if (job.op.opId !== opId) park(turn, job, message);
+    if (job.op.opId === opId) trackWait(turn, job, message);
+    else park(turn, job, message);
     return;
   }
   start(turn, job, message);
@@ -143,6 +145,7 @@ function start(turn: Turn, job: Assignment, message: OpRequest): void {
   };
   log(turn, 'info', 'op.started', { jobId: job.jobId, opId, op: op.slice(0, 64), timeoutMs });
   job.op = running;
+  trackWait(turn, job, message);
   if (job.session?.state === 'open') return enqueue(turn, job, job.session, running);
   if (job.session === null) {
     const { sessionId } = message;
@@ -173,6 +176,7 @@ export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: bo
   if (!outcome.ok && outcome.code === 'session_lost') return loseSession(turn, job, outcome.message);
   if (op.pending !== null && maySendProgress(turn)) sendProgress(turn, job, op, op.pending);
   job.op = null;
+  job.wait = undefined;
   job.lastOpAt = turn.now;
   const isSent = answer(turn, job, session.sessionId, op, outcome);
   if (op.op !== 'close' || !outcome.ok) return;

@@ -1,6 +1,6 @@
-/** An assignment as a row of the bridge's journal. */
+/** The rows of the bridge's journal: assignments and cancelled work. */
 import { RESTART_MARGIN_MS } from '../../../core/upstream.js';
-import type { Assignment } from './state.js';
+import type { Assignment, CancelledWork } from './state.js';
 
 /** What is worth keeping. The gateway asks again for the running op, and what belongs to a connection ends with it. */
 export function writeAssignment(job: Assignment): string {
@@ -13,4 +13,13 @@ export function writeAssignment(job: Assignment): string {
 export function readAssignment(text: string): Assignment {
   const job: Assignment = JSON.parse(text);
   return { ...job, parked: [], leaseUntil: job.leaseUntil - RESTART_MARGIN_MS };
+}
+
+export function writeCancelledWork(work: CancelledWork): string {
+  return JSON.stringify(work);
+}
+
+export function readRow(text: string): Assignment | CancelledWork {
+  const row: Assignment | CancelledWork = JSON.parse(text);
+  return 'rejectUntil' in row ? row : readAssignment(text);
 }

@@ -12,7 +12,7 @@ import {
 } from '@reelhost/reelbolt-protocol';
 import type { JournalRow, UpstreamInput, UpstreamOrder } from '../../../core/upstream.js';
 import type { OpOutcome, OpRef, RegisteredRuntime } from '../../../core/work.js';
-import { BridgeState, DEFAULT_SETTINGS, readAssignment, type Settings, step } from './index.js';
+import { BridgeState, DEFAULT_SETTINGS, readRow, type Settings, step } from './index.js';
 
 export const JOB = '00000000-0000-4000-8000-00000000000a';
 export const SESSION = '00000000-0000-4000-8000-00000000000b';
@@ -61,7 +61,7 @@ export class Rig {
       instance: '00000000-0000-4000-8000-000000000000',
       ...settings,
     };
-    this.state = new BridgeState(all, rows.map(readAssignment), paused, this.now);
+    this.state = new BridgeState(all, rows.map(readRow), paused, this.now);
   }
 
   input(input: UpstreamInput): this {

@@ -46,7 +46,7 @@ export const DEFAULT_SETTINGS = {
   drainIdleMs: 10_000,
 } as const;
 
-/** The code of a `fail` that the host's owner caused. See hand-back.ts. */
+/** The code of a `fail` after which the engine replays the session. See hand-back.ts. */
 export const HANDED_BACK = 'handed_back';
 
 /** The last message of a job, kept until the gateway has surely read it. */
@@ -100,7 +100,7 @@ export type RunningOp = {
   readonly secrets: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   /** At this time the bridge answers `timeout` if the broker has not. */
-  readonly backstopAt: number;
+  backstopAt: number;
   /** Number of other requests refused because of this op. */
   refused: number;
   /** Unsent progress. Only the latest is kept. */
@@ -125,7 +125,13 @@ export type Assignment = {
   readonly orgId?: string | undefined;
   /** The execution and step. The job that an engine client creates for a replay has the same. */
   readonly workId?: string | undefined;
+  /** Whose gateway assigned it. Absent in rows up to 0.4.0. */
+  atOwnGateway?: boolean;
   readonly acceptedAt: number;
+  /** `pause --now` has suspended it, so it may outlast its timeout. */
+  wasSuspended?: boolean;
+  /** Until when the gateway waits for the running op. `isRepeat`: its first request has timed out. */
+  wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
   /** End of the lease: time of asking plus 45 s. */
   leaseUntil: number;
   lastOpAt: number;
@@ -144,6 +150,9 @@ export type Assignment = {
   /** Ops whose answer was too large for the gateway. It is never sent again. */
   readonly oversized: string[];
 };
+
+/** Work that the owner has cancelled. See hand-back.ts. */
+export type CancelledWork = { readonly workId: string; readonly rejectUntil: number };
 
 /** An assign that waits for a reply of the broker, and then for its slot if that is still being cleaned. */
 export type Offer = {
@@ -194,7 +203,13 @@ export type Drain = {
 };
 
 /** Why this host cannot take work, as the reason of its `drain`. */
-export type Obstacle = 'paused_by_user' | 'update_required' | 'disk_full' | 'broker_unavailable' | 'host_taken';
+export type Obstacle =
+  | 'paused_by_user'
+  | 'update_required'
+  | 'disk_full'
+  | 'broker_unavailable'
+  | 'host_taken'
+  | 'work_cancelled';
 
 export type Availability = {
   obstacle: Obstacle | null;
@@ -222,7 +237,6 @@ export class BridgeState {
   isPausedByGateway = false;
   /** See hand-back.ts. */
   isPausedNow = false;
-  isOfflineForPause = false;
   /** Until when work that the owner cancelled is rejected, by `workId`. */
   readonly cancelledWork = new Map<string, number>();
   readonly availability: Availability;
@@ -246,7 +260,7 @@ export class BridgeState {
   notOffered: StatusView['notOffered'] = [];
   drain: Drain | null = null;
   ended = false;
-  readonly jobs: Map<string, Assignment>;
+  readonly jobs = new Map<string, Assignment>();
   readonly offers = new Map<string, Offer>();
   readonly teardowns = new Map<string, Teardown>();
   /** Null unless the owner shares a model server. */
@@ -255,10 +269,10 @@ export class BridgeState {
   /** Useless messages since the beginning of this minute. See noise.ts. */
   noise = { since: 0, count: 0, byEvent: new Map<string, number>() };
 
-  /** `jobs`: what an earlier process held. */
+  /** `rows`: what an earlier process held. */
   constructor(
     readonly settings: Settings,
-    jobs: readonly Assignment[],
+    rows: readonly (Assignment | CancelledWork)[],
     public paused: boolean,
     public lastStepAt: number,
   ) {
@@ -266,7 +280,10 @@ export class BridgeState {
     this.capabilitiesSince = lastStepAt;
     this.relay = settings.relay === undefined ? null : new Relay(settings.relay);
     this.availability = { obstacle: null, since: lastStepAt, causes: new Map(), pause: undefined, last: null };
-    // Idle time counts from now: an op may have run in a restored session all the time.
-    this.jobs = new Map(jobs.map((job) => [job.jobId, { ...job, lastOpAt: lastStepAt }]));
+    for (const row of rows) {
+      if ('rejectUntil' in row) this.cancelledWork.set(row.workId, row.rejectUntil);
+      // Idle time counts from now: an op may have run in a restored session all the time.
+      else this.jobs.set(row.jobId, { ...row, lastOpAt: lastStepAt });
+    }
   }
 }

@@ -1,10 +1,13 @@
 /** Translates the state for `bridge.status.json`, without a secret in it. */
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
+import { drainsForCancel } from './availability.js';
 import { isOwnGateway } from './gateway-kind.js';
+import { isReplayed } from './hand-back.js';
 import { namesOf } from './job-names.js';
 import { relayView } from './relay/relay-state.js';
 import type { BridgeState, Trouble } from './state.js';
+import { pauseLimitsOf } from './suspension.js';
 import { freeSlots, lowSpaceText } from './turn.js';
 
 /** `state` of the status file. Stable: other programs read it. */
@@ -24,8 +27,7 @@ type StatusName =
 export function statusOf(state: BridgeState, now: number): StatusView {
   const [name, reason] = nameOf(state);
   const { link, drain, ended } = state;
-  const isWaiting =
-    (link.phase === 'down' || link.phase === 'closing') && drain === null && !ended && !state.isOfflineForPause;
+  const isWaiting = (link.phase === 'down' || link.phase === 'closing') && drain === null && !ended;
   return {
     state: name,
     healthy: name === 'connected' || name === 'paused' || name === 'starting' || name === 'draining',
@@ -49,6 +51,9 @@ export function statusOf(state: BridgeState, now: number): StatusView {
       leaseLeftMs: Math.max(0, Math.round(job.leaseUntil - now)),
       op: job.op === null ? null : printable(job.op.op.slice(0, 64)),
       ending: job.ending !== null,
+      isReplayed: isReplayed(job),
+      ...(job.atOwnGateway === false && isReplayed(job) && { drainsAfterCancel: true }),
+      pauseLimits: pauseLimitsOf(state, job),
       ...namesOf(job),
       ...(job.display !== undefined && { display: job.display }),
     })),
@@ -60,7 +65,6 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.ended) return ['stopped', null];
   if (state.drain !== null) return ['draining', `ending: ${state.drain.reason}`];
   if (trouble !== null && trouble.code !== 'unreachable') return [trouble.code, trouble.message];
-  if (state.isOfflineForPause) return ['paused', 'offline until the pause ends'];
   if (link.phase !== 'open') {
     if (state.generation === 0) return ['starting', null];
     return trouble === null ? ['connecting', null] : ['reconnecting', trouble.message];
@@ -78,6 +82,7 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.isPausedByGateway) return ['paused', 'paused at the gateway: resume it there, or restart this host'];
   // Released programs saw `connected` during this pause. `pausedByGateway` reports it.
   if (link.isPausedByOperator) return ['connected', "paused by the gateway's operator"];
+  if (drainsForCancel(state)) return ['connected', 'takes no jobs for 2 minutes after a cancel'];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];

@@ -13,7 +13,7 @@ import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
-import { handBackWhilePaused, ownerCancelled } from './hand-back.js';
+import { forgetCancelledWork, handBackWhilePaused, ownerCancelled } from './hand-back.js';
 import { handOverWhenDue, successorFailed, successorUpgraded } from './handover.js';
 import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
@@ -23,6 +23,7 @@ import { relayInput, relayOn } from './relay/relay.js';
 import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
 import type { BridgeState } from './state.js';
+import { suspendWhilePaused } from './suspension.js';
 import { log, openLink, type Turn } from './turn.js';
 import { endUnserved } from './unserved.js';
 
@@ -44,6 +45,7 @@ export function step(state: BridgeState, input: Input, now: number, random: numb
   for (const job of state.jobs.values()) if (job.leaseUntil <= now) leases.loseJob(turn, job, 'expired');
   connection.expireLink(turn, napped);
   offers.expireOffers(turn);
+  forgetCancelledWork(turn);
   if (!isStale(state, input)) apply(turn, input);
   followSuccessor(turn, input);
   conclude(turn);
@@ -184,6 +186,7 @@ function received(turn: Turn, data: Uint8Array): void {
 
 function conclude(turn: Turn): void {
   connection.leaveFlood(turn);
+  suspendWhilePaused(turn);
   ops.expireOps(turn);
   endings.endOverdue(turn);
   endUnserved(turn);

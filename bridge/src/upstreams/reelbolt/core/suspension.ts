@@ -1,0 +1,71 @@
+/**
+ * Keeps a job that nobody would replay through `pause --now`. The executor suspends its programs and their timeouts,
+ * and heartbeats renew its lease. Two clocks of the gateway run on:
+ *
+ * - The op's timeout. The pause must end within it. ReelBolt's engine then repeats the request once, so a resumed op
+ *   still has all the time that it was given.
+ * - The job token. The gateway discards every later message about the job, so the job must end within it.
+ *
+ * At the earlier of them the op is answered and the job fails, while the gateway still listens.
+ */
+import { endJob, failure } from './endings.js';
+import { hasWorkLeft, isReplayed } from './hand-back.js';
+import { TIMEOUT_BACKSTOP_MS } from './ops.js';
+import type { Assignment, BridgeState, OpRequest } from './state.js';
+import { keepJob, log, type Turn } from './turn.js';
+
+/** Time to stop the work and answer before the gateway's timeout for the op. */
+const OP_MARGIN_MS = 3_000;
+/** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
+const TOKEN_GRACE_MS = 285_000;
+
+/** When the pause and the job must be over. Undefined unless `pause --now` suspends this job. */
+export function pauseLimitsOf(
+  { drain }: BridgeState,
+  job: Assignment,
+): { readonly resumeBy: number; readonly finishBy: number } | undefined {
+  if (isReplayed(job) !== false || !hasWorkLeft(job)) return undefined;
+  const never = Number.POSITIVE_INFINITY;
+  const { until = never, isRepeat = false } = job.wait ?? {};
+  const finishBy = Math.min(tokenLimitOf(job), isRepeat ? until : never, drain?.deadline ?? never);
+  return { resumeBy: Math.min(until, finishBy), finishBy };
+}
+
+export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
+  return acceptedAt + timeoutSec * 1_000 + TOKEN_GRACE_MS;
+}
+
+/** Records how long the gateway waits for this op. A request that it resends after a reconnect has no more time. */
+export function trackWait({ now }: Turn, job: Assignment, { payload }: OpRequest): void {
+  const { opId, timeoutSec = job.timeoutSec } = payload;
+  const isRepeat = job.wait?.opId === opId;
+  if (isRepeat && now < (job.wait?.until ?? now)) return;
+  job.wait = { opId, until: now + timeoutSec * 1_000 - OP_MARGIN_MS, isRepeat };
+}
+
+/** Runs in every step, before the bridge's own timeouts. */
+export function suspendWhilePaused(turn: Turn): void {
+  const { state, now } = turn;
+  if (!state.isPausedNow) return;
+  for (const job of state.jobs.values()) {
+    const limits = pauseLimitsOf(state, job);
+    if (limits === undefined) continue;
+    // After a restart, the recorded wait may be that of an op which has been answered.
+    const failAt = job.op === null ? tokenLimitOf(job) : limits.resumeBy;
+    if (now >= failAt && state.drain?.fast !== true) giveUp(turn, job);
+    else suspend(turn, job);
+  }
+}
+
+function suspend(turn: Turn, job: Assignment): void {
+  if (job.op !== null) job.op.backstopAt = turn.now + job.op.timeoutMs + TIMEOUT_BACKSTOP_MS;
+  if (job.wasSuspended === true) return;
+  job.wasSuspended = true;
+  keepJob(turn, job);
+  log(turn, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
+}
+
+function giveUp(turn: Turn, job: Assignment): void {
+  const terminal = failure('shutting_down', "the host's owner paused the host for longer than the job can wait", true);
+  endJob(turn, job, terminal, { answerMs: 1_500, killMs: 0, closeReason: 'pause_too_long' });
+}
