@@ -1,9 +1,9 @@
 /** The service, judged by the verifier of systemd and the parser of property lists, and started as they would start it. */
 
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { requires, until } from '@reelhost/fixtures/harness';
 import { describe, expect, it } from 'vitest';
 import { children, config, dir, reelhost } from '../../tests/host.js';
 import { launchdJob, systemdUnit } from './service-file.js';
@@ -66,6 +66,30 @@ describe('reelhost service install --print', () => {
     child.kill('SIGTERM');
     expect(await ended).toBe(0);
   });
+
+  it("gives a watched folder's results the installer's umask, and keeps the state private", async () => {
+    mkdirSync(join(dir, 'in'));
+    spawnSync(process.env['REELHOST_FFMPEG'] ?? 'ffmpeg', ['-f', 'lavfi', '-i', 'sine=d=0.2', join(dir, 'in/a.wav')]);
+    const watch = `folder = "${dir}/in"\nout = "${dir}/out"\ncommand = ["-i", "{in}", "{out}.flac"]`;
+    config(`[[executor]]\nname = "ffmpeg"\n[[watch]]\n${watch}\n`);
+    const own = process.umask(0o027);
+    const { out } = reelhost('service', 'install', '--print', '--config', join(dir, 'up.toml'));
+    const [program = '', ...args] = wordsOf(/^ExecStart=(.*)$/m.exec(out)?.[1] ?? '');
+    const variables = wordsOf(out.match(/^Environment=.*/gm)?.join(' ') ?? '').map((pair) => pair.split(/=(.*)/s));
+    process.umask(Number.parseInt(/^UMask=(.*)$/m.exec(out)?.[1] ?? '', 8));
+    const child = spawn(program, args, { env: Object.fromEntries(variables), cwd: '/', stdio: 'ignore' });
+    process.umask(own);
+    children.push(child);
+    await until(() => existsSync(join(dir, 'out/a.flac')), { timeoutMs: 90_000 });
+    const ended = new Promise((resolve) => child.once('exit', resolve));
+    child.kill('SIGTERM');
+    await ended;
+    const modeOf = (...names: string[]): number => statSync(join(dir, ...names)).mode & 0o777;
+    expect([modeOf('out'), modeOf('out/a.flac')]).toEqual([0o750, 0o640]);
+    const state = readdirSync(join(dir, 'state'), { recursive: true }).map(String);
+    expect(state).toContain('watched');
+    expect(state.filter((name) => (modeOf('state', name) & 0o077) !== 0)).toEqual([]);
+  }, 120_000);
 
   it('gives the host as much time to stop as its parts may take', () => {
     reelhost('device', 'init', '--out', 'd.pem');

@@ -14,6 +14,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { COMMAND_FILE } from '../command-file.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
+import { ownerUmaskVariable } from '../config/owner-umask.js';
 import type { PartPlan } from '../config/part.js';
 import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -112,7 +113,7 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
   return {
     command: [lastingNode(process.execPath), COMMAND_FILE, 'up', '--config', config.file],
     reload: [lastingNode(process.execPath), COMMAND_FILE, 'reload', '--state-dir', config.stateDir],
-    env: serviceEnvironment(process.env),
+    env: { ...serviceEnvironment(process.env), ...ownerUmaskVariable() },
     stopWithinSec: Math.ceil(stopMs / 1_000),
   };
 }
