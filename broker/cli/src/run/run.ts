@@ -21,6 +21,7 @@ import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { type Confinement, readConfinement, unconfinedWarning } from './confinement.js';
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { LogFollower } from './log-follower.js';
@@ -110,8 +111,9 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       begun !== undefined
         ? client.attach(id)
         : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
+    let confinement = await tellConfinement(client, command);
     if (options.detach === true) {
-      if (options.json === true) printJson({ schema: 'reelhost.run/1', id });
+      if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...confinement });
       else print(id);
       return ExitCode.done;
     }
@@ -126,6 +128,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       await client.close();
       client = await openHost(options, remark);
       job = client.attach(id);
+      confinement = await tellConfinement(client, command, confinement);
     }
     const { outcome, isCancelled } = ended;
     // A job that waited for its next start has no handler to clean up.
@@ -140,9 +143,11 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
       );
     const isLogShown = await log.finish();
     line.clear();
+    // A paused host may have started its executor only now.
+    confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
-    if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome) });
+    if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement });
     else tell(id, outcome, { kind, isLogShown, summary });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
@@ -154,6 +159,15 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     pipes?.close();
     await client.close();
   }
+}
+
+/** Warns once, also at a quiet log level. `--unchecked` has a warning of its own. */
+async function tellConfinement(client: BrokerClient, command: Command, known?: Confinement): Promise<Confinement> {
+  if (kindOf(command) === 'unchecked') return { sandbox: 'none', unconfined: '--unchecked' };
+  if (known?.unconfined !== undefined) return known;
+  const now = await readConfinement(client);
+  if (now.unconfined !== undefined) remark(unconfinedWarning(now.unconfined));
+  return now.sandbox === null ? (known ?? now) : now;
 }
 
 /** The first input that is not there. A device, an address or a pattern is left to ffmpeg. */

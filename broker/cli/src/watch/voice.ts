@@ -1,6 +1,7 @@
 /** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
 import { basename, extname } from 'node:path';
 import type { Notice } from '@reelhost/media';
+import { type Confinement, unconfinedWarning } from '../run/confinement.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -8,16 +9,17 @@ import { print, printJson } from '../terminal/terminal.js';
 /** Everything that can happen. */
 export type WatchEvent =
   | { readonly event: 'watching'; readonly folder: string; readonly out: string; readonly command: string }
+  | { readonly event: 'unconfined'; readonly reason: string }
   | { readonly event: 'arrived'; readonly file: string; readonly more: number }
   | { readonly event: 'link' | 'unnamed'; readonly file: string }
   | { readonly event: 'skipped'; readonly file: string; readonly reason: string }
-  | {
+  | ({
       readonly event: 'begins';
       readonly file: string;
       readonly job: string;
       readonly waiting: number;
       readonly outName?: string;
-    }
+    } & Partial<Confinement>)
   | {
       readonly event: 'done';
       readonly file: string;
@@ -77,6 +79,8 @@ function sentence(event: WatchEvent): string {
   switch (event.event) {
     case 'watching':
       return `watching ${event.folder}, ${event.command}${event.out === '' ? '' : `, results go to ${event.out}`}`;
+    case 'unconfined':
+      return unconfinedWarning(event.reason);
     case 'arrived':
       return `${event.file}${event.more === 0 ? ' has' : ` and ${event.more} more have`} arrived; waiting for writes to finish`;
     case 'link':

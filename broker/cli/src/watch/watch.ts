@@ -14,9 +14,11 @@ import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
+import { takeOwnerUmask } from '../config/owner-umask.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
@@ -33,6 +35,8 @@ const LOOK_SHARE = 0.05;
 const HELD_MS = 60_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
 const HELD = '/';
+/** The same for the warning that there is no sandbox. */
+const UNCONFINED = '/sandbox';
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
@@ -40,6 +44,7 @@ export async function watch(folder: string, words: readonly string[], options: W
   const isSeen = process.stdout.isTTY === true && options.json !== true;
   const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
+  if (options.attached === true) takeOwnerUmask();
   const places = await findPlaces(folder, options, voice);
   const watcher = new Watcher({ ...places, feed, options, voice });
   const endSignals = onStopSignal(() => watcher.stop());
@@ -134,14 +139,16 @@ class Watcher {
           return client.attach(id);
         });
       voice.forget(HELD);
+      const confinement = await this.#tellConfinement(client);
       voice.tell({
         event: 'begins',
         file: name,
         job: job.jobId,
         waiting,
         ...(outName !== stemOf(name) && { outName }),
+        ...confinement,
       });
-      const followed = this.#follow(job, memo).finally(() => {
+      const followed = this.#follow(client, job, memo).finally(() => {
         this.#running.delete(name);
         voice.forget(name);
         this.#wake();
@@ -164,7 +171,7 @@ class Watcher {
     }
   }
 
-  async #follow(job: JobHandle, memo: Attempt): Promise<void> {
+  async #follow(client: BrokerClient, job: JobHandle, memo: Attempt): Promise<void> {
     const { voice } = this.setup;
     const shown = followProgress(job, ({ stage, percent, detail }) => {
       if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
@@ -174,7 +181,21 @@ class Watcher {
     // The client was closed: the next look finds the job again.
     const outcome = await job.outcome.catch(() => undefined);
     await shown;
-    if (outcome !== undefined) this.#backlog.record(memo, job.jobId, outcome);
+    if (outcome === undefined) return;
+    this.#backlog.record(memo, job.jobId, outcome);
+    // A paused host may have started its executor only after the job was submitted.
+    await this.#tellConfinement(client);
+  }
+
+  /** Warns once for each cause. A task is the user's own program, for which no sandbox is promised. */
+  async #tellConfinement(client: BrokerClient): Promise<Confinement | undefined> {
+    const { options, voice } = this.setup;
+    if (options.task !== undefined) return undefined;
+    const confinement = await readConfinement(client);
+    const { sandbox, unconfined: reason } = confinement;
+    const isNews = sandbox !== null && voice.isNews(UNCONFINED, reason ?? sandbox);
+    if (isNews && reason !== undefined) voice.tell({ event: 'unconfined', reason });
+    return confinement;
   }
 
   /** Lets all films wait. The reason is told once. */

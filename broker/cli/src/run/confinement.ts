@@ -1,0 +1,30 @@
+/** Whether the host runs ffmpeg in a sandbox, as its executors have registered it. */
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import type { BrokerClient } from '@reelhost/sdk';
+import { inspect } from '../client/connection.js';
+import { fieldsOf, textOf } from '../client/json-fields.js';
+
+/** The fields of `--json`. */
+export interface Confinement {
+  /** The mechanism, or `none`. Null while no executor has said. */
+  readonly sandbox: string | null;
+  /** Why there is no sandbox. */
+  readonly unconfined?: string;
+}
+
+/** Of several executors any may get the job, so one without a sandbox counts. Never rejects. */
+export async function readConfinement(client: BrokerClient): Promise<Confinement> {
+  const answer = client.isConnected ? await inspect(client, 'runtimes').catch(() => undefined) : undefined;
+  const executors = (answer?.data ?? []).filter(({ tasks }) => LOCAL_RUN_TASK in tasks);
+  // The attributes are those of its session tasks.
+  const offers = executors.flatMap(({ tasks }) => Object.values(tasks)).map(({ attributes }) => fieldsOf(attributes));
+  const open = offers.find(({ sandbox }) => sandbox === 'none');
+  if (open === undefined) return { sandbox: offers.map(({ sandbox }) => textOf(sandbox)).find(Boolean) ?? null };
+  const reason = textOf(fieldsOf(open['sandboxMissing'])['reason']);
+  return { sandbox: 'none', unconfined: reason ?? 'it is turned off, or this system has none' };
+}
+
+/** The one line that `run` and `watch` print. */
+export function unconfinedWarning(cause: string): string {
+  return `warning: ffmpeg runs without a sandbox: ${cause}; see "reelhost doctor"`;
+}
