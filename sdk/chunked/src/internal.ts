@@ -9,5 +9,6 @@ export {
   type Joined,
 } from './pipeline/encode.js';
 export type { Recipe } from './pipeline/recipe.js';
+export { isSameFile } from './pipeline/same-file.js';
 export { stampOf } from './pipeline/stamp.js';
 export type { Programs, StepKind } from './pipeline/step-kinds.js';

@@ -8,7 +8,7 @@ import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
 import { afterFailure } from './after-failure.js';
-import { type Film, isRemote, look, Stillness, writtenNow } from './folder.js';
+import { type Film, isFat, isRemote, look, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
 import { type Memo, WatchMemory } from './memory.js';
 import { OutNames, stemOf } from './out-names.js';
@@ -25,6 +25,7 @@ const REST_MS = 3_600_000;
 export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
   readonly #isRemote: boolean;
+  readonly #isFat: boolean;
   readonly #stillness: Stillness;
   readonly #stateDir: string;
   readonly #memory: WatchMemory;
@@ -41,6 +42,7 @@ export class Backlog {
   ) {
     const { folder, out, feed, options } = setup;
     this.#isRemote = isRemote(folder);
+    this.#isFat = isFat(folder);
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
     this.#command = commandKey(folder, out, feed.key);
     this.#stateDir = runningHost(options).stateDir;
@@ -141,6 +143,9 @@ export class Backlog {
   }
 
   #identityOf(film: Film): string {
-    return identityOf(this.#command, film, this.#isRemote);
+    const usual = identityOf(this.#command, film, this.#isRemote);
+    // Releases up to 0.4.0 counted the inode on FAT too. Their records hold while the disk stays mounted.
+    if (!this.#isFat || this.#memory.of(film.name)?.identity === usual) return usual;
+    return identityOf(this.#command, film, true);
   }
 }

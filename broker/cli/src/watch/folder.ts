@@ -14,6 +14,7 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { isSameFile } from '@reelhost/chunked/internal';
 import { markOf } from '@reelhost/daemon/local-run';
 import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
@@ -55,10 +56,17 @@ const REMOTE = new Set([
   0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x5346414f, 0x6b414653, 0x00c36400, 0x01021997, 0x65735546,
 ]);
 
+const FAT = new Set([0x4d44, 0x2011bab0]);
+
 /** Whether other computers may write there, and inode numbers may change. */
 export function isRemote(folder: string): boolean {
   if (process.platform === 'darwin') return folder.startsWith('/Volumes/');
   return REMOTE.has(statfsSync(folder).type >>> 0);
+}
+
+/** Whether it is on FAT or exFAT. They store no inode numbers, so Linux makes up new ones at each mount. */
+export function isFat(folder: string): boolean {
+  return process.platform === 'linux' && FAT.has(statfsSync(folder).type);
 }
 
 /** Looks once. `except` is the folder of the results, which may lie inside. */
@@ -75,6 +83,7 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
       if (name.includes('\ufffd')) unnamed.push(name);
     } else if (seen.isSymbolicLink()) links.push(name);
     else if (seen.isDirectory()) {
+      if (except !== '' && isSameFile(path, except)) return undefined;
       if (!withSubfolders) return 'it is a folder; add --subfolders';
       if (depth >= MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
       visit(name, depth + 1);
@@ -97,7 +106,7 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
     const files = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
     for (const entry of found) {
       const file = join(within, entry.name);
-      if (join(folder, file) === except || isHousekeeping(entry.name, entry.isDirectory())) continue;
+      if (isHousekeeping(entry.name, entry.isDirectory())) continue;
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
       try {
         const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, files, stems);

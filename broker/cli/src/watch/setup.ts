@@ -3,6 +3,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isSameFile } from '@reelhost/chunked/internal';
 import { makeFolder } from '@reelhost/daemon/internal';
 import { expandHome, isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -52,7 +53,7 @@ export async function findPlaces(
     told = reason;
   }
   const places = { folder: realpathSync(from), out: options.out === undefined ? '' : realpathSync(to) };
-  if (places.folder === places.out) {
+  if (places.out !== '' && isSameFile(places.folder, places.out)) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
   }
   return places;

@@ -1,6 +1,7 @@
 /** Runs a command or a preset in one job: stage its inputs, encode, publish its outputs. */
 import { statSync } from 'node:fs';
 import { basename } from 'node:path';
+import { isSameFile } from '@reelhost/chunked/internal';
 import { MediaError, PRESETS } from '@reelhost/media';
 import type { SessionEvent } from '../context.js';
 import { MediaRejected, Refused } from '../errors.js';
@@ -25,12 +26,11 @@ export function prepareWhole(request: EncodeRequest, { cwd, placeOutput }: Encod
   const names = new SessionNames(cwd);
   const whole = translate(request, names);
   const mayReplace = 'preset' in request || request.argv.includes('-y') || placeOutput !== undefined;
-  const inputs = [...names.inputs.values()].map((path) => statSync(path));
+  const inputs = [...names.inputs.values()];
   for (const path of names.outputs.values()) {
     const found = statSync(path, { throwIfNoEntry: false });
     if (found === undefined) continue;
-    if (inputs.some(({ dev, ino }) => dev === found.dev && ino === found.ino))
-      throw new Refused(`the output ${path} is also an input`);
+    if (inputs.some((input) => isSameFile(input, path))) throw new Refused(`the output ${path} is also an input`);
     if (!found.isFile()) throw new Refused(`the output ${path} is not a file`);
     if (!mayReplace) throw new Refused(`${path} exists; add -y to replace it`);
   }

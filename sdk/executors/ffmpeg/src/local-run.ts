@@ -10,7 +10,7 @@
  * again, unless its outputs were complete.
  */
 
-import { existsSync, lstatSync, mkdtempSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -19,7 +19,6 @@ import { flushFileSystems, stateDirOf } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
-  type FoundFile,
   fileMark,
   isStdin,
   jobFile,
@@ -42,13 +41,21 @@ import { EXIT_OPTIONS } from './core/argv/command-line.js';
 import { releaseOf } from './core/argv/version.js';
 import { isDiskFull } from './core/disk-full.js';
 import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './local/delivery.js';
+import { FoundInput } from './local/found-input.js';
 import { JobTurns } from './local/job-turns.js';
 import { realPath } from './local/local-names.js';
-import { type RenamedArgv, renameFiles, withTypedNames } from './local/names.js';
+import { renameFiles, withTypedNames } from './local/names.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './local/own-command.js';
 import { type PresetEnd, runPreset } from './local/preset-run.js';
-import { failure, guardedOutputs, otherProgram, refusal, refuseTakenOutputs } from './local/refusals.js';
-import { existing, madeFiles, prepareFolder } from './local/work-folder.js';
+import {
+  failure,
+  guardedOutputs,
+  otherProgram,
+  refusal,
+  refuseRespelledInputs,
+  refuseTakenOutputs,
+} from './local/refusals.js';
+import { existing, madeFiles, placeInputs, prepareFolder } from './local/work-folder.js';
 import type { MediaServices } from './ops/services.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
@@ -98,11 +105,13 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
     const report = existsSync(saved) ? (JSON.parse(readFileSync(saved, 'utf8')) as JsonObject) : {};
     return { ...report, ...listed(await giveNames(finished)), exitCode: 0, stderrTail: '', durationMs: 0 };
   }
-  const lists = mkdtempSync(join(services.environment['HOME'] ?? tmpdir(), 'lists-'));
+  const scratch = mkdtempSync(join(services.environment['HOME'] ?? tmpdir(), 'lists-'));
+  const input = order.found && new FoundInput(order.found);
   try {
-    return await runRenamed(coordinator, renameFiles(withStdinFile(job), order.cwd, lists, services.programs.version));
+    return await runRenamed(coordinator, scratch, () => input?.check());
   } finally {
-    await removeTree(lists);
+    input?.close();
+    await removeTree(scratch);
   }
 }
 
@@ -121,16 +130,17 @@ function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[]
   return argv.map((word, at) => (argv[at - 1] === '-i' && seeks(word) ? (pipes?.stdinFile ?? word) : word));
 }
 
-async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promise<JsonObject> {
+async function runRenamed(coordinator: Coordinator, scratch: string, checkInput: () => void): Promise<JsonObject> {
   const { job } = coordinator;
   const { order, stateDir, context, services } = job;
   const { found, preset } = order;
-  const { argv, names } = renamed;
   const { version } = services.programs;
-  const judged = found && standingOf(found);
+  const renamed = renameFiles(withStdinFile(job), order.cwd, scratch, version);
+  const { argv, names } = renamed;
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
+  refuseRespelledInputs(verdict.outputs, verdict.inputs, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
@@ -146,18 +156,12 @@ async function runRenamed(coordinator: Coordinator, renamed: RenamedArgv): Promi
   try {
     // An interrupted run of this job may have left it, and its note may be gone.
     await removeTree(folder).catch(() => undefined);
-    const shown = prepareFolder(folder, verdict, names, services.sandbox, stateDir);
-    // Whoever may write in a watched folder could otherwise put a link to a private film there, or above it.
-    const checkInput = (): void => {
-      if (found !== undefined && (judged === undefined || standingOf(found) !== judged)) {
-        throw new TaskError(
-          'input_changed',
-          `${found.path} was replaced after the command was validated; run it again`,
-        );
-      }
-    };
+    const shown = prepareFolder(folder, verdict, names, stateDir);
+    const links = await placeInputs({ folder, verdict, names, shown }, services.sandbox, scratch);
+    // The log names the inputs as the user did.
+    if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
-    const command = { verdict, renamed, shown, run: runIn(folder, job) };
+    const command = { verdict, renamed, shown, links, run: runIn(folder, job) };
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
@@ -183,10 +187,10 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
     const { runOnFleet } = await import('./chunked/fleet-run.js');
     return runOnFleet({ coordinator, command, gateway, checkInput, runHere: runJob });
   }
-  const { verdict, renamed, shown, run } = command;
+  const { verdict, renamed, shown, links, run } = command;
   const chunks = onThisHost(coordinator, command, checkInput);
   const files = { names: renamed.names, input: verdict.inputs[0] ?? '', output: verdict.outputs[0] ?? '', shown };
-  if (preset !== undefined) return await runPreset({ preset, ...files, run, checkInput, chunks });
+  if (preset !== undefined) return await runPreset({ preset, ...files, links, run, checkInput, chunks });
   return await chunks.encode(
     { argv: job.order.argv },
     {
@@ -213,9 +217,12 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
     const isExpected = code === 'folder_created' && found !== undefined;
     if (!isExpected && !notices.some((known) => known['code'] === code)) notices.push({ code, message });
   };
+  const made = await madeFiles(run.sessionDir, shown);
+  // Only now are the names of segments and pictures known.
+  refuseRespelledInputs(made, verdict.inputs, renamed.names);
   const finished: FinishedFile[] = [];
   try {
-    for (const [at, name] of (await madeFiles(run.sessionDir, shown)).entries()) {
+    for (const [at, name] of made.entries()) {
       const to = realPath(renamed.names, name);
       const replaces = isForced || (found?.results.includes(fileMark(to) ?? '') ?? !guarded.includes(to));
       const mark = `${jobId.slice(0, 8)}${at === 0 ? '' : `-${at}`}`;
@@ -248,13 +255,6 @@ function listed(outputs: { path: string; bytes: number }[]): JsonObject {
   if (end < 0) return { outputs };
   const bytes = outputs.slice(end).reduce((sum, output) => sum + output.bytes, 0);
   return { outputs: outputs.slice(0, end), omittedOutputs: { count: outputs.length - end, bytes } };
-}
-
-/** Tells a found file from all others: size and time can be set, these two cannot. Undefined if it is not there. */
-function standingOf({ path, mark }: FoundFile): string | undefined {
-  if (fileMark(path) !== mark || realpathSync(path) !== path) return undefined;
-  const { ino, ctimeNs } = lstatSync(path, { bigint: true });
-  return `${ino}:${ctimeNs}`;
 }
 
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */

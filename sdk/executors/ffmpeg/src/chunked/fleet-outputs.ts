@@ -2,13 +2,14 @@
  * The outputs of a fleet job, in its folder of chunks. A download gets its name only when it is complete and flushed, and
  * that name has the stamp of the inputs. So a job that was killed before its delivery finds them and does not encode again.
  */
-import { constants, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { copyFile, link, rename } from 'node:fs/promises';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { link, rename } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { stampOf } from '@reelhost/chunked/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { EncodeResult } from '@reelhost/engine';
 import { TaskError } from '@reelhost/sdk';
+import { copyContent } from '../local/file-copy.js';
 import { realPath } from '../local/local-names.js';
 import type { PreparedCommand } from '../local/own-command.js';
 
@@ -67,7 +68,7 @@ export class FleetOutputs {
       const to = join(run.sessionDir, verdict.outputs[this.#paths.indexOf(path)] ?? '');
       if (chunks > 1) await rename(path, to);
       // Not every file system has hard links.
-      else await link(path, to).catch(() => copyFile(path, to, constants.COPYFILE_FICLONE));
+      else await link(path, to).catch(() => copyContent(path, to));
     }
   }
 }

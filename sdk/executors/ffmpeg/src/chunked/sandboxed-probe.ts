@@ -11,7 +11,7 @@ import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { judgeArgv } from '../argv-judge.js';
 import { NewNames } from '../local/local-names.js';
 import { withTypedNames } from '../local/names.js';
-import { prepareFolder } from '../local/work-folder.js';
+import { linkFiles, prepareFolder } from '../local/work-folder.js';
 import { execute, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 
@@ -33,7 +33,8 @@ export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInpu
     const scratch = mkdtempSync(join(environment['HOME'] ?? tmpdir(), 'probe-'));
     try {
       const sessionDir = join(scratch, 'work');
-      const files = prepareFolder(sessionDir, verdict, names, sandbox);
+      const files = prepareFolder(sessionDir, verdict, names);
+      if (!sandbox.showsFiles) linkFiles(sessionDir, files);
       checkInput();
       const [decoder, log] = [new StringDecoder(), new TailBuffer(STDERR_TAIL_BYTES)];
       const sinks = {

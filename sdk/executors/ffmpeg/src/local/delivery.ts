@@ -6,12 +6,13 @@
  * (@reelhost/daemon/local-run) → each gets its name. A job that was killed after that does not run ffmpeg again: it
  * gives the remaining names.
  */
-import { constants, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
-import { chmod, copyFile, link, open, rename, rm } from 'node:fs/promises';
+import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { chmod, link, open, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { fitStem } from '@reelhost/media/internal';
+import { copyContent } from './file-copy.js';
 import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
 
 const FLUSHES_AT_ONCE = 16;
@@ -49,7 +50,8 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
     if (created !== undefined) terms.notice('folder_created', `created the folder ${dir}`);
     const permissions = old ?? permissionsOfNew(beside, terms.creator);
     // A renamed file keeps the ACL of the folder it was made in, so an output for another folder is copied.
-    const staged = dirname(created ?? to) === terms.madeIn ? from : await copyAnew(from, beside);
+    const isRenamed = dirname(created ?? to) === terms.madeIn && (await takesMode(from, permissions.mode));
+    const staged = isRenamed ? from : await copyAnew(from, beside, permissions.mode);
     if (old !== undefined) await copyAttributes(to, staged);
     if (!(await applyPermissions(staged, permissions)))
       terms.notice('permissions', `${to} could not get owner ${permissions.uid} and group ${permissions.gid}`);
@@ -70,11 +72,21 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   };
 }
 
-async function copyAnew(from: string, to: string): Promise<string> {
+/** False if the file has another mode and its disk refuses `chmod`. Only a new file can get that mode then. */
+async function takesMode(path: string, mode: number): Promise<boolean> {
+  const own = statSync(path).mode;
+  if ((own & 0o777) === (mode & 0o777)) return true;
+  return await chmod(path, own).then(
+    () => true,
+    () => false,
+  );
+}
+
+async function copyAnew(from: string, to: string, mode: number): Promise<string> {
   // Private until it has its final permissions. Not every file system has modes.
   await chmod(from, 0o600).catch(() => undefined);
   await rm(to);
-  await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
+  await copyContent(from, to, mode);
   await rm(from);
   return to;
 }

@@ -5,8 +5,11 @@ import { filterTable } from '../core/argv/filter-table.js';
 import { localFileOptions } from '../core/argv/local-policy.js';
 import type { NewNames } from './local-names.js';
 
+/** The new name of a file, by its use. */
+export type GraphNames = Pick<NewNames, 'input' | 'folder' | 'output'>;
+
 /** `columns` selects the release of ffmpeg, which decides what a value without a name means. */
-export function renameInGraph(text: string, names: NewNames, columns: readonly number[]): string {
+export function renameInGraph(text: string, names: GraphNames, columns: readonly number[]): string {
   return mapArguments(text, (name, { key, value }, place) => {
     const use = localFileOptions(name)?.[key ?? filterTable(name, columns)?.byPlace[place]?.[0] ?? ''];
     if (use === 'read' || use === 'read-media') return names.input(value);

@@ -2,7 +2,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
 import { isStdin, isStdout } from '@reelhost/daemon/local-run';
-import { pathProblem } from '../core/argv/path-rules.js';
+import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
 
 /** From this number on the sandbox exposes the folder of a sequence or list, because a mount for each file is slow. */
 export const MANY_FILES = 32;
@@ -26,6 +26,8 @@ export function realPath({ cwd, given }: LocalNames, path: string): string {
 const PROTOCOL =
   /^(?:[a-z][a-z0-9+.-]*:\/\/|(?:async|bluray|cache|concatf?|crypto|data|fd|md5|pipe|rtp|srt|tcp|tee|udp|unix|zmq):|subfile,)/i;
 const PATTERN = /[%*?[\]{}]/;
+/** The work folder may be on a disk that cannot store such a name: FAT, exFAT, NTFS. */
+const NOT_PORTABLE = /["<>|\\:]/;
 
 /** Collects the names that were given. Each method takes what the user typed and returns the name to use. */
 export class NewNames implements LocalNames {
@@ -34,7 +36,18 @@ export class NewNames implements LocalNames {
   readonly #folders = new Map<string, string>();
   #count = 0;
 
-  constructor(readonly cwd: string) {}
+  readonly #spellings = new Map<string, Set<string>>();
+
+  /** @param files the names of all inputs and outputs of the command */
+  constructor(
+    readonly cwd: string,
+    files: readonly string[] = [],
+  ) {
+    for (const name of files) {
+      const known = this.#spellings.get(foldedPath(name)) ?? new Set();
+      this.#spellings.set(foldedPath(name), known.add(normalPath(name)));
+    }
+  }
 
   /** The absolute path. As in the kernel, `..` after a link leads to the parent of its target. */
   pathOf(typed: string, base = this.cwd): string {
@@ -47,7 +60,7 @@ export class NewNames implements LocalNames {
   /** A file or an image sequence to read. */
   input(typed: string): string {
     if (isStdin(typed)) return 'pipe:0';
-    if (typed === '' || isUrl(typed) || (pathProblem(typed) === undefined && !PATTERN.test(typed))) return typed;
+    if (typed === '' || isUrl(typed) || this.#fitsWorkFolder(typed)) return typed;
     const path = this.pathOf(typed);
     return isFile(path) || !PATTERN.test(basename(path)) ? this.file(path, typed) : this.inFolder(typed);
   }
@@ -81,6 +94,12 @@ export class NewNames implements LocalNames {
   /** One file, under a new name with the same extension. */
   file(path: string, typed: string): string {
     return this.#give(path, typed, safeExtension(path));
+  }
+
+  /** The work folder may ignore case where the user's folder does not, so two spellings cannot both stay. */
+  #fitsWorkFolder(typed: string): boolean {
+    if (pathProblem(typed) !== undefined || PATTERN.test(typed) || NOT_PORTABLE.test(typed)) return false;
+    return (this.#spellings.get(foldedPath(typed))?.size ?? 0) <= 1;
   }
 
   #below(use: 'in' | 'out', folder: string, rest: string, typed: string, keepsName: boolean): string {

@@ -23,7 +23,7 @@ import { isFile, type LocalNames, NewNames } from './local-names.js';
 export interface RenamedArgv {
   readonly argv: readonly string[];
   readonly names: LocalNames;
-  readonly typed: ReadonlyMap<string, string>;
+  readonly typed: Map<string, string>;
 }
 
 interface Renaming {
@@ -36,10 +36,11 @@ interface Renaming {
 /** Renames what must be renamed. An argv that the validator cannot read stays as it is, and is refused there. */
 export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: string, version: string): RenamedArgv {
   const argv = [...typedArgv];
-  const names = new NewNames(cwd);
-  const renaming = { names, scratch, columns: columnsFor(version) };
   const split = splitFfmpeg(argv, true);
   const { files, global } = split.ok ? split.line : { files: [], global: [] };
+  const fileNames = files.map(({ name }) => name);
+  const names = new NewNames(cwd, fileNames);
+  const renaming = { names, scratch, columns: columnsFor(version) };
   for (const option of [...global, ...files.flatMap(({ options }) => options)])
     if (option.value !== undefined) argv[option.index + 1] = renameValue(option, option.value, renaming);
   for (const file of files)

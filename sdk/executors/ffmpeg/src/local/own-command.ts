@@ -23,6 +23,7 @@ import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { CommandLog, Spool } from './command-log.js';
+import { withLinkedInputs } from './linked-inputs.js';
 import { realPath } from './local-names.js';
 import type { RenamedArgv } from './names.js';
 import { withUmask } from './permissions.js';
@@ -43,6 +44,8 @@ export interface PreparedCommand {
   readonly verdict: ArgvAllowance;
   readonly renamed: RenamedArgv;
   readonly shown: readonly ShownFile[];
+  /** Set on a disk without links; see linked-inputs.ts. */
+  readonly links: string | undefined;
   readonly run: OpRun<MediaServices>;
 }
 
@@ -50,7 +53,7 @@ type Sinks = Required<Pick<ChildRequest, 'onStdout' | 'onStderr' | 'stdio'>> & P
 
 interface Launch {
   readonly meter: ReturnType<typeof followFfmpeg>;
-  readonly typed?: RenamedArgv['typed'];
+  readonly typed?: ReadonlyMap<string, string>;
   readonly progressFile?: Spool | undefined;
   readonly notices?: readonly JsonObject[];
   start(sinks: Sinks): Promise<ProgramEnd>;
@@ -65,7 +68,7 @@ const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/$
 /** Runs the command in the sandbox. @throws TaskError stream_lost, and those of `execute` */
 export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
   const { order, services } = job;
-  const { verdict, renamed, shown, run } = command;
+  const { verdict, renamed, shown, links, run } = command;
   const { global, files } = verdict.model;
   const devices = devicesFor(verdict.model, services.gpu, true);
   const target = global.findLast(({ name }) => name === 'progress')?.words[1];
@@ -79,16 +82,19 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
   if (devices === undefined && files.some(({ options }) => options.some(({ name }) => name === 'hwaccel')))
     notices.push({ code: 'no_gpu', message: '-hwaccel gets the GPU only beside a GPU encoder, or with --unchecked' });
-  const { ffmpeg } = services.programs;
+  const { ffmpeg, version } = services.programs;
+  const model = withLinkedInputs(verdict.model, links, version);
   const variables = userVariables(order.variables, ffmpeg);
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
+  // A glob pattern lists its folder.
+  if (links !== undefined) reads.push(links);
   return attend(job, {
     meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
     typed: renamed.typed,
     progressFile,
     notices,
     start: (sinks) =>
-      withRebuiltArgv(verdict, additions, services, (argv, scripts) => {
+      withRebuiltArgv({ ...verdict, model }, additions, services, (argv, scripts) => {
         const parts = { files: shown, devices, reads: [...reads, ...scripts], variables };
         return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
       }),

@@ -25,11 +25,12 @@ import { HeadBuffer } from '@reelhost/session-ops/core/output-tail';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { judgeArgv } from '../argv-judge.js';
-import type { ArgvAllowance } from '../core/argv/check.js';
+import { type CommandModel, rebuildArgv } from '../core/argv/model.js';
 import { isDiskFull } from '../core/disk-full.js';
 import { execute, followFfmpeg } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
+import { withLinkedInputs } from './linked-inputs.js';
 import { type LocalNames, realPath } from './local-names.js';
 
 /** `input` and `output` are names in the work folder. */
@@ -39,6 +40,7 @@ export interface PresetJob {
   readonly input: string;
   readonly output: string;
   readonly shown: readonly ShownFile[];
+  readonly links: string | undefined;
   readonly run: OpRun<MediaServices>;
   /** Throws if the input was swapped. Called before each program, because each opens it anew. */
   checkInput(): void;
@@ -174,7 +176,7 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
     job.names,
     job,
   );
-  const rebuilt = allowed.rebuild({ progress: true }).toSpliced(-1, 0, ...argv.filter(attaches));
+  const rebuilt = rebuildArgv(allowed, { progress: true }).toSpliced(-1, 0, ...argv.filter(attaches));
   const follower = followFfmpeg(argv, durationSec * 1e6 || undefined, job.run);
   // A flood of warnings can push the one line that matters out of the tail.
   const head = new HeadBuffer(MAX_CAPTURE_BYTES);
@@ -224,7 +226,7 @@ function prober(job: PresetJob, file: 'input' | 'output'): Ffprobe {
     };
     if (file === 'input') job.checkInput();
     const files = file === 'input' ? job.shown : [];
-    const { exitCode } = await execute('ffprobe', allowed.rebuild(), PROBE_TIMEOUT_SEC, job.run, sinks, { files });
+    const { exitCode } = await execute('ffprobe', rebuildArgv(allowed), PROBE_TIMEOUT_SEC, job.run, sinks, { files });
     return { exitCode, stdout: textOf(out), stderrTail: textOf(log) };
   };
 }
@@ -234,9 +236,12 @@ async function allow(
   argv: readonly string[],
   session: LocalNames | string,
   job: PresetJob,
-): Promise<ArgvAllowance> {
-  const verdict = await judgeArgv({ tool, argv, session, version: job.run.services.programs.version }, job.run.signal);
-  if (verdict.verdict === 'allow') return verdict;
+): Promise<CommandModel> {
+  const { version } = job.run.services.programs;
+  const verdict = await judgeArgv({ tool, argv, session, version }, job.run.signal);
+  // Only the user's files are linked, not those of the work folder.
+  const links = session === job.names ? job.links : undefined;
+  if (verdict.verdict === 'allow') return withLinkedInputs(verdict.model, links, version);
   job.checkInput();
   throw new TaskError('argv_not_allowed', `the preset's ${tool} command is refused: ${verdict.message}`);
 }

@@ -1,11 +1,13 @@
 /** Says why a local job does not run or has failed, in the user's terms. */
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { dirname, isAbsolute } from 'node:path';
+import { basename, dirname, isAbsolute } from 'node:path';
+import { isSameFile } from '@reelhost/chunked/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import type { CommandModel } from '../core/argv/model.js';
+import { foldedPath } from '../core/argv/path-rules.js';
 import type { Denial } from '../core/argv/verdict.js';
 import { type LocalNames, realPath } from './local-names.js';
 import { type RenamedArgv, withTypedNames } from './names.js';
@@ -75,6 +77,30 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
     } catch (cause) {
       throw new TaskError('output_exists', `${path} is write-protected; name another output`, { cause });
     }
+  }
+}
+
+/**
+ * The validator compares inodes, and misses another spelling of an input on some disks that ignore case.
+ * @throws TaskError argv_not_allowed
+ */
+export function refuseRespelledInputs(outputs: readonly string[], inputs: readonly string[], names: LocalNames): void {
+  const existing = (list: readonly string[]): string[] =>
+    list
+      .map((name) => realPath(names, name))
+      .filter((path) => existsSync(path))
+      .map((path) => realpathSync(path));
+  const replaced = new Map<string, string[]>();
+  for (const path of existing(outputs)) {
+    const key = foldedPath(basename(path));
+    replaced.set(key, [...(replaced.get(key) ?? []), path]);
+  }
+  if (replaced.size === 0) return;
+  for (const input of existing(inputs)) {
+    const output = replaced.get(foldedPath(basename(input)))?.find((path) => path !== input && isSameFile(path, input));
+    if (output === undefined) continue;
+    const message = `${output} would overwrite the input ${input}, because this disk takes both names for one file; write to another name`;
+    throw new TaskError('argv_not_allowed', message, { details: { rule: 'output.is-input' } });
   }
 }
 

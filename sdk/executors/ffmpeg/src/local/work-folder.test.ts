@@ -19,7 +19,6 @@ it("shows many inputs as their folder, unless that holds the host's keys and sou
       join(cwd, folder),
       { inputs, outputs: [], model: { files: [] } },
       { cwd, given: {} },
-      { showsFiles: true },
       join(cwd, stateDir),
     ).map(({ name }) => name);
   expect(shown('one', 'home-state')).toEqual(['home']);

@@ -1,12 +1,15 @@
 /** The hidden folder in which a local job runs: what ffmpeg sees there, and what it has written. */
-import { copyFileSync, existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { isSameFile } from '@reelhost/chunked/internal';
 import { walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STATS_PARAMETER } from '../core/argv/local-policy.js';
-import { normalPath, parentOf } from '../core/argv/path-rules.js';
+import { foldedPath, normalPath, parentOf } from '../core/argv/path-rules.js';
 import type { Sandbox, ShownFile } from '../sandbox/sandbox.js';
+import { copyContent } from './file-copy.js';
+import { holdsLinks } from './linked-inputs.js';
 import { type LocalNames, MANY_FILES, realPath } from './local-names.js';
 
 /** bubblewrap takes 9,000 arguments, three for each file. */
@@ -24,7 +27,6 @@ export function prepareFolder(
   folder: string,
   verdict: ArgvAllowance,
   names: LocalNames,
-  sandbox: Sandbox,
   stateDir?: string,
 ): ShownFile[] {
   try {
@@ -40,19 +42,43 @@ export function prepareFolder(
     const { code } = error as NodeJS.ErrnoException;
     throw new TaskError('output_folder', `cannot write in ${dirname(folder)} (${code})`, { cause: error });
   }
-  // Pass 3 rewrites the logs that it reads.
-  for (const name of passLogs('3', verdict, names)) copyFileSync(realPath(names, name), join(folder, name));
   const read = new Set([...inputsOf(verdict, names, stateDir), ...passLogs('2', verdict, names)]);
   if (read.size > MAX_SHOWN_FILES) {
     const message = `the sandbox can expose ${MAX_SHOWN_FILES} separate files; put them in a subfolder, without links`;
     throw new TaskError('argv_not_allowed', message, { details: { rule: 'demand.inputs' } });
   }
-  const shown = [...read].map((name) => ({ name, path: realpathSync(realPath(names, name)) }));
-  for (const { name, path } of sandbox.showsFiles ? [] : shown) {
+  return [...read].map((name) => ({ name, path: realpathSync(realPath(names, name)) }));
+}
+
+/** A work folder from {@link prepareFolder}. */
+export interface WorkFolder {
+  readonly folder: string;
+  readonly verdict: ArgvAllowance;
+  readonly names: LocalNames;
+  readonly shown: readonly ShownFile[];
+}
+
+/**
+ * Puts the inputs where ffmpeg finds them in this sandbox.
+ * @param scratch a private folder of the host
+ * @returns the folder of the links, if it is not the work folder (linked-inputs.ts)
+ */
+export async function placeInputs(work: WorkFolder, sandbox: Sandbox, scratch: string): Promise<string | undefined> {
+  const { folder, verdict, names, shown } = work;
+  const links = sandbox.showsFiles || holdsLinks(folder) ? undefined : join(scratch, 'inputs');
+  // Pass 3 rewrites its logs. Pass 2 only reads them, but always in the work folder.
+  const logs = [...passLogs('3', verdict, names), ...(links === undefined ? [] : passLogs('2', verdict, names))];
+  for (const name of new Set(logs)) await copyContent(realPath(names, name), join(folder, name));
+  if (!sandbox.showsFiles) linkFiles(links ?? folder, shown);
+  return links;
+}
+
+/** Links each file into the folder, under its name. */
+export function linkFiles(folder: string, files: readonly ShownFile[]): void {
+  for (const { name, path } of files) {
     mkdirSync(join(folder, parentOf(name)), { recursive: true });
     symlinkSync(path, join(folder, name));
   }
-  return shown;
 }
 
 /** The files that the command reads, or their folder if they are many and it does not hold the host's state. */
@@ -62,9 +88,11 @@ function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDi
   // A link or a renamed file would not be found in its folder.
   const isApart = (name: string): boolean =>
     Object.hasOwn(names.given, name) || lstatSync(realPath(names, name)).isSymbolicLink();
-  const apart = [...outputs, ...inputs.filter(isApart)];
+  const apart = [...outputs, ...inputs.filter(isApart)].map(foldedPath);
   const whole = [...counts]
-    .filter(([folder, count]) => count >= MANY_FILES && !apart.some((name) => name.startsWith(`${folder}/`)))
+    .filter(
+      ([folder, count]) => count >= MANY_FILES && !apart.some((name) => name.startsWith(`${foldedPath(folder)}/`)),
+    )
     .map(([folder]) => folder)
     .filter((folder) => !`${stateDir ?? ''}/`.startsWith(join(realpathSync(realPath(names, folder)), '/')))
     .sort();
@@ -95,10 +123,14 @@ function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalN
 export async function madeFiles(folder: string, shown: readonly ShownFile[]): Promise<string[]> {
   const inputs = new Set(shown.map(({ name }) => name));
   const isShown = (name: string): boolean => name !== '' && (inputs.has(name) || isShown(parentOf(name)));
+  // A disk that ignores case lists the input dcim/a.mp4 as DCIM/a.mp4, if an output has created that folder.
+  const spellings = new Map([...inputs].map((name) => [foldedPath(name), join(folder, name)]));
   const made: string[] = [];
   await walkTree(folder, { entries: Number.POSITIVE_INFINITY, depth: 64 }, ({ path, stats }) => {
     const name = Buffer.from(path, 'latin1').toString('utf8');
-    if (stats.isFile() && !isShown(name)) made.push(name);
+    if (!stats.isFile() || isShown(name)) return;
+    const input = spellings.get(foldedPath(name));
+    if (input === undefined || !isSameFile(input, join(folder, name))) made.push(name);
   });
   return made.sort();
 }

@@ -1,0 +1,23 @@
+/**
+ * Tells whether two paths name one file. Inode numbers are not enough: on a disk that ignores case, a FUSE driver such
+ * as exfat-fuse gives each spelling of a name its own.
+ */
+import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+
+/** Follows links. False if either is missing. `Clip.MP4` and `clip.mp4` are two files only if their folder lists both. */
+export function isSameFile(one: string, other: string): boolean {
+  const [a, b] = [one, other].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false }));
+  if (a === undefined || b === undefined || a.dev !== b.dev) return false;
+  if (a.ino === b.ino) return true;
+  const [first, second] = [realpathSync(one), realpathSync(other)];
+  const [name, otherName] = [basename(first), basename(second)];
+  if (foldedName(name) !== foldedName(otherName) || !isSameFile(dirname(first), dirname(second))) return false;
+  if (name === otherName) return true;
+  const listed = readdirSync(dirname(first));
+  return !listed.includes(name) || !listed.includes(otherName);
+}
+
+function foldedName(name: string): string {
+  return name.normalize('NFC').toUpperCase().toLowerCase().normalize('NFC');
+}

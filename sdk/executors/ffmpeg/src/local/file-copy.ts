@@ -1,0 +1,19 @@
+/** Copies a file on any disk. Node's `copyFile` calls `fchmod`, and fails where a disk refuses that. */
+import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
+import { copyFile } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import { withUmask } from './permissions.js';
+
+const CHMOD_REFUSED: ReadonlySet<string> = new Set(['EPERM', 'EACCES', 'ENOSYS', 'ENOTSUP']);
+
+/** `to` must not exist. It gets the mode of `from`, or `mode` on a disk where a mode cannot be changed later. */
+export async function copyContent(from: string, to: string, mode = 0o600): Promise<void> {
+  try {
+    // Btrfs, XFS and APFS then share the blocks.
+    await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
+  } catch (error) {
+    if (!CHMOD_REFUSED.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    const fd = withUmask(0, () => openSync(to, 'wx', mode & 0o777));
+    await pipeline(createReadStream(from), createWriteStream(to, { fd }));
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * Guards the input of a watched folder between its validation and each program that opens it. Whoever may write in the
+ * folder could otherwise put a link to a private film there, or above it.
+ */
+import { closeSync, constants, lstatSync, openSync, realpathSync } from 'node:fs';
+import { type FoundFile, fileMark } from '@reelhost/daemon/local-run';
+import { TaskError } from '@reelhost/sdk';
+
+export class FoundInput {
+  /** FAT, exFAT and FUSE keep an inode number only while the kernel caches the file. An open file stays cached. */
+  readonly #descriptor: number | undefined;
+  readonly #standing: string | undefined;
+
+  constructor(private readonly found: FoundFile) {
+    try {
+      this.#descriptor = openSync(found.path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    } catch {
+      // The validator reports a file that is missing or unreadable.
+    }
+    this.#standing = standingOf(found);
+  }
+
+  /** @throws TaskError input_changed */
+  check(): void {
+    if (this.#standing !== undefined && standingOf(this.found) === this.#standing) return;
+    const message = `${this.found.path} was replaced after the command was validated; run it again`;
+    throw new TaskError('input_changed', message);
+  }
+
+  close(): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+  }
+}
+
+/** Tells a found file from all others: size and time can be set, these two cannot. Undefined if it is not there. */
+function standingOf({ path, mark }: FoundFile): string | undefined {
+  if (fileMark(path) !== mark || realpathSync(path) !== path) return undefined;
+  const { ino, ctimeNs } = lstatSync(path, { bigint: true });
+  return `${ino}:${ctimeNs}`;
+}

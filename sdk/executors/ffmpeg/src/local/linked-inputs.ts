@@ -1,0 +1,48 @@
+/**
+ * Only bubblewrap can mount inputs into the work folder; the other sandboxes need links. exFAT, FAT and many shares have
+ * none. There the links go into a folder of the host, and the command names its inputs below that folder. The work
+ * folder stays beside the output, which therefore needs no space on another disk.
+ */
+import { rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { isGraphOption } from '../core/argv/graph-options.js';
+import type { CommandModel, ModelOption } from '../core/argv/model.js';
+import { columnsFor } from '../core/argv/version.js';
+import { type GraphNames, renameInGraph } from './graph-names.js';
+
+const JOINED = 'concat:';
+
+/** Tries it, because the type of a file system does not tell: FUSE and SMB come with and without links. */
+export function holdsLinks(folder: string): boolean {
+  const trial = join(folder, '.reelhost-link');
+  try {
+    symlinkSync(folder, trial);
+  } catch {
+    return false;
+  }
+  rmSync(trial);
+  return true;
+}
+
+/** The validated command, reading below `links`. Lists and playlists need no change: their entries are relative to them. */
+export function withLinkedInputs(model: CommandModel, links: string | undefined, version: string): CommandModel {
+  if (links === undefined) return model;
+  const linked = (name: string): string => (name === '' || name.startsWith('pipe:') ? name : join(links, name));
+  const names: GraphNames = { input: linked, folder: linked, output: (name) => name };
+  const inGraph = (graph: string): string => renameInGraph(graph, names, columnsFor(version));
+  const inOption = (option: ModelOption): ModelOption => {
+    const [word = '', value = ''] = option.words;
+    if (isGraphOption(word)) return { ...option, words: [word, inGraph(value)] };
+    return option.name === 'attach' ? { ...option, words: [word, linked(value)] } : option;
+  };
+  const inInput = (name: string, kind: string): string => {
+    if (kind === 'lavfi') return inGraph(name);
+    return name.startsWith(JOINED) ? JOINED + name.slice(JOINED.length).split('|').map(linked).join('|') : linked(name);
+  };
+  const files = model.files.map((file) => ({
+    ...file,
+    name: file.role === 'input' ? inInput(file.name, file.kind) : file.name,
+    options: file.options.map(inOption),
+  }));
+  return { ...model, global: model.global.map(inOption), files };
+}
