@@ -122,7 +122,7 @@ export function declareHostCommands(maker: CommandMaker): void {
       'Take no new work, until resumed. Survives a restart.',
       '  $ reelhost pause --note "rendering my own video" --for 2h',
     )
-    .option('--now', 'also suspend running local jobs, and hand gateway jobs back')
+    .option('--now', 'also suspend running jobs, or hand them back to a gateway')
     .option('--note <text>', "the reason, shown in status and to a reelhost gateway's operator")
     .option('--for <duration>', 'resume automatically after this time (90s, 5m, 1h, 2d)', parseDurationMs)
     .option('--wait', 'wait until no job is running')
