@@ -2,10 +2,8 @@ package reelhost
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -22,50 +20,39 @@ type processTree struct {
 	marker string
 	// leader is in the group, but does not count.
 	leader int
+	// endLeader kills and collects the leader, so that a signal to the group tells whether it has other members.
+	endLeader func()
 }
 
-type member struct {
-	pid, group int
-	name       string
+// members lists the living processes. Where processes cannot be listed, the group stands for its members.
+func (t processTree) members() []member {
+	all, isListed := listProcesses()
+	if !isListed {
+		return t.wholeGroup()
+	}
+	return slices.DeleteFunc(all, func(process member) bool {
+		return process.pid <= 1 || process.pid == t.leader || !(t.inGroup(process) || t.hasMarker(process))
+	})
 }
 
-// members lists the living processes. It finds none if /proc is missing or has the pids of another namespace.
-func (t processTree) members() (found []member) {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+func (t processTree) wholeGroup() []member {
+	if t.group == 0 {
 		return nil
 	}
-	entries, _ := os.ReadDir("/proc")
-	for _, entry := range entries {
-		pid, _ := strconv.Atoi(entry.Name())
-		if pid <= 1 || pid == t.leader {
-			continue
-		}
-		if process, isAlive := readMember(pid); isAlive && (t.inGroup(process) || t.hasMarker(pid)) {
-			found = append(found, process)
-		}
+	if t.endLeader != nil {
+		t.endLeader()
 	}
-	return found
+	// macOS answers EPERM for a group of zombies.
+	if syscall.Kill(-t.group, 0) != nil {
+		return nil
+	}
+	return []member{{pid: -t.group, group: t.group, name: "process group " + strconv.Itoa(t.group)}}
 }
 
 func (t processTree) inGroup(process member) bool { return t.group != 0 && process.group == t.group }
 
-func (t processTree) hasMarker(pid int) bool {
-	if t.marker == "" {
-		return false
-	}
-	environment, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	return bytes.Contains(environment, []byte("REELHOST_OWNER="+t.marker))
-}
-
-func readMember(pid int) (process member, isAlive bool) {
-	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	end := bytes.LastIndexByte(stat, ')')
-	fields := strings.Fields(string(stat[end+1:]))
-	if len(fields) < 3 || fields[0] == "Z" || fields[0] == "X" {
-		return member{}, false
-	}
-	group, _ := strconv.Atoi(fields[2])
-	return member{pid, group, string(stat[bytes.IndexByte(stat, '(')+1 : end])}, true
+func (t processTree) hasMarker(process member) bool {
+	return t.marker != "" && bytes.Contains(process.environment(), []byte("REELHOST_OWNER="+t.marker))
 }
 
 // terminate sends each process one SIGTERM.
@@ -118,8 +105,9 @@ func (t processTree) kill() {
 			return
 		}
 		// A dying process has no environment any more, but may still hold a GPU.
+		living, _ := listProcesses()
 		for pid := range dying {
-			if _, isAlive := readMember(pid); !isAlive {
+			if !slices.ContainsFunc(living, func(process member) bool { return process.pid == pid }) {
 				delete(dying, pid)
 			}
 		}

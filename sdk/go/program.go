@@ -74,6 +74,10 @@ func startGroup(ctx context.Context, owner owner) (*group, error) {
 		return nil, err
 	}
 	g.tree.group, g.tree.leader = g.leader.Process.Pid, g.leader.Process.Pid
+	g.tree.endLeader = sync.OnceFunc(func() {
+		g.leader.Process.Kill()
+		g.leader.Wait()
+	})
 	if g.guard, err = startGuard(g.tree.marker, g.tree.group); err != nil {
 		stopGuard(g.leader)
 		return nil, err
@@ -131,9 +135,6 @@ func (g *group) state() (processTree, time.Time) {
 // follow ends a group whose context has ended. Package exec has called Cancel by then, if a program still runs.
 func (p *programs) follow(owner owner, g *group) {
 	time.Sleep(100 * time.Millisecond)
-	_, killAt := g.state()
-	// Without /proc, end would find nothing to wait for.
-	time.Sleep(time.Until(killAt))
 	p.end(owner, g)
 }
 
@@ -153,7 +154,8 @@ func (p *programs) end(owner owner, g *group) {
 		defer g.mu.Unlock()
 		g.isGone = true
 		if g.guard != nil {
-			stopGuard(g.leader)
+			syscall.Kill(-g.tree.group, syscall.SIGKILL)
+			g.tree.endLeader()
 			stopGuard(g.guard)
 		}
 	})

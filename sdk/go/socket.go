@@ -123,7 +123,7 @@ func checkedPath(path, source string) (string, error) {
 }
 
 // dialBroker connects to the socket if it belongs to this user or to root. The process behind it gives orders and reads
-// arguments. The check and the connection use the same open file, so nobody can exchange the socket in between.
+// arguments. With /proc, the check and the connection use the same open file, so nobody can exchange the socket in between.
 func dialBroker(given string) (net.Conn, error) {
 	path, err := SocketPath(given)
 	if err != nil {
@@ -134,7 +134,7 @@ func dialBroker(given string) (net.Conn, error) {
 	}
 	address := path
 	var info fs.FileInfo
-	if runtime.GOOS == "linux" {
+	if _, missing := os.Stat("/proc/self/fd"); runtime.GOOS == "linux" && missing == nil {
 		const openPath = 0x200000 // O_PATH: names a file without opening it for reading
 		descriptor, err := syscall.Open(path, openPath|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
 		if err != nil {

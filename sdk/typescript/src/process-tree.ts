@@ -1,19 +1,13 @@
 /**
- * Finds and signals the processes of a program: its process group, and all with its marker in their environment. Without
- * a /proc of this PID namespace, only signals to the group work.
+ * Finds and signals the processes of a program: its process group, and all with its marker in their environment. Where
+ * processes cannot be listed, the group stands for its members.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { type ListedProcess, listProcesses, orElse } from './process-list.js';
 
 const POLL_INTERVAL_MS = 50;
 const KILL_WITHIN_MS = 4_000;
 const MAX_NAMES_SHOWN = 10;
-
-interface Member {
-  readonly pid: number;
-  readonly group: number;
-  readonly name: string;
-}
 
 export class ProcessTree {
   readonly #group: number;
@@ -49,38 +43,23 @@ export class ProcessTree {
     for (let dying = this.send('SIGKILL'); dying.length > 0 && performance.now() < until; ) {
       await wait(POLL_INTERVAL_MS);
       // A dying process has no environment any more, but may still hold a GPU.
-      dying = [...new Set([...dying.filter(living), ...this.send('SIGKILL')])];
+      const living = new Set(listProcesses()?.map(({ pid }) => pid));
+      dying = [...new Set([...dying.filter((pid) => living.has(pid)), ...this.send('SIGKILL')])];
     }
   }
 
-  #members(): Member[] {
-    if (orElse(() => readlinkSync('/proc/self'), '') !== String(process.pid)) return [];
-    const all = orElse(() => readdirSync('/proc'), []).flatMap((name) => (Number(name) > 1 && living(+name)) || []);
-    return all.filter(({ pid, group }) => group === this.#group || this.#hasMarker(pid));
+  #members(): ListedProcess[] {
+    const all = listProcesses() ?? this.#wholeGroup();
+    return all.filter(
+      ({ group, hasVariable }) =>
+        group === this.#group || (this.#marker !== undefined && hasVariable(`REELHOST_OWNER=${this.#marker}`)),
+    );
   }
 
-  #hasMarker(pid: number): boolean {
-    return this.#marker !== undefined && read(pid, 'environ').includes(`REELHOST_OWNER=${this.#marker}`);
-  }
-}
-
-function living(pid: number): Member | undefined {
-  const stat = read(pid, 'stat');
-  const end = stat.lastIndexOf(')');
-  const [state, , group] = stat.slice(end + 2).split(' ');
-  if (stat === '' || state === 'Z' || state === 'X') return undefined;
-  return { pid, group: Number(group), name: stat.slice(stat.indexOf('(') + 1, end) };
-}
-
-/** Empty if the process has ended or belongs to another user. */
-function read(pid: number, file: string): string {
-  return orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
-}
-
-function orElse<T>(ask: () => T, otherwise: T): T {
-  try {
-    return ask();
-  } catch {
-    return otherwise;
+  #wholeGroup(): ListedProcess[] {
+    const group = this.#group;
+    // macOS answers EPERM for a group of zombies.
+    if (!orElse(() => process.kill(-group, 0), false)) return [];
+    return [{ pid: -group, group, name: `process group ${group}`, hasVariable: () => false }];
   }
 }

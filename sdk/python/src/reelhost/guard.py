@@ -18,10 +18,18 @@ if read -r group keep; then
   read -r _
   [ -z "$keep" ] || marker=
 fi
-read -r self _ </proc/self/stat
-[ "$self" = $$ ] || marker=
+if [ -e /proc/self ]; then
+  read -r self _ </proc/self/stat
+  [ "$self" = $$ ] || marker=
+elif [ -n "$group" ]; then # macOS hides this shell's environment, so the broker does not wait for it.
+  kill -KILL "-$group"
+  group=
+fi
 marked() {
-  if printf 'a\000b' | grep -qF b; then
+  if [ ! -e /proc/self ]; then
+    list=$(/bin/ps -A -E -o pid= -o command=) # It ends before grep starts, whose argument would match.
+    printf '%s' "$list" | grep -F " $1" | while read -r pid _; do echo "$pid"; done
+  elif printf 'a\000b' | grep -qF b; then
     grep -lsF "$1" /proc/[0-9]*/environ
   else # The grep of BusyBox stops at a NUL.
     for file in /proc/[0-9]*/environ; do tr '\000' ' ' <"$file" | grep -qF "$1" && echo "$file"; done

@@ -1,13 +1,15 @@
 """Finds and signals the processes of a program: its process group, and all with its marker in their environment.
 
-Without a /proc of this PID namespace, only signals to the group work.
+Where processes cannot be listed, the group stands for its members.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
+import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -15,6 +17,9 @@ from dataclasses import dataclass
 _POLL_INTERVAL = 0.05
 _KILL_WITHIN = 4.0
 _MAX_NAMES_SHOWN = 10
+_PS = ("/bin/ps", "-A", "-E", "-o", "pid=,pgid=,state=,ucomm=,command=")
+"""The ps of macOS, where `-E` appends the environment to the command. Linux's rejects it."""
+_PS_NAME_WIDTH = 16
 
 
 @dataclass(frozen=True)
@@ -22,6 +27,8 @@ class _Process:
     pid: int
     group: int
     name: str
+    environment: bytes | None = None
+    """None if it is in /proc. macOS hides that of Apple's own programs."""
 
 
 @dataclass(frozen=True)
@@ -30,6 +37,8 @@ class ProcessTree:
 
     group: int
     marker: str | None
+    reap_leader: Callable[[], object] = lambda: None
+    """Collects the group's leader if it has ended. On Linux a signal also reaches a zombie."""
 
     def send(self, number: int) -> list[int]:
         """Sends each process the signal once. Returns the pids that it found."""
@@ -57,16 +66,48 @@ class ProcessTree:
         while (dying := dying.union(self.send(signal.SIGKILL))) and time.monotonic() < until:
             time.sleep(_POLL_INTERVAL)
             # A dying process has no environment any more, but may still hold a GPU.
-            dying = set(filter(_living, dying))
+            dying &= {process.pid for process in _list_processes() or []}
 
     def _members(self) -> list[_Process]:
-        if os.path.realpath("/proc/self") != f"/proc/{os.getpid()}":
-            return []
-        living = filter(None, (_living(int(name)) for name in os.listdir("/proc") if name.isdigit()))
-        return [process for process in living if process.group == self.group or self._has_marker(process.pid)]
+        living = _list_processes()
+        if living is None:
+            return self._whole_group()
+        return [process for process in living if process.group == self.group or self._has_marker(process)]
 
-    def _has_marker(self, pid: int) -> bool:
-        return self.marker is not None and f"REELHOST_OWNER={self.marker}".encode() in _read(pid, "environ")
+    def _whole_group(self) -> list[_Process]:
+        self.reap_leader()
+        try:
+            os.kill(-self.group, 0)
+        except OSError:  # macOS answers EPERM for a group of zombies.
+            return []
+        return [_Process(-self.group, self.group, f"process group {self.group}")]
+
+    def _has_marker(self, process: _Process) -> bool:
+        if self.marker is None:
+            return False
+        environment = _read(process.pid, "environ") if process.environment is None else process.environment
+        return f"REELHOST_OWNER={self.marker}".encode() in environment
+
+
+def _list_processes() -> list[_Process] | None:
+    """The living ones. None if that is unknown: /proc has the pids of another namespace, or ps has failed."""
+    if not os.path.exists("/proc/self"):
+        return _listed_by_ps()
+    if os.path.realpath("/proc/self") != f"/proc/{os.getpid()}":
+        return None
+    return list(filter(None, (_living(int(name)) for name in os.listdir("/proc") if name.isdigit())))
+
+
+def _listed_by_ps() -> list[_Process] | None:
+    try:
+        text = subprocess.check_output(_PS, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={})
+    except (OSError, subprocess.CalledProcessError):
+        return None
+    rows = re.findall(rb"^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$", text, re.MULTILINE)
+    return [
+        _Process(int(pid), int(group), rest[:_PS_NAME_WIDTH].rstrip().decode(errors="replace"), rest)
+        for pid, group, rest in rows
+    ]
 
 
 def _living(pid: int) -> _Process | None:
