@@ -4,7 +4,7 @@
  * it for hours. Nothing here sends a signal.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { bootId } from '@reelhost/daemon/internal';
+import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
 import type { HostProcess, Processes } from './core/index.js';
 import { durableMark } from './durable-mark.js';
 
@@ -35,17 +35,17 @@ export function hostProcesses(): Processes {
       const mark = pid === null ? null : durableMark(pid);
       return pid === null || mark === null ? null : { pid, mark };
     },
-    isRunning: reusing(({ pid, mark }: HostProcess) => durableMark(pid) === mark),
+    isRunning: reusing(({ pid, mark }: HostProcess) => {
+      const current = durableMark(pid);
+      // If this process cannot be found either, ps has failed.
+      return current === null ? process.platform !== 'linux' && durableMark(process.pid) === null : current === mark;
+    }),
     hasLeftPrograms: reusing(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');
-      if (!isProcOurs || !boot.startsWith(bootPrefix)) return false;
+      if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
       // The built-in executors mark their programs with their own pid and start time, also those of 0.2.0.
-      const marks = [`\0REELHOST_CHILD=${pid}:${start}:`];
-      if (instanceId !== null) marks.push(`\0REELHOST_OWNER=${instanceId}:`);
-      return allPids().some((each) => {
-        const environment = `\0${read(`/proc/${each}/environ`)}`;
-        return marks.some((text) => environment.includes(text));
-      });
+      if (processesWithVariable('REELHOST_CHILD', `${pid}:${start}:`).length > 0) return true;
+      return instanceId !== null && processesWithVariable('REELHOST_OWNER', `${instanceId}:`).length > 0;
     }),
   };
 }

@@ -25,6 +25,7 @@ export { LineTail, type OutputPart, OutputReader, readOutput } from './output/re
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
+export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';
 export { flushFile, flushFolder } from './platform/flush.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';

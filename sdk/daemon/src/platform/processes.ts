@@ -4,6 +4,7 @@
  * its mark too: compare both before you send a signal.
  */
 import { readdirSync, readFileSync } from 'node:fs';
+import { basename, isAbsolute } from 'node:path';
 import { ps } from './ps.js';
 
 export interface ProcessIdentity {
@@ -65,7 +66,8 @@ export function processTable(unneeded?: ReadonlySet<number>): Map<number, Proces
   return new Map(rows.map((row) => [row.pid, row]));
 }
 
-function pidsInProc(): number[] {
+/** Empty without /proc. */
+export function pidsInProc(): number[] {
   try {
     return readdirSync('/proc').map(Number).filter(Number.isInteger);
   } catch {
@@ -97,11 +99,11 @@ function rowsOfProc(pids: readonly number[]): Row[] {
 }
 
 function rowsOfPs(pids?: readonly number[]): Row[] {
-  // The command lines of all processes would be megabytes.
-  const columns = ['pid', 'ppid', 'pgid', 'state', 'lstart', ...(pids === undefined ? [] : ['command'])];
+  // `comm` is the first word of the command line, which takes ps a system call for each process.
+  const columns = ['pid', 'ppid', 'pgid', 'state', 'lstart', ...(pids === undefined ? [] : ['comm'])];
   return ps(columns, pids).map(([pid, parent, group, state = '', ...words]) => ({
     pid: Number(pid),
-    name: words.slice(5).join(' '),
+    name: withoutFolder(words.slice(5).join(' ')),
     parent: Number(parent),
     group: Number(group),
     threads: 1,
@@ -110,4 +112,9 @@ function rowsOfPs(pids?: readonly number[]): Row[] {
     isAlive: !state.startsWith('Z'),
     isStopped: state.startsWith('T'),
   }));
+}
+
+/** A process may have replaced the path of its program by a title. */
+function withoutFolder(name: string): string {
+  return isAbsolute(name) ? basename(name) : name;
 }

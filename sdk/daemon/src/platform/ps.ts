@@ -3,13 +3,23 @@ import { spawnSync } from 'node:child_process';
 
 /** One row of words for each process; of all processes without `pids`. Empty if ps cannot run. */
 export function ps(columns: readonly string[], pids?: readonly number[]): string[][] {
+  return psLines(columns, pids).map((line) => line.trim().split(/\s+/));
+}
+
+/** The same rows as they were printed. */
+export function psLines(
+  columns: readonly string[],
+  pids?: readonly number[],
+  options: readonly string[] = [],
+): string[] {
   if (pids?.length === 0) return [];
   const selection = pids === undefined ? ['-A'] : ['-p', pids.join(',')];
-  const { stdout } = spawnSync('/bin/ps', [...selection, ...columns.flatMap((column) => ['-o', `${column}=`])], {
+  const format = columns.flatMap((column) => ['-o', `${column}=`]);
+  const { stdout } = spawnSync('/bin/ps', [...selection, ...options, ...format], {
     encoding: 'utf8',
     // Start times are printed in the caller's time zone and language.
     env: { LC_ALL: 'C', TZ: 'UTC' },
+    maxBuffer: Number.POSITIVE_INFINITY,
   });
-  const lines = (stdout ?? '').split('\n').filter((line) => line !== '');
-  return lines.map((line) => line.trim().split(/\s+/));
+  return (stdout ?? '').split('\n').filter((line) => line !== '');
 }

@@ -10,6 +10,6 @@ export async function sweep(
   const trees: ProcessTree[] = [...markersByGroup].map(([leader, marker]) => ({ leader, marker }));
   // A child that was started in the moment of death was never announced: the owner's marker finds it. A malformed
   // marker could match everybody's.
-  if (/^\d+:\d+:\d*:[0-9a-f]{16}:$/.test(owner)) trees.push({ marker: owner });
+  if (/^\d+:\w+:\d*:[0-9a-f]{16}:$/.test(owner)) trees.push({ marker: owner });
   await Promise.all(trees.map((tree) => sweepTree({ ...tree, isTrusted: trusted === 'true' })));
 }

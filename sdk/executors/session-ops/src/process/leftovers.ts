@@ -61,13 +61,25 @@ export async function awaitLeftovers(tree: ProcessTree, { graceMs, isHeld }: Lef
     const lookedAt = performance.now();
     // Once its group is empty, the leader's pid may go to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
-    const members = livingMembers(tree);
+    const members = livingOrGroup(tree);
     if (members.length === 0 && wasEmpty) return [];
-    if (members.length > 0 && leftMs <= 0) return members.flatMap((pid) => readProcess(pid)?.name ?? []);
+    if (members.length > 0 && leftMs <= 0) return members.flatMap(nameOf);
     wasEmpty = members.length === 0;
     await wait(wasEmpty ? FIRST_LOOK_MS : pauseMs);
     if (!isHeld()) leftMs -= performance.now() - lookedAt;
   }
+}
+
+/** Where processes cannot be listed, the group stands for its members, as a negative pid. */
+function livingOrGroup(tree: ProcessTree): number[] {
+  const members = livingMembers(tree);
+  if (members.length > 0 || tree.leader === undefined) return members;
+  const isListed = isProcOurs() && readProcess(process.pid) !== null;
+  return isListed ? [] : [-tree.leader];
+}
+
+function nameOf(pid: number): string | [] {
+  return pid < 0 ? `process group ${-pid}` : (readProcess(pid)?.name ?? []);
 }
 
 function read(path: string): string | undefined {

@@ -1,14 +1,14 @@
 /**
  * Finds the processes of one run by a marker in their environment. Children inherit it, also when they change their
- * session or lose their parent. Linux only (/proc); elsewhere only the process group is known.
+ * session or lose their parent. macOS shows the environment of only some processes.
  *
  * A marker names its owner: `<owner pid>:<owner start time>:<pid namespace>:<random>:<run number>:`. So a later executor
  * can distinguish the leftovers of a dead one from the children of a living one. A computer also sees the processes of
  * its containers, whose owners have other pids there.
  */
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { NO_JOB_MARKER, pidNamespace } from '@reelhost/daemon/internal';
+import { readlinkSync } from 'node:fs';
+import { NO_JOB_MARKER, pidNamespace, processesWithVariable } from '@reelhost/daemon/internal';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 
 /** The environment variable that carries the marker. */
@@ -52,30 +52,9 @@ export function markedProcesses(
   among?: readonly number[],
   isUnrelated?: (pid: number) => boolean,
 ): MarkedProcess[] {
-  const needle = `${MARKER_VARIABLE}=${prefix}`;
-  const found: MarkedProcess[] = [];
-  let names: readonly (string | number)[];
-  try {
-    names = among ?? readdirSync('/proc');
-  } catch {
-    return found;
-  }
-  for (const name of names) {
-    const pid = Number(name);
-    if (!Number.isInteger(pid) || pid <= 1 || pid === process.pid || isUnrelated?.(pid)) continue;
-    let environment: string;
-    try {
-      environment = readFileSync(`/proc/${pid}/environ`, 'latin1');
-    } catch {
-      continue; // It belongs to another user, or has ended.
-    }
-    const at = environment.startsWith(needle) ? 0 : environment.indexOf(`\0${needle}`);
-    if (at === -1 || processMark(pid) === null) continue;
-    const from = environment.indexOf('=', at) + 1;
-    const to = environment.indexOf('\0', from);
-    found.push({ pid, marker: environment.slice(from, to === -1 ? undefined : to) });
-  }
-  return found;
+  const isSkipped = (pid: number): boolean => pid <= 1 || pid === process.pid || isUnrelated?.(pid) === true;
+  const found = processesWithVariable(MARKER_VARIABLE, prefix, among, isSkipped);
+  return found.map(({ pid, value }) => ({ pid, marker: value }));
 }
 
 /** Whether a process declares that it belongs to no job. */

@@ -1,0 +1,62 @@
+/**
+ * Finds processes by a variable in their environment. Those of other users are out of sight. macOS also hides the
+ * environment of Apple's own programs, such as /bin/sh, and its ps(1) that of a process which has set its title.
+ */
+import { readFileSync } from 'node:fs';
+import { pidsInProc, processMark } from './processes.js';
+import { psLines } from './ps.js';
+
+/** A living process, and the value of its variable. */
+export interface ProcessVariable {
+  readonly pid: number;
+  readonly value: string;
+}
+
+/**
+ * The processes whose variable `name` begins with `prefix`. Without /proc, a value ends at its first space.
+ * @param among the pids to search; default: all
+ * @param isUnrelated tells which of them need not be read
+ */
+export function processesWithVariable(
+  name: string,
+  prefix: string,
+  among?: readonly number[],
+  isUnrelated?: (pid: number) => boolean,
+): ProcessVariable[] {
+  if (process.platform !== 'linux') return foundByPs(name, prefix, among).filter(({ pid }) => !isUnrelated?.(pid));
+  return (among ?? pidsInProc()).flatMap((pid) => {
+    const value = isUnrelated?.(pid) ? undefined : valueIn(environmentInProc(pid), '\0', name, prefix);
+    return value === undefined || processMark(pid) === null ? [] : { pid, value };
+  });
+}
+
+function environmentInProc(pid: number): string {
+  try {
+    return `\0${readFileSync(`/proc/${pid}/environ`, 'latin1')}`;
+  } catch {
+    return ''; // It belongs to another user, or has ended.
+  }
+}
+
+/** `ps -E` appends the environment to the arguments. An argument may look like a variable, so they are cut off. */
+function foundByPs(name: string, prefix: string, among?: readonly number[]): ProcessVariable[] {
+  const candidates = [...commandLines(among, ['-E'])].filter(([, line]) => line.includes(` ${name}=${prefix}`));
+  const withoutEnvironment = commandLines(candidates.map(([pid]) => pid));
+  return candidates.flatMap(([pid, line]) => {
+    const words = withoutEnvironment.get(pid) ?? '';
+    // The two differ if the process has just started another program.
+    const value = valueIn(line.startsWith(words) ? line.slice(words.length) : line, ' ', name, prefix);
+    return value === undefined ? [] : { pid, value };
+  });
+}
+
+function commandLines(pids: readonly number[] | undefined, options: readonly string[] = []): Map<number, string> {
+  const lines = psLines(['pid', 'command'], pids, options);
+  return new Map(lines.map((line) => [Number.parseInt(line, 10), line.replace(/^ *\d+ /, '')]));
+}
+
+function valueIn(environment: string, separator: string, name: string, prefix: string): string | undefined {
+  const start = `${separator}${name}=`;
+  const at = environment.indexOf(start + prefix);
+  return at === -1 ? undefined : environment.slice(at + start.length).split(separator, 1)[0];
+}
