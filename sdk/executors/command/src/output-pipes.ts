@@ -1,7 +1,7 @@
 /**
  * Real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
  * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
- * Making one takes a process, so later jobs open it again through /proc.
+ * Making one takes a process, so later jobs open it again through /proc. macOS opens those names on a socket too.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { socketPair } from './socket-pair.js';
 
 /** A process that escaped the tree may keep a pipe open. */
 const DRAIN_MS = 1_500;
@@ -18,7 +19,7 @@ const O_PATH = 0o10000000;
 
 export interface OutputPipe {
   /** The write end, for the program. */
-  readonly descriptor: number;
+  readonly descriptor: number | Socket;
   /** Call it when the program has ended. Resolves when its output is read: with false if a process still has it open. */
   close(): Promise<boolean>;
 }
@@ -29,9 +30,20 @@ export class PipePool {
   /** FIFOs that no process has open. */
   readonly #free: number[] = [];
 
-  /** One pipe for each reader. None where sockets will do, or where FIFOs cannot be made. */
+  /** One pipe for each reader. A single reader is for both streams. None where Node's two sockets have to do. */
   async open(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
-    if (process.platform !== 'linux') return [];
+    const fifos = process.platform === 'linux' ? await this.#openFifos(readers, warn) : [];
+    const [reader] = readers;
+    if (fifos.length > 0 || reader === undefined || readers.length > 1) return fifos;
+    try {
+      return [await sharedSocket(reader)];
+    } catch (error) {
+      warn(`standard output and error may be out of order: ${(error as Error).message}`);
+      return [];
+    }
+  }
+
+  async #openFifos(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
     const pipes: OutputPipe[] = [];
     try {
       while (this.#free.length < readers.length) this.#free.push(...(await makeFifos(readers.length)));
@@ -46,23 +58,44 @@ export class PipePool {
 
   #connect(fifo: number, reader: Reader): OutputPipe {
     const [fd, descriptor] = openEnds(fifo);
-    const stream = new Socket({ fd, readable: true, writable: false }).on('data', reader);
-    const closed = new Promise((resolve) => stream.once('close', resolve).on('error', resolve));
+    const drain = readInto(new Socket({ fd, readable: true, writable: false }), reader);
     return {
       descriptor,
       close: async (): Promise<boolean> => {
         closeSync(descriptor);
-        // After a stall timers fire before reads, so allow one more read.
-        const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
-        await closed;
-        clearTimeout(deadline);
+        const isRead = await drain();
         // A writer that is left must never reach the output of another job.
-        if (stream.readableEnded) this.#free.push(fifo);
+        if (isRead) this.#free.push(fifo);
         else closeSync(fifo);
-        return stream.readableEnded;
+        return isRead;
       },
     };
   }
+}
+
+async function sharedSocket(reader: Reader): Promise<OutputPipe> {
+  const [ours, theirs] = await socketPair();
+  const drain = readInto(ours, reader);
+  return {
+    descriptor: theirs.on('error', () => undefined),
+    close(): Promise<boolean> {
+      theirs.destroy();
+      return drain();
+    },
+  };
+}
+
+/** Returns a function that waits for the end of the stream, for DRAIN_MS at most, and tells whether it came. */
+function readInto(stream: Socket, reader: Reader): () => Promise<boolean> {
+  stream.on('data', reader);
+  const closed = new Promise((resolve) => stream.once('close', resolve).on('error', resolve));
+  return async () => {
+    // After a stall timers fire before reads, so allow one more read.
+    const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
+    await closed;
+    clearTimeout(deadline);
+    return stream.readableEnded;
+  };
 }
 
 async function makeFifos(count: number): Promise<number[]> {

@@ -32,7 +32,7 @@ export interface ChildStdio {
   /** Replaces `onStdout`. */
   stdout?: Socket | undefined;
   /** Descriptors for standard output and error. They replace `onStdout` and `onStderr`. */
-  outputs?: readonly [number, number] | undefined;
+  outputs?: readonly [number | Socket, number | Socket] | undefined;
   onProgress?: ((chunk: Buffer) => void) | undefined;
 }
 
