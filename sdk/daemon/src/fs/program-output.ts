@@ -5,10 +5,13 @@ import { dirname, isAbsolute, resolve } from 'node:path';
 import { runScript } from '../platform/fixed-script.js';
 import { flushFolder, ignoreNotFlushable } from '../platform/flush.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
+import { flushNamedFiles } from './named-files.js';
 
 /** The kernel stamps files with a clock that lags by a tick, and some file systems round down to two seconds. */
 const STAMP_LAG_MS = 50;
 const STAMP_ROUNDING_MS = 2_000;
+/** For a caller that does not know when the program started. macOS writes older data by itself, every 30 s. */
+const LATELY_MS = 60_000;
 const MAX_PATH_BYTES = 4_096;
 /** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
 const MAX_ARGUMENTS_BYTES = 120_000;
@@ -39,7 +42,7 @@ export async function flushTree(root: string, bounds: TreeBounds, isChanged: IsC
         .catch(stats.isFile() ? undefined : ignoreNotFlushable)
         .finally(() => file.close());
   });
-  if (overflow !== undefined || !isComplete) await flushFileSystems(root);
+  if (overflow !== undefined || !isComplete) await flushFileSystems(root, [], undefined, runScript, isChanged);
   else await Promise.all([root, dirname(root)].map(flushFolder));
 }
 
@@ -62,9 +65,15 @@ for path do
   sync -f "$path" || exit
 done`;
 
+/** Starts the writing of all file systems. A mount that hangs then blocks this script, and not its caller. */
+const START_FLUSH = `
+sync || exit
+for path do [ -e "$path" ] || :; done`;
+
 /**
  * For a program whose outputs are unknown: flushes the file system of `folder`, and each one that a word of its command
- * line points into. This also waits for what other programs have written there.
+ * line points into. This also waits for what other programs have written there. Only Linux can do that; elsewhere
+ * {@link flushNamedFiles} takes the files for which `isChanged` holds.
  * @throws Error if the disk fails or the host has no `sync`; the reason of `signal`
  */
 export async function flushFileSystems(
@@ -72,17 +81,22 @@ export async function flushFileSystems(
   words: readonly string[] = [],
   signal?: AbortSignal,
   run: typeof runScript = runScript,
+  isChanged: IsChanged = changedLately,
 ): Promise<void> {
   const root = isAbsolute(folder) ? folder : resolve(folder);
   const names = words.flatMap((word) => [word, word.replace(/^(?:[^/=]*=|file:|-\w(?=\/))/, '')]);
-  const paths = names.map((name) => (isAbsolute(name) ? name : `${root}/${name}`));
-  // Without arguments, `sync` flushes every file system.
+  const absolute = names.filter((name) => name !== '').map((name) => (isAbsolute(name) ? name : `${root}/${name}`));
+  const paths = absolute.filter((path) => path.length < MAX_PATH_BYTES);
   const isLinux = process.platform === 'linux';
-  const batches = isLinux ? inBatches(new Set([root, ...paths.filter((path) => path.length < MAX_PATH_BYTES)])) : [[]];
-  for (const batch of batches) {
-    const { exitCode, stderr } = await run(isLinux ? FLUSH_FILE_SYSTEMS : 'exec sync', batch, signal);
+  for (const batch of inBatches(new Set([root, ...paths]))) {
+    const { exitCode, stderr } = await run(isLinux ? FLUSH_FILE_SYSTEMS : START_FLUSH, batch, signal);
     if (exitCode !== 0) throw new Error(stderr || 'sync was killed');
   }
+  if (!isLinux) await flushNamedFiles(root, paths, isChanged, signal);
+}
+
+function changedLately({ ctimeMs }: Stats): boolean {
+  return ctimeMs >= Date.now() - LATELY_MS;
 }
 
 function inBatches(paths: Iterable<string>): string[][] {

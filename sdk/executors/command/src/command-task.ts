@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
-import { demandsOf } from '@reelhost/daemon/internal';
+import { demandsOf, watchChanges } from '@reelhost/daemon/internal';
 import {
   type JsonObject,
   type ProgressReport,
@@ -71,6 +71,7 @@ async function runJob(
     isHeld = report.held === true;
     job.progress(report);
   };
+  const isChanged = watchChanges();
   const outcome = await runProgram(host, job, progress, launch, {
     onStdout: (chunk) => capture.stdout(chunk),
     onStderr(chunk) {
@@ -93,7 +94,7 @@ async function runJob(
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
-    await flushRun(launch, job, scripts);
+    await flushRun({ ...launch, isChanged }, job, scripts);
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;

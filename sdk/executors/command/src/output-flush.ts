@@ -1,5 +1,5 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { flushFileSystems } from '@reelhost/daemon/internal';
+import { flushFileSystems, type IsChanged } from '@reelhost/daemon/internal';
 import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { ScriptPool } from './script-pool.js';
@@ -11,6 +11,7 @@ export interface FinishedRun {
   readonly words: readonly string[];
   /** Absolute paths. Undefined if the task declares none. */
   readonly outputs: readonly string[] | undefined;
+  readonly isChanged: IsChanged;
 }
 
 /** A flush of a whole file system also waits for the data of other programs. */
@@ -66,8 +67,8 @@ async function flush(
   signal: AbortSignal,
   scripts: ScriptPool,
 ): Promise<void> {
-  const { cwd, words, outputs } = run;
-  if (outputs === undefined) return await flushFileSystems(cwd, words, signal, scripts.run);
+  const { cwd, words, outputs, isChanged } = run;
+  if (outputs === undefined) return await flushFileSystems(cwd, words, signal, scripts.run, isChanged);
   const others: string[] = [];
   for (const path of outputs) {
     const { exitCode, stderr } = await scripts.run(FLUSH_FILE, [path], signal);
@@ -83,5 +84,5 @@ async function flush(
       others.push(path);
     else throw new Error(stderr || 'sync was killed');
   }
-  if (others.length > 0) await flushFileSystems(cwd, others, signal, scripts.run);
+  if (others.length > 0) await flushFileSystems(cwd, others, signal, scripts.run, isChanged);
 }

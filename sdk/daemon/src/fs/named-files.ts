@@ -1,0 +1,54 @@
+/**
+ * Flushes a program's files where no file system can be flushed as a whole: the `sync` of macOS does not wait. Only
+ * what has changed is flushed or entered: a flush there also empties the drive's cache, and a word may name a whole disk.
+ */
+import { constants, type Stats } from 'node:fs';
+import { lstat, open, readdir, realpath } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { ignoreNotFlushable } from '../platform/flush.js';
+
+/** In /dev/fd, the files of this process would appear. */
+const DEVICES = /^\/dev(?:\/|$)/;
+
+/**
+ * Flushes what has changed in `folder`, at, in and beside each of `paths`, and in the changed folders below. Links in
+ * `paths` are followed, and no others. What is missing or unreadable is left out.
+ * @throws an error of the disk; the reason of `signal`
+ */
+export async function flushNamedFiles(
+  folder: string,
+  paths: readonly string[],
+  isChanged: (stats: Stats) => boolean,
+  signal?: AbortSignal,
+): Promise<void> {
+  const named = await realPaths(paths.filter((path) => !DEVICES.test(path)));
+  const starts = new Set([...named, ...(await realPaths([folder, ...paths.map(dirname), ...named.map(dirname)]))]);
+  // A set also visits what is added while it is walked.
+  const pending = new Set(starts);
+  for (const path of pending) {
+    signal?.throwIfAborted();
+    const stats = DEVICES.test(path) ? undefined : await lstat(path).catch(() => undefined);
+    if (stats === undefined || !(stats.isFile() || stats.isDirectory())) continue;
+    const hasChanged = isChanged(stats);
+    if (hasChanged) await flushIfReadable(path);
+    if (!stats.isDirectory() || !(hasChanged || starts.has(path))) continue;
+    for (const name of await readdir(path).catch(() => [])) pending.add(join(path, name));
+  }
+}
+
+async function realPaths(paths: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const path of new Set(paths)) {
+    const real = await realpath(path).catch(() => undefined);
+    if (real !== undefined) found.push(real);
+  }
+  return found;
+}
+
+async function flushIfReadable(path: string): Promise<void> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => null);
+  await file
+    ?.sync()
+    .catch(ignoreNotFlushable)
+    .finally(() => file.close());
+}
