@@ -21,11 +21,15 @@ const NEEDED_FILES = 1_024;
 /** An encoder starts a thread or two for each core. */
 const NEEDED_PROCESSES = 512;
 
-/** Windows is not supported. */
+/** Windows is not supported, and macOS was only simulated. */
 export function checkPlatform(): CheckResult {
   const found = `${process.platform} ${process.arch}, node ${process.versions.node}`;
   if (process.platform === 'win32')
     return fail('platform', `${found} is not supported`, 'use Linux, or WSL 2, which is untested');
+  if (process.platform === 'darwin') {
+    const cure = 'see "macOS" in docs/guides/run-a-host.md';
+    return warn('platform', `${found}: reelhost is untested on a real Mac`, cure);
+  }
   return pass('platform', found);
 }
 
