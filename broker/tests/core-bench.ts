@@ -221,8 +221,8 @@ export class CoreBench {
   }
 
   /** The broker dies at once and starts again from what was durable; time passes meanwhile. */
-  crash(downMs = 10): void {
-    this.#wall += downMs;
+  crash(downMs = 10, wallMs = downMs): void {
+    this.#wall += wallMs;
     this.#mono += downMs;
     this.#generation++;
     this.sent.clear();

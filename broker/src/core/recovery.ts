@@ -153,7 +153,7 @@ function restoreWaiting(core: Core, job: Job): void {
   }
   const most = job.state === 'retryable' ? MAX_RETRY_WAIT_MS : (job.definition.delayMs ?? 0);
   const wait = Math.min(most, Math.max(0, job.dueAt - core.now.wall));
-  job.timer = after(core, wait, due);
+  job.timer = job.state === 'retryable' ? after(core, wait, due) : core.timers.afterWait(core.now, wait, due);
 }
 
 function restoreSessions(core: Core): void {

@@ -22,6 +22,7 @@ import { spaceMeasured } from './peers/registry.js';
 import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
+import { clockSetBack } from './schedules/schedules.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
 import { clientLeft } from './sharing/client-holds.js';
 import { readGate, renewTerms } from './sharing/policy.js';
@@ -99,7 +100,9 @@ export class Engine {
 
   take(input: Input, now: Moment): void {
     const core = this.#core;
+    const backMs = Math.round(core.now.wall - core.now.mono - (now.wall - now.mono));
     core.now = now;
+    if (backMs > CLOCK_STEP_MS) clockSetBack(core, backMs);
     switch (input.kind) {
       case 'connected':
         return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
@@ -174,5 +177,7 @@ export class Engine {
   }
 }
 
+/** A smaller step of the wall clock delays a schedule by no more than that. */
+const CLOCK_STEP_MS = 5000;
 /** Arguments up to this size stay in memory when the journal has them. */
 const KEPT_ARGS_BYTES = 2048;

@@ -165,7 +165,7 @@ export function admit(core: Core, job: Job): void {
   if (delayMs > 0) {
     job.state = 'scheduled';
     job.dueAt = core.now.wall + delayMs;
-    job.timer = after(core, delayMs, () => jobDue(core, job));
+    job.timer = core.timers.afterWait(core.now, delayMs, () => jobDue(core, job));
   } else if (runAt !== null && runAt > core.now.wall) {
     job.state = 'scheduled';
     job.dueAt = runAt;

@@ -19,6 +19,8 @@ export interface ScheduleDefinition {
   readonly overlap: 'allow' | 'skip' | 'queue';
   readonly catchUp: 'latest' | 'all';
   readonly options: EnqueueOptions;
+  /** It was declared without a start time or a delay. Absent before 0.5.0. */
+  readonly startsAtOnce?: boolean | undefined;
   /** Another user of a shared socket has declared it. */
   readonly isForeign?: true | undefined;
 }

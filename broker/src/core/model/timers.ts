@@ -5,7 +5,7 @@ import { Heap } from './heap.js';
 export interface Moment {
   /** UTC ms; may jump. Used for due times that people choose (`run_at`, cron) and for records. */
   readonly wall: number;
-  /** Monotonic ms; never jumps. Used for every duration. */
+  /** Monotonic ms; never jumps, and stands still during sleep. Used for every duration. */
   readonly mono: number;
 }
 
@@ -14,6 +14,8 @@ const nothing = (): void => undefined;
 /** One deadline and what happens then. */
 export class Timer {
   private readonly bucket: number;
+  /** The same deadline on the other clock. */
+  twin: Timer | null = null;
 
   /** `at`: in the milliseconds of its clock. */
   constructor(
@@ -28,6 +30,7 @@ export class Timer {
   cancel(): void {
     this.clock.cancel(this.bucket, this);
     this.run = nothing;
+    this.twin?.cancel();
   }
 }
 
@@ -45,6 +48,20 @@ export class Timers {
   /** Plans a moment that a person chose, in UTC ms. */
   atUtc(wall: number, run: () => void): Timer {
     return new Timer(this.#appointments, wall, run);
+  }
+
+  /**
+   * Plans the end of a wait of `ms` that a person chose. It ends by the earlier clock: only the wall clock goes on during
+   * sleep, and only the monotonic one is never set back.
+   */
+  afterWait(now: Moment, ms: number, run: () => void): Timer {
+    const end = (): void => {
+      timer.cancel();
+      run();
+    };
+    const timer = this.at(now.mono + ms, end);
+    timer.twin = this.atUtc(now.wall + ms, end);
+    return timer;
   }
 
   run(now: Moment): void {

@@ -2,8 +2,8 @@
  * Declares, fires and cancels schedules. A firing and the schedule's next time are records of one turn. The id of the
  * job comes from the schedule and the due time. So no firing is lost and none happens twice, not even over a restart.
  *
- * Cron follows the wall clock. `every` follows the monotonic clock while the broker lives, so a change of the wall
- * clock does not stall it.
+ * Cron follows the wall clock. `every` fires by the earlier of the two clocks, so it is due after a sleep. When the wall
+ * clock is set back, both go on from the new time.
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
@@ -39,7 +39,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     const isForeign = known.definition.isForeign && definition.isForeign;
     const { explicit_retries: explicitRetries } = known.definition.options;
     if (explicitRetries !== request.options.explicit_retries || isForeign !== known.definition.isForeign) {
-      known.definition = { ...definition, isForeign };
+      known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
       core.records.schedules.add(known);
     }
     return answer(core, peer, 'scheduled', request.request_id, known);
@@ -75,15 +75,28 @@ function scheduleOf(request: Declared): ScheduleDefinition {
   const { task, cron = '', every_ms: everyMs = 0, timezone, offset_minutes: offsetMinutes } = request;
   const { overlap, catch_up: catchUp, options, args, zone } = request;
   const kind = request.cron === undefined ? 'every' : 'cron';
-  return { task, args: args.text, kind, cron, everyMs, timezone, offsetMinutes, zone, overlap, catchUp, options };
+  const startsAtOnce = request.start_at === undefined && request.delay_ms === undefined;
+  return {
+    task,
+    args: args.text,
+    kind,
+    cron,
+    everyMs,
+    timezone,
+    offsetMinutes,
+    zone,
+    overlap,
+    catchUp,
+    options,
+    startsAtOnce,
+  };
 }
 
 /** `every` fires at once or after its delay; cron counts the minute that has begun. */
 function firstFiring(core: Core, request: Declared, definition: ScheduleDefinition): number | null {
   const start = request.start_at ?? core.now.wall + (request.delay_ms ?? 0);
   if (definition.kind === 'every') return start;
-  const given = request.start_at !== undefined || request.delay_ms !== undefined;
-  return nextCron(definition, given ? start : Math.floor(start / MINUTE_MS) * MINUTE_MS);
+  return nextCron(definition, definition.startsAtOnce ? Math.floor(start / MINUTE_MS) * MINUTE_MS : start);
 }
 
 function nextCron(definition: ScheduleDefinition, from: number): number | null {
@@ -125,29 +138,55 @@ export function forgetEnded(core: Core): void {
 function planSchedule(core: Core, schedule: Schedule): void {
   const { nextAt, cancelledAt, definition } = schedule;
   if (nextAt === null || cancelledAt !== null) return;
-  if (definition.kind === 'every') fireIn(core, schedule, Math.max(0, nextAt - core.now.wall));
-  else schedule.timer = core.timers.atUtc(nextAt, () => scheduleDue(core, schedule));
+  const due = (): void => scheduleDue(core, schedule);
+  const waitMs = Math.max(0, nextAt - core.now.wall);
+  schedule.timer =
+    definition.kind === 'every' ? core.timers.afterWait(core.now, waitMs, due) : core.timers.atUtc(nextAt, due);
 }
 
 function fireIn(core: Core, schedule: Schedule, ms: number): void {
   schedule.timer = after(core, ms, () => scheduleDue(core, schedule));
 }
 
-/** Restores a schedule from the journal. If the wall clock was set back meanwhile, `every` must not stall. */
+/** Restores a schedule from the journal. The wall clock may have been set back meanwhile. */
 export function restoreSchedule(core: Core, schedule: Schedule): void {
-  const { kind, everyMs } = schedule.definition;
   core.schedules.set(schedule.id, schedule);
-  if (kind === 'every' && schedule.lastAt !== null && schedule.nextAt !== null)
-    schedule.nextAt = Math.min(schedule.nextAt, core.now.wall + everyMs);
+  schedule.nextAt = correctedNext(core, schedule);
   planSchedule(core, schedule);
+}
+
+/** The wall clock was set back by `backMs`. No schedule waits until it has caught up. */
+export function clockSetBack(core: Core, backMs: number): void {
+  for (const schedule of core.schedules.values()) {
+    const { nextAt, cancelledAt, definition } = schedule;
+    if (nextAt === null || cancelledAt !== null) continue;
+    const next = definition.kind === 'every' ? nextAt - backMs : correctedNext(core, schedule);
+    if (next === nextAt) continue;
+    schedule.nextAt = next;
+    core.records.schedules.add(schedule);
+    cancelFiring(core, schedule);
+    planSchedule(core, schedule);
+  }
+}
+
+/** The next firing, but no later than the present time allows. A chosen start stays. */
+function correctedNext(core: Core, { definition, nextAt, lastAt }: Schedule): number | null {
+  if (nextAt === null || (lastAt === null && definition.startsAtOnce !== true)) return nextAt;
+  if (definition.kind === 'every') return Math.min(nextAt, core.now.wall + (lastAt === null ? 0 : definition.everyMs));
+  const next = nextCron(definition, core.now.wall + 1);
+  return next === null || next === lastAt ? nextAt : Math.min(nextAt, next);
 }
 
 /** Ends a definition that is cancelled or replaced. */
 function retire(core: Core, schedule: Schedule): void {
   const orderId = scheduleOrderId(schedule.definition.args);
   if (orderId !== undefined) core.effects.push({ kind: 'closeOrder', jobId: orderId });
+  cancelFiring(core, schedule);
+}
+
+/** Cancels the planned firing, also one that waits for a job. */
+function cancelFiring(core: Core, schedule: Schedule): void {
   schedule.timer?.cancel();
-  // A firing that waits for a job belongs to the old definition.
   for (const id of recentJobIds(schedule)) core.queuedFirings.delete(id);
 }
 
@@ -161,6 +200,8 @@ function scheduleDue(core: Core, schedule: Schedule): void {
     return;
   }
   if (busy !== undefined && definition.overlap === 'skip') {
+    // After a power cut the job only seems to run, and must not cost the firing that was missed.
+    if (isExecutorAway(core, busy)) return fireIn(core, schedule, RETRY_MS);
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt: nextAt });
     return moveOn(core, schedule);
   }
@@ -169,6 +210,11 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   }
   fire(core, schedule, definition.catchUp === 'all' ? nextAt : latestSlot(definition, nextAt, core.now.wall));
   moveOn(core, schedule);
+}
+
+function isExecutorAway(core: Core, jobId: string): boolean {
+  const executionId = core.jobs.get(jobId)?.execution?.executionId;
+  return core.executions.get(executionId ?? '')?.connection === null;
 }
 
 /** Counts a firing, skipped ones too. Schedules in short steps must not take the broker from its peers. */
