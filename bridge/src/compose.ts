@@ -11,7 +11,7 @@ import type { StatusView, UpstreamInput } from './core/upstream.js';
 import { Driver } from './driver.js';
 import { openJournal } from './journal.js';
 import { SocketLink } from './link/socket-link.js';
-import { suspendClock } from './link/suspend-clock.js';
+import { suspendClock, systemClocks } from './link/suspend-clock.js';
 import { ModelServer } from './model/model-server.js';
 import type { BridgeOptions } from './options.js';
 import { pollOwnerCancels } from './owner-cancels.js';
@@ -25,7 +25,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   const { protocol, files } = options.definition;
   const gateway = dial.url;
   const log = eventLog('bridge', options.logLevel);
-  const clock = suspendClock();
+  const clock = suspendClock(systemClocks(join(stateDir, `${files.stem}.slept`)));
   const version = ownVersion(import.meta.url);
   const journal = openJournal(join(stateDir, `${files.stem}.sqlite`), clock.bootId, (movedTo) =>
     log('error', 'journal.damaged', { movedTo }),

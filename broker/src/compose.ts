@@ -14,7 +14,7 @@ import { outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Refusal } from '@reelhost/daemon/refusal';
-import { readGate, watchGateFiles } from '@reelhost/daemon/work-gate';
+import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
 import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
@@ -23,6 +23,7 @@ import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
 import { Degradation, Housekeeping } from './guards/housekeeping.js';
 import { JournalGuard, retention, walGuard } from './guards/journal-guard.js';
 import { lockGuard, socketGuard } from './guards/socket-guard.js';
+import { startHostClock } from './host-clock.js';
 import { hostProcesses } from './host-processes.js';
 import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
@@ -73,6 +74,7 @@ export async function serveLocked(
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
   const engine = createEngine(settings, opened, directories, {
     policy,
+    hostClockMs: startHostClock(stateDirectory, log),
     takeClaim: (jobId) => orders.takeClaim(jobId),
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
     isPaused: () => !readGate(stateDirectory).isOpen,
@@ -194,6 +196,7 @@ export async function serveLocked(
       () => stateDirectory,
       () => {
         const gate = readGate(stateDirectory);
+        recordPauseEnd(stateDirectory);
         if (gate.isOpen === engine.view.isPaused) take({ kind: 'gateChanged' });
         return gate;
       },
@@ -290,7 +293,8 @@ export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,
   directories: SessionDirectories,
-  rules: Pick<World, 'policy' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder'> = {
+  rules: Pick<World, 'policy' | 'hostClockMs' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder'> = {
+    hostClockMs: 0,
     policy: {},
     reloadPolicy: () => ({}),
     isPaused: () => false,
@@ -311,7 +315,6 @@ export function createEngine(
     }),
     processes: hostProcesses(),
     umask: process.umask(),
-    hostClockMs: Number(process.hrtime.bigint() / 1000n) / 1000 - now().mono,
     ...rules,
     makeDirectory: (sessionId: string) => directories.make(sessionId),
     hasPins: (sessionId: string) => directories.hasPins(sessionId),

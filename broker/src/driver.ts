@@ -16,9 +16,11 @@
  *   blocked     its records cannot be written: no request is read   a timer: committing
  *   stopped     the connections are closed                          nothing
  */
+
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { type Effect, type Engine, type Input, isNothing, type Settings } from './core/index.js';
 import { CrashPoint } from './crash-point.js';
 import { Effects } from './effects.js';
@@ -167,7 +169,7 @@ export class Driver {
   }
 
   #received(connection: Connection, chunk: Buffer): void {
-    connection.heardAt = performance.now();
+    connection.heardAt = awakeClock.now();
     this.parts.housekeeping?.catchUp();
     connection.reader.push(chunk);
     this.#read(connection);

@@ -1,5 +1,7 @@
 /** Time, random ids and numbers. */
+
 import { randomBytes, randomInt } from 'node:crypto';
+import { awakeClock } from '@reelhost/protocol/internal';
 import type { Entropy, Moment } from './core/index.js';
 
 /** Random bytes are drawn in blocks: one call of the system per some hundred ids. */
@@ -50,5 +52,5 @@ export class SystemEntropy implements Entropy {
 }
 
 export function now(): Moment {
-  return { wall: Date.now(), mono: performance.now() };
+  return { wall: Date.now(), mono: awakeClock.now() };
 }

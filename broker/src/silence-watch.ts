@@ -5,12 +5,13 @@
  */
 
 import { ERROR_CODES, encode, encodeError } from '@reelhost/protocol';
+import { awakeClock } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';
 import { allowedSilenceMs } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
 export class SilenceWatch {
-  #lookedAt = performance.now();
+  #lookedAt = awakeClock.now();
   #pings = 0;
 
   constructor(private readonly connections: Connections) {}
@@ -18,8 +19,8 @@ export class SilenceWatch {
   /** The driver calls this at least four times within each time limit. */
   look(): void {
     const { engine, settings, open, held, take } = this.connections;
-    const now = performance.now();
-    // This process was stopped, or the computer slept. All peers get their time again.
+    const now = awakeClock.now();
+    // This process was stopped. All peers get their time again.
     const wasStopped = now - this.#lookedAt > settings.pongTimeoutMs / 2;
     this.#lookedAt = now;
     for (const connection of open.values()) {

@@ -2,12 +2,13 @@
  * Milliseconds of a clock that never goes back, runs on while the computer sleeps, and is the same for every process of
  * one boot.
  *
- * `performance.now` stops during a suspend on Linux and macOS. `os.uptime` continues, but is coarse and slow to read.
+ * `performance.now` stops during a suspend on Linux. `os.uptime` continues, but is coarse and slow to read.
  * So the fine clock leads and is moved forward when the coarse one is ahead. The coarse clock is read once a second,
  * and whenever the wall clock has jumped. A resume moves wall clock and uptime together, before any process runs again.
  */
 import { readFileSync } from 'node:fs';
-import { uptime } from 'node:os';
+import { release, uptime } from 'node:os';
+import { wslUptime } from './wsl-uptime.js';
 
 /** A smaller gap between the clocks is rounding. */
 const SUSPEND_MS = 1_500;
@@ -17,6 +18,13 @@ const JUMP_MS = 100;
 const ASK_MS = 1_000;
 
 const SYSTEM = { fineMs: () => performance.now(), coarseMs: () => uptime() * 1_000, wallMs: () => Date.now() };
+
+/** The clocks of this host. Under WSL the file `sleepPath` keeps the time that it has slept. */
+export function systemClocks(sleepPath: string): typeof SYSTEM {
+  // A container on Docker Desktop has the same kernel, and sleeps in the same way.
+  if (!/microsoft/i.test(release())) return SYSTEM;
+  return { ...SYSTEM, coarseMs: wslUptime(sleepPath, bootIdOf(SYSTEM), SYSTEM.coarseMs, SYSTEM.wallMs) };
+}
 
 /** Makes the clock. Times of another `bootId` mean nothing. */
 export function suspendClock(sources = SYSTEM) {

@@ -3,8 +3,10 @@
  * broker first stops reading from it. When more than a bound waits for it, the broker cuts it off. Other connections
  * are not affected.
  */
+
 import type { Socket } from 'node:net';
 import { encodeFrames, FrameReader } from '@reelhost/protocol';
+import { awakeClock } from '@reelhost/protocol/internal';
 import type { Settings } from '../core/index.js';
 
 /** Bytes waiting to be read by the peer above which its own requests wait. */
@@ -19,7 +21,7 @@ export class Connection {
   turn = -1;
   framesTaken = 0;
   /** When bytes last came from it, and when it was last sent a `ping` (monotonic ms). */
-  heardAt = performance.now();
+  heardAt = awakeClock.now();
   pingedAt = Number.NEGATIVE_INFINITY;
   /** When the present unfinished frame was begun (monotonic ms). Without one: later than all others. */
   unfinishedSince = Number.MAX_VALUE;

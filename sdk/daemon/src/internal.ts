@@ -1,9 +1,11 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
+export { awakeClock } from '@reelhost/protocol/internal';
 export * from './contracts/command-order.js';
 export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/order-claims.js';
+export { pauseEndIn } from './contracts/pause-end.js';
 export * from './contracts/pins.js';
 export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';

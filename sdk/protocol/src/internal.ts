@@ -1,4 +1,5 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';

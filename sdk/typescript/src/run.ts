@@ -2,6 +2,7 @@
  * One run of a handler: its abort signal, its time limit, its progress, and the report it ends with.
  * It reports exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
  */
+
 import {
   checkJson,
   type Execute,
@@ -11,6 +12,7 @@ import {
   redactLine,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
@@ -48,8 +50,6 @@ export const STOPPING_GRACE_MS = 3_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
 
-/** The longest delay of `setTimeout`: 24.8 days. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
 const MAX_LOG_CHARACTERS = 8_000;
 const LOG_PREFIXES = { info: '', warn: 'warning: ', error: 'error: ' };
 
@@ -69,7 +69,7 @@ export class Run {
   readonly #graceMs: number;
   readonly #hooks: RunHooks;
   #cause: AbortCause | undefined;
-  #deadline: NodeJS.Timeout | undefined;
+  #cancelDeadline: (() => void) | undefined;
   #deadlineAt = 0;
   /** What is left of the time limit while the work is held. */
   #heldLeftMs: number | undefined;
@@ -103,24 +103,23 @@ export class Run {
   }
 
   #limit(ms: number): void {
-    this.#deadlineAt = performance.now() + ms;
-    const due = (): void => (ms > MAX_TIMER_MS ? this.#limit(ms - MAX_TIMER_MS) : this.abort('timeout'));
-    this.#deadline = setTimeout(due, Math.min(ms, MAX_TIMER_MS));
+    this.#deadlineAt = awakeClock.now() + ms;
+    this.#cancelDeadline = awakeClock.after(ms, () => this.abort('timeout'));
   }
 
   /** The time limit waits while the work stands still, here and at the broker. */
   #hold(isHeld: boolean): void {
     const leftMs = this.#heldLeftMs;
     if (isHeld === (leftMs !== undefined)) return;
-    clearTimeout(this.#deadline);
-    this.#heldLeftMs = isHeld ? this.#deadlineAt - performance.now() : undefined;
+    this.#cancelDeadline?.();
+    this.#heldLeftMs = isHeld ? this.#deadlineAt - awakeClock.now() : undefined;
     if (leftMs !== undefined) this.#limit(leftMs);
   }
 
   /** Reports the end. Only the first call counts. */
   #end(report: Report): void {
     if (this.#ended) return;
-    clearTimeout(this.#deadline);
+    this.#cancelDeadline?.();
     clearTimeout(this.#giveUpTimer);
     this.#flushProgress();
     clearTimeout(this.#progressTimer);

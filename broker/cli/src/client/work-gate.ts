@@ -1,5 +1,6 @@
 /** The work gate, as the commands and `up` use it. */
 import { writeHostFile } from '@reelhost/daemon/host-files';
+import { pauseEndIn } from '@reelhost/daemon/internal';
 import { isPausedNow, readGate, type WorkGate } from '@reelhost/daemon/work-gate';
 import { formatMoment } from '../terminal/amounts.js';
 
@@ -19,7 +20,7 @@ export function continueSuspended(stateDir: string): void {
     schema: 'reelhost.bridge-control/1',
     paused: true,
     note: gate.note ?? undefined,
-    until: gate.until ?? undefined,
+    ...(gate.until !== null && { ...pauseEndIn(Date.parse(gate.until) - Date.now()), until: gate.until }),
     requestedAt: new Date().toISOString(),
   });
 }

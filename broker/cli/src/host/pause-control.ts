@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeControlFile, MAX_NOTE_CHARS, writeHostFile } from '@reelhost/daemon/host-files';
+import { pauseEndIn } from '@reelhost/daemon/internal';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readLiveBridges } from '../client/bridge-status.js';
 import { rereadGate } from '../client/broker-status.js';
@@ -35,14 +36,14 @@ export async function pauseHost(
       `--note allows at most ${MAX_NOTE_CHARS} characters; this one has ${note.length}`,
     );
   }
-  const until = forMs === undefined ? null : new Date(Date.now() + forMs).toISOString();
+  const end = forMs === undefined ? undefined : pauseEndIn(forMs);
   const heard = await request(options, {
     paused: true,
     ...(now === true && { now }),
     ...(note !== undefined && { note }),
-    ...(until !== null && { until }),
+    ...end,
   });
-  return { heard, until };
+  return { heard, until: end?.until ?? null };
 }
 
 /** @throws CommandError */

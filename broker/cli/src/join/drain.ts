@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeControlFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
+import { pauseEndIn } from '@reelhost/daemon/internal';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { askUp } from '../client/requests.js';
@@ -56,7 +57,7 @@ function pause(stateDir: string, until: number): () => void {
       ...wish,
       requestedAt: new Date().toISOString(),
     });
-  write({ paused: true, note: NOTE, until: new Date(until).toISOString() });
+  write({ paused: true, note: NOTE, ...pauseEndIn(until - Date.now()) });
   return () => {
     if (readGate(stateDir).note === NOTE) write({ paused: false });
   };

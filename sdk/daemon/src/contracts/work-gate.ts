@@ -11,6 +11,7 @@ import { type FSWatcher, watch } from 'node:fs';
 import { isEarlierBoot } from '../platform/boot.js';
 import { isProcessAlive } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
+import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 
 const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus];
 const POLL_MS = 500;
@@ -58,8 +59,32 @@ export function readGuest(stateDir: string): GuestStatusFile | null {
 
 /** The gate as it is now. An unreadable pause counts as none. */
 export function readGate(stateDir: string, wallMs: number = Date.now()): WorkGate {
-  const pause = readPause(textOf(stateDir, 'bridgeControl') ?? '', wallMs) ?? OPEN_GATE;
+  const pause = currentPause(stateDir, textOf(stateDir, 'bridgeControl') ?? '', wallMs) ?? OPEN_GATE;
   return pause.isOpen ? guestGate(stateDir) : pause;
+}
+
+function currentPause(stateDir: string, text: string, wallMs: number): WorkGate | null {
+  const pause = readPause(text, wallMs);
+  const timed = timedPauseIn(text);
+  if (pause === null || pause.isOpen || timed === null) return pause;
+  const until = remainingUntil(stateDir, timed, wallMs);
+  return until === null ? OPEN_GATE : { ...pause, until };
+}
+
+/** For the broker: records that a timed pause is over. If that fails, the next call tries again. */
+export function recordPauseEnd(stateDir: string): void {
+  const timed = timedPauseIn(textOf(stateDir, 'bridgeControl') ?? '');
+  try {
+    if (timed !== null && remainingUntil(stateDir, timed, Date.now()) === null) recordEnd(stateDir, timed);
+  } catch {
+    // The pause stays over as long as the host runs or the clock is right.
+  }
+}
+
+function timedPauseIn(text: string): TimedPause | null {
+  const { until, untilUptimeSec, requestedAt } = objectIn(text) ?? {};
+  if (typeof until !== 'string' || typeof requestedAt !== 'string') return null;
+  return { until, requestedAt, ...(typeof untilUptimeSec === 'number' && { untilUptimeSec }) };
 }
 
 function guestGate(stateDir: string): WorkGate {
@@ -80,7 +105,7 @@ export function watchGate(
   let badText: string | null = null;
   const close = watchGateFiles(stateDir, (folder) => {
     const text = textOf(folder, 'bridgeControl');
-    const read = text === null ? OPEN_GATE : readPause(text, Date.now());
+    const read = text === null ? OPEN_GATE : currentPause(folder, text, Date.now());
     if (read === null && text !== badText) onBad();
     badText = read === null ? text : null;
     pause = read ?? pause;

@@ -3,6 +3,7 @@
 import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
 import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/benchmark';
+import { awakeClock } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';
 import { containerPlan } from './container-plan.js';
@@ -49,11 +50,11 @@ export async function runBenchmark(
   };
   const grace = job.graceSec === 0 ? '' : ` plus ${job.graceSec} s for all iterations`;
   const late = `the benchmark did not finish within its timeout of ${job.timeoutSec} s${grace}`;
-  const deadline = performance.now() + (job.timeoutSec + job.graceSec) * 1_000;
+  const deadline = awakeClock.now() + (job.timeoutSec + job.graceSec) * 1_000;
   let freeBytes = context.terms.maxResultBytes - FAILURE_BYTES;
   await host.guard.start();
   for (let done = 0; done < job.iterations; done += 1) {
-    const timeoutSec = (deadline - performance.now()) / 1_000;
+    const timeoutSec = (deadline - awakeClock.now()) / 1_000;
     if (timeoutSec <= 0) return failed('timeout', late);
     const detail = `iteration ${done + 1} of ${job.iterations}`;
     context.progress({ stage: RUNNING_STAGE, percent: Math.floor((100 * done) / job.iterations), detail });

@@ -5,9 +5,11 @@
  * the exit code is read → the container is removed in the background. An engine that is away in between does not end the
  * command: it is asked again, and only the output of that time is lost.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Duplex, Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { awakeClock } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { Container, ContainerInspectInfo } from 'dockerode';
@@ -95,7 +97,7 @@ export async function runAndKeep(
   if (command.signal.aborted) onAbort();
   command.signal.addEventListener('abort', onAbort, { once: true });
   const late = `the command did not finish within ${command.timeoutSec} s and was stopped`;
-  const timer = setTimeout(() => stop.abort(new TaskError('timeout', late)), command.timeoutSec * 1_000);
+  const cancelLimit = awakeClock.after(command.timeoutSec * 1_000, () => stop.abort(new TaskError('timeout', late)));
   const { signal } = stop;
   const container = engine.docker.getContainer(name);
   // Slow reading would change what a benchmark measures.
@@ -123,7 +125,7 @@ export async function runAndKeep(
       isOutputComplete: output.isComplete,
     };
   } finally {
-    clearTimeout(timer);
+    cancelLimit();
     command.signal.removeEventListener('abort', onAbort);
     stop.abort();
   }

@@ -1,6 +1,7 @@
 /** The op `exec`: runs a command of the allow-list in a container of its own. */
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
+import { awakeClock } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
@@ -48,9 +49,8 @@ export const exec: WorkspaceOp = async (args, run) => {
   const late = new AbortController();
   const limitMs = Math.min(run.timeLimitMs, MAX_TIMEOUT_SEC * 1_000);
   const reason = `the command did not finish within ${limitMs / 1_000} s and was stopped`;
-  const timer = setTimeout(
-    () => late.abort(new TaskError('timeout', reason)),
-    limitMs - Math.min(ANSWER_MS, limitMs / 4),
+  const cancelLimit = awakeClock.after(limitMs - Math.min(ANSWER_MS, limitMs / 4), () =>
+    late.abort(new TaskError('timeout', reason)),
   );
   const bounded = {
     timeoutSec: timeoutSec || MAX_TIMEOUT_SEC,
@@ -59,7 +59,7 @@ export const exec: WorkspaceOp = async (args, run) => {
     onStderr: (chunk: Buffer) => stderr.feed(chunk),
   };
   const { exitCode, durationMs, isOutputComplete } = await runWatched(verdict, bounded, run)
-    .finally(() => clearTimeout(timer))
+    .finally(() => cancelLimit())
     .catch((error: unknown) => {
       throw withOutput(error, { stdout, stderr });
     });

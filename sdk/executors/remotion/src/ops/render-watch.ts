@@ -1,4 +1,5 @@
 /** Reports the progress of a render, and stops one that makes none. The ops `exec` and `render` share it. */
+import { awakeClock } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { Command, CommandEnd } from '../box/box.js';
 import type { Allowed } from '../core/exec-allow-list.js';
@@ -26,7 +27,7 @@ export async function runWatched(
     );
   };
   // A script that has printed no progress may never do so, and still work.
-  let timer = shown === 'possible' ? undefined : setTimeout(onStall, stallSec * 1_000);
+  let cancelWatch = shown === 'possible' ? undefined : awakeClock.after(stallSec * 1_000, onStall);
   let reportedAt = Number.NEGATIVE_INFINITY;
   try {
     return await run.files.run({
@@ -37,8 +38,8 @@ export async function runWatched(
         command.onStdout(chunk);
         const report = progress.feed(chunk.toString('latin1'));
         if (report === undefined) return;
-        clearTimeout(timer);
-        timer = setTimeout(onStall, stallSec * 1_000);
+        cancelWatch?.();
+        cancelWatch = awakeClock.after(stallSec * 1_000, onStall);
         const now = performance.now();
         if (now - reportedAt < REPORT_MS) return;
         reportedAt = now;
@@ -46,6 +47,6 @@ export async function runWatched(
       },
     });
   } finally {
-    clearTimeout(timer);
+    cancelWatch?.();
   }
 }

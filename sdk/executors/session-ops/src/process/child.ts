@@ -13,6 +13,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
+import { awakeClock } from '@reelhost/daemon/internal';
 import type { Guardian } from './guardian.js';
 import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
@@ -90,7 +91,7 @@ export type ChildOutcome =
 /** Runs the program to its end. Never rejects. */
 export async function runChild(request: ChildRequest, guardian?: Guardian): Promise<ChildOutcome> {
   await guardian?.start();
-  const startedAt = performance.now();
+  const startedAt = awakeClock.now();
   if (request.signal?.aborted) return endedEarly('aborted');
 
   const { leftovers } = request;
@@ -151,7 +152,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     terminate(tree);
     await awaitLeftovers(tree, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
   }
-  const durationMs = Math.round(performance.now() - startedAt);
+  const durationMs = Math.round(awakeClock.now() - startedAt);
   clearTimeout(killTimer);
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
@@ -170,9 +171,9 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
 /** Calls `onTimeout` when the tree has run for `ms`. Returns a function that cancels this. */
 function limitTime(tree: ProcessTree, ms: number, onTimeout: () => void): () => void {
-  const startedAt = performance.now();
+  const startedAt = awakeClock.now();
   const check = (): void => {
-    const leftMs = ms - (performance.now() - startedAt) + (tree.excusedMs?.() ?? 0);
+    const leftMs = ms - (awakeClock.now() - startedAt) + (tree.excusedMs?.() ?? 0);
     if (leftMs <= 0) onTimeout();
     else timer = setTimeout(check, Math.max(leftMs, MIN_RECHECK_MS));
   };

@@ -5,6 +5,7 @@
  * So those suspend the ops of a session for half of a time limit at most, all together, and the ops can still end in
  * time. `pause --now` has no such limit, because the bridge hands the gateway's jobs back.
  */
+import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
 import { continueTree, hasStoppedMember, holdTree, type ProcessTree } from './process-tree.js';
@@ -82,7 +83,7 @@ export class WorkHold {
     const leftMs = run.timeLimitMs / 2 - (this.#heldMs.get(run.sessionDir) ?? 0);
     if (this.#gate.holdsRunning && tree.isTerminating !== true && (stopsClock || leftMs > MIN_HOLD_MS)) {
       clearTimeout(program.recheck);
-      program.hold = { since: performance.now(), stopsClock };
+      program.hold = { since: awakeClock.now(), stopsClock };
       const report = { ...reportOf(this.#gate, holdTree(tree)), ...(stopsClock && { held: true }) };
       run.progress(report);
       program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
@@ -104,7 +105,7 @@ export class WorkHold {
     program.hold = null;
     if (hold.stopsClock) return true;
     if (this.#heldMs.size >= MAX_SESSIONS) this.#heldMs.clear();
-    this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + performance.now() - hold.since);
+    this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + awakeClock.now() - hold.since);
     return true;
   }
 }
@@ -118,7 +119,7 @@ function keepRunning(program: HeldProgram, afterMs: number): void {
 }
 
 function excusedMs({ hold, excusedMs: earlier }: HeldProgram): number {
-  return earlier + (hold?.stopsClock === true ? performance.now() - hold.since : 0);
+  return earlier + (hold?.stopsClock === true ? awakeClock.now() - hold.since : 0);
 }
 
 /** Only the stage `paused` marks a job as suspended. `running`: the names of the processes that refused the signal. */

@@ -1,0 +1,46 @@
+/**
+ * Uptime with sleep under WSL 2. Windows pauses the virtual machine, so both of Linux's monotonic clocks stand still, and
+ * only the wall clock jumps forward on waking. Such a jump counts as sleep. The sum is stored, because the next bridge
+ * of this boot must read its leases on the same clock.
+ */
+import { readFileSync } from 'node:fs';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+
+/** WSL's wall clock wavers by a few seconds. */
+const JUMP_MS = 5_000;
+
+interface SleepRecord {
+  readonly schema: 'reelhost.bridge-sleep/1';
+  readonly boot: string;
+  /** The wall clock minus the uptime, when it was last seen to jump. */
+  readonly leadMs: number;
+  readonly sleptMs: number;
+}
+
+/** Returns a clock in ms. `path` is its file. */
+export function wslUptime(path: string, boot: string, uptimeMs: () => number, wallMs: () => number): () => number {
+  let record = readRecord(path, boot);
+  return () => {
+    const now = uptimeMs();
+    const leadMs = Math.round(wallMs() - now);
+    if (record === undefined || Math.abs(leadMs - record.leadMs) > JUMP_MS) {
+      const sleptMs = record === undefined ? 0 : record.sleptMs + Math.max(0, leadMs - record.leadMs);
+      record = { schema: 'reelhost.bridge-sleep/1', boot, leadMs, sleptMs };
+      try {
+        writeWhole(path, `${JSON.stringify(record)}\n`, { flush: false });
+      } catch {
+        // The next bridge finds the same jump from the older record.
+      }
+    }
+    return now + record.sleptMs;
+  };
+}
+
+function readRecord(path: string, boot: string): SleepRecord | undefined {
+  try {
+    const record: SleepRecord = JSON.parse(readFileSync(path, 'utf8'));
+    return record.boot === boot && Number.isFinite(record.leadMs + record.sleptMs) ? record : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * When a timed pause ends, whatever happens to the wall clock. It ends at the earlier of two times: `until`, and an uptime.
+ * The broker then records the end, so that not even a reboot with an earlier clock revives the pause.
+ */
+import { readFileSync } from 'node:fs';
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import { writeWhole } from '../fs/whole-file.js';
+
+/** Holds the `requestedAt` of the last pause that has ended by itself. Only the broker writes it. */
+const ENDED_FILE = 'pause.ended';
+const MINUTE_MS = 60_000;
+
+export interface PauseEnd {
+  /** RFC 3339. */
+  readonly until: string;
+  /** The host's uptime at the end. A later boot reaches it only after the pause's length, too. Since 0.5.0. */
+  readonly untilUptimeSec?: number;
+}
+
+export interface TimedPause extends PauseEnd {
+  readonly requestedAt: string;
+}
+
+export function pauseEndIn(ms: number): PauseEnd {
+  return { until: new Date(Date.now() + ms).toISOString(), untilUptimeSec: Math.ceil(uptime() + ms / 1_000) };
+}
+
+/** The end on today's wall clock, or null if the pause is over. */
+export function remainingUntil(stateDir: string, pause: TimedPause, wallMs: number): string | null {
+  const { until, untilUptimeSec = Number.POSITIVE_INFINITY } = pause;
+  const leftMs = (untilUptimeSec - uptime()) * 1_000;
+  if (Date.parse(until) <= wallMs || leftMs <= 0 || isRecorded(stateDir, pause)) return null;
+  // Whole minutes, so that the answer does not change with each read.
+  const latest = Math.ceil((wallMs + leftMs) / MINUTE_MS) * MINUTE_MS;
+  return Date.parse(until) > latest + MINUTE_MS ? new Date(latest).toISOString() : until;
+}
+
+/** @throws the error of the file system */
+export function recordEnd(stateDir: string, pause: TimedPause): void {
+  if (!isRecorded(stateDir, pause)) writeWhole(join(stateDir, ENDED_FILE), `${pause.requestedAt}\n`, { flush: true });
+}
+
+function isRecorded(stateDir: string, { requestedAt }: TimedPause): boolean {
+  try {
+    return readFileSync(join(stateDir, ENDED_FILE), 'utf8') === `${requestedAt}\n`;
+  } catch {
+    return false;
+  }
+}

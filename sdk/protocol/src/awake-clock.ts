@@ -1,0 +1,52 @@
+/**
+ * The clock of every job's timeout. It stands still while the host sleeps.
+ *
+ * On Linux `performance.now` does that. On macOS libuv reads `mach_continuous_time`, which goes on, and Node offers no
+ * other clock. There a timer ticks, and a long gap between two ticks counts as sleep.
+ */
+
+const TICK_MS = 1_000;
+/** A shorter gap is a busy host. */
+const SLEEP_GAP_MS = 5_000;
+/** Node rounds timers to whole milliseconds. */
+const EARLY_MS = 1;
+/** Node fires a longer timer at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export class AwakeClock {
+  /** Called after each sleep that this clock has had to find itself. */
+  onSleep: (sleptMs: number) => void = () => undefined;
+  #readAt: number | undefined;
+  #sleptMs = 0;
+
+  /** `countsSleep`: whether `performance.now` goes on during sleep. */
+  constructor(private readonly countsSleep: boolean) {}
+
+  /** Milliseconds from an arbitrary start. */
+  now(): number {
+    const now = performance.now();
+    if (!this.countsSleep) return now;
+    if (this.#readAt === undefined) setInterval(() => this.now(), TICK_MS).unref();
+    const gapMs = now - (this.#readAt ?? now);
+    this.#readAt = now;
+    if (gapMs > SLEEP_GAP_MS) {
+      this.#sleptMs += gapMs - TICK_MS;
+      this.onSleep(gapMs - TICK_MS);
+    }
+    return now - this.#sleptMs;
+  }
+
+  /** Like `setTimeout`, for any length of waking time. Returns a function that cancels it. */
+  after(ms: number, run: () => void): () => void {
+    const dueAt = this.now() + ms;
+    const check = (): void => {
+      const leftMs = dueAt - this.now();
+      if (leftMs <= EARLY_MS) run();
+      else timer = setTimeout(check, Math.min(leftMs, MAX_TIMER_MS));
+    };
+    let timer = setTimeout(check, Math.min(ms, MAX_TIMER_MS));
+    return () => clearTimeout(timer);
+  }
+}
+
+export const awakeClock: AwakeClock = new AwakeClock(process.platform === 'darwin');
