@@ -154,6 +154,7 @@ function readModel(model: Unread<ModelRelayView>): ModelRelayView {
     failed: numberOf(model.failed) ?? 0,
     refused: numberOf(model.refused) ?? 0,
     ...(typeof model.unloadProblem === 'string' && { unloadProblem: model.unloadProblem }),
+    ...(model.isKeyRejected === true && { isKeyRejected: true }),
     ...(model.isUnused === true && { isUnused: true }),
   };
 }

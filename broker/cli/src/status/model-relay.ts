@@ -4,6 +4,7 @@ import type { Trouble } from '../client/trouble.js';
 import type { Colors } from '../terminal/terminal.js';
 
 const SHOWN_MODELS = 3;
+const KEY_FIX = "api_key_file in [model] must name a file with the server's key";
 
 export function modelLines({ alive, model }: BridgeStatus, colors: Colors): string[] {
   if (!alive || model === undefined) return [];
@@ -27,8 +28,11 @@ export function modelWarnings({ alive, model }: BridgeStatus): Trouble[] {
   const troubles: Trouble[] = [];
   if (model.problem !== null) {
     const message = `the model server at ${model.url}: ${model.problem}`;
-    const fix = 'start the server, or correct [model]; then it is offered automatically';
-    troubles.push({ code: 'model_unreachable', message, fix });
+    const fix = model.isKeyRejected ? KEY_FIX : 'start the server, or correct [model]';
+    troubles.push({ code: 'model_unreachable', message, fix: `${fix}; then it is offered automatically` });
+  } else if (model.isKeyRejected === true) {
+    const message = `the model server at ${model.url} rejected a request: it wants a valid API key`;
+    troubles.push({ code: 'model_key_rejected', message, fix: `${KEY_FIX}; the next answer ends this warning` });
   }
   if (model.unloadProblem !== undefined) {
     const message = `the unload command of [model] ${model.unloadProblem}`;

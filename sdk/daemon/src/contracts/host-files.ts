@@ -75,6 +75,8 @@ export interface ModelRelayView {
   readonly waiting?: number;
   /** Why the unload command failed the last time. */
   readonly unloadProblem?: string;
+  /** The server has answered 401 or 403, and has accepted no key since. Since 0.5.0. */
+  readonly isKeyRejected?: boolean;
   /** Requests since the bridge started. `failed` includes the server's own errors; `refused` ones were turned away. */
   readonly served: number;
   readonly failed: number;
