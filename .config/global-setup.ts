@@ -8,7 +8,7 @@ export async function setup(): Promise<() => void> {
   process.env['REELHOST_FFMPEG'] = programs.ffmpeg;
   process.env['REELHOST_FFPROBE'] = programs.ffprobe;
   if (programs.origin === 'embedded') {
-    process.stderr.write(`tests use the embedded ffmpeg ${programs.version} (none on PATH)\n`);
+    process.stderr.write(`tests use the embedded ffmpeg ${programs.version} (${programs.reason})\n`);
   }
   return removeFolder;
 }
