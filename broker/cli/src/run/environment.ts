@@ -1,7 +1,7 @@
 /** What a job takes over from the user's shell. Variables are listed, because the request is stored on disk. */
 import { isUtf8 } from 'node:buffer';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { basename, delimiter, join, resolve } from 'node:path';
 
 /** They change what ffmpeg renders or logs. */
 const RENDERING =
@@ -31,5 +31,8 @@ export function meantFfmpeg(first: string): string | undefined {
   const onPath = (process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, 'ffmpeg'));
   const candidates = [first.endsWith('/ffmpeg') ? first : '', process.env['REELHOST_FFMPEG'] ?? '', ...onPath];
   const found = candidates.find((path) => existsSync(path));
-  return found && realpathSync(found);
+  if (found === undefined) return undefined;
+  // The shim of a package manager is a link to that manager, which is no ffmpeg under its own name.
+  const real = realpathSync(found);
+  return basename(real).includes('ffmpeg') ? real : resolve(found);
 }

@@ -197,7 +197,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
       run: () => runOwnCommand(job, command),
       async judge({ log, ...end }) {
         coordinator.log.write(Buffer.from(log));
-        return { ...end, report: { notices: otherProgram(job.order, job.services.programs.ffmpeg) } };
+        return { ...end, report: { notices: otherProgram(job.order, job.services.programs) } };
       },
     },
   );

@@ -15,10 +15,9 @@ import { runLocally } from './local-run.js';
 import { faultError, ffmpeg, ffprobe } from './ops/media-ops.js';
 import type { MediaOwnServices } from './ops/services.js';
 import { OPTIONS } from './options.js';
-import { sandboxAdvice } from './probe/advice.js';
 import { brokenFilterText } from './probe/capabilities.js';
 import { ProbeMemory } from './probe/probe-memory.js';
-import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
+import { openToolchain, sandboxFix, sandboxReasons, type Toolchain } from './toolchain.js';
 import { programFault, type ToolchainListener, ToolchainWatch } from './toolchain-watch.js';
 import { isHostTaken } from './whole-host.js';
 
@@ -103,6 +102,8 @@ function logToolchain(toolchain: Toolchain, gpu: GpuSettings, log: Logger): void
   for (const name of capabilities.brokenFilters)
     log.warn({ event: 'ffmpeg.broken_filter', reason: brokenFilterText(programs.version, name) });
   for (const found of toolchain.unusableSandboxes) log.warn({ event: 'sandbox.not_usable', ...found });
+  if (toolchain.wrapperObstacle !== undefined)
+    log.warn({ event: 'sandbox.not_usable', reason: toolchain.wrapperObstacle });
   if (sandbox.name === 'none')
     log.warn({ event: 'sandbox.none', reason: 'no sandbox: only the argv validator protects this host' });
   else if (sandbox.network === 'open')
@@ -123,7 +124,7 @@ function attributesOf(toolchain: Toolchain, gpu: GpuSettings): JsonObject {
     sandboxNetwork: sandbox.network,
     // Otherwise the broker copies a session's pinned sources before each op.
     knowsPins: true,
-    ...(reason !== '' && { sandboxMissing: { reason, fix: sandboxAdvice() } }),
+    ...(reason !== '' && { sandboxMissing: { reason, fix: sandboxFix(toolchain) } }),
     encoders,
     filters,
     gpu: gpu.for,

@@ -3,10 +3,11 @@
 import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
 import type { GpuSettings } from './core/gpu.js';
 import { openFontSet } from './fonts.js';
+import { sandboxAdvice } from './probe/advice.js';
 import { type Capabilities, probeCapabilities } from './probe/capabilities.js';
 import { findPrograms, type ProgramSearch, type Programs } from './probe/programs.js';
 import type { Sandbox } from './sandbox/sandbox.js';
-import { selectSandbox } from './sandbox/select.js';
+import { chooseSandbox, WRAPPER_ADVICE } from './sandbox/wrapped-sandbox.js';
 
 export interface Toolchain {
   readonly programs: Programs;
@@ -17,6 +18,8 @@ export interface Toolchain {
   readonly home: string;
   /** The mechanisms that come before `sandbox`, and why each failed. */
   readonly unusableSandboxes: readonly { mechanism: string; reason: string }[];
+  /** Set if a wrapper script or a shim is the reason that there is no sandbox. */
+  readonly wrapperObstacle?: string | undefined;
   readonly unusableEncoders: readonly { encoder: string; reason: string }[];
 }
 
@@ -35,8 +38,11 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
   const { folder, home, fontconfigFile } = await openFontSet(request.scratch);
   const environment = childEnvironment({ home, temporary: home, fontconfigFile });
   const parts = { ...request, ffmpeg: programs.ffmpeg, environment };
+  // What is remembered of a program does not hold with a wrapper's own libraries or options.
+  const { argv = [], variables = {} } = programs.wrappers?.ffmpeg ?? {};
+  if (argv.length + Object.keys(variables).length > 0) delete parts.memory;
   const unusableSandboxes: Toolchain['unusableSandboxes'][number][] = [];
-  const sandbox = await selectSandbox(request.mode, {
+  const { sandbox, obstacle: wrapperObstacle } = await chooseSandbox(request.mode, programs, {
     ...parts,
     readable: { paths: [folder, fontconfigFile] },
     note: (mechanism, reason) => unusableSandboxes.push({ mechanism, reason }),
@@ -49,10 +55,16 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
     note: (encoder, reason) => unusableEncoders.push({ encoder, reason }),
   });
   request.memory?.save();
-  return { programs, capabilities, sandbox, environment, home, unusableSandboxes, unusableEncoders };
+  return { programs, capabilities, sandbox, environment, home, unusableSandboxes, wrapperObstacle, unusableEncoders };
 }
 
-/** A sentence for each sandbox that was not taken. */
-export function sandboxReasons({ unusableSandboxes }: Toolchain): string[] {
+/** A sentence for each sandbox that was not taken. With a wrapper in the way, their errors would only mislead. */
+export function sandboxReasons({ unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
+  if (wrapperObstacle !== undefined) return [wrapperObstacle];
   return unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
+}
+
+/** How to get a sandbox, or a better one. */
+export function sandboxFix({ wrapperObstacle }: Toolchain): string {
+  return wrapperObstacle === undefined ? sandboxAdvice() : WRAPPER_ADVICE;
 }

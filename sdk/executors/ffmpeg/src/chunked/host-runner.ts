@@ -135,7 +135,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   async joined({ path, chunks, notices, log }: Joined): Promise<PresetEnd> {
     const { order, services } = this.coordinator.job;
     const end = await this.#handOver({ exitCode: 0, stderrTail: log }, path);
-    const others = order.preset === undefined ? otherProgram(order, services.programs.ffmpeg) : [];
+    const others = order.preset === undefined ? otherProgram(order, services.programs) : [];
     return { ...end, report: { notices: [...reportOf(notices).notices, ...others], chunks } };
   }
 

@@ -84,7 +84,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     notices.push({ code: 'no_gpu', message: '-hwaccel gets the GPU only beside a GPU encoder, or with --unchecked' });
   const { ffmpeg, version } = services.programs;
   const model = withLinkedInputs(verdict.model, links, version);
-  const variables = userVariables(order.variables, ffmpeg);
+  const variables = variablesOf(job);
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
   // A glob pattern lists its folder.
   if (links !== undefined) reads.push(links);
@@ -104,12 +104,20 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
 /** Runs the command without validator, sandbox and work folder. */
 export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
   const { order, context, services } = job;
+  const added = services.programs.wrappers?.ffmpeg?.argv ?? [];
   const run = { progress: context.progress, services, sessionDir: order.cwd };
   const program = services.programs.ffmpeg;
-  const variables = Object.entries({ ...services.environment, ...userVariables(order.variables, program) });
+  const variables = Object.entries({ ...services.environment, ...variablesOf(job) });
   const child = {
     program,
-    argv: ['-nostdin', '-hide_banner', '-progress', PROGRESS, ...order.argv.map((word) => DEVICES.get(word) ?? word)],
+    argv: [
+      ...added,
+      '-nostdin',
+      '-hide_banner',
+      '-progress',
+      PROGRESS,
+      ...order.argv.map((word) => DEVICES.get(word) ?? word),
+    ],
     cwd: order.cwd,
     env: Object.fromEntries(variables.filter((entry): entry is [string, string] => entry[1] !== undefined)),
     umask: order.umask,
@@ -131,6 +139,11 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
     return end;
   };
   return attend(job, { meter: followFfmpeg(order.argv, undefined, run), start });
+}
+
+/** As in the user's shell, what a wrapper sets comes last. */
+function variablesOf({ order, services: { programs } }: LocalJob): Readonly<Record<string, string | undefined>> {
+  return { ...userVariables(order.variables, programs.ffmpeg), ...programs.wrappers?.ffmpeg?.variables };
 }
 
 async function attend({ order, stateDir, context, services }: LocalJob, launch: Launch): Promise<CommandEnd> {
@@ -162,11 +175,7 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
     await Promise.all([log.spool.flush(), unread.flush()]);
     const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
     const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';
-    const notices = [
-      ...(launch.notices ?? []),
-      ...otherProgram(order, services.programs.ffmpeg),
-      ...noticesOf(log, unread),
-    ];
+    const notices = [...(launch.notices ?? []), ...otherProgram(order, services.programs), ...noticesOf(log, unread)];
     return { exitCode, durationMs, stderrTail: pointer + meter.end(exitCode), report: { notices } };
   } finally {
     log.end();

@@ -9,6 +9,7 @@ import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import type { CommandModel } from '../core/argv/model.js';
 import { foldedPath } from '../core/argv/path-rules.js';
 import type { Denial } from '../core/argv/verdict.js';
+import type { Programs } from '../probe/programs.js';
 import { type LocalNames, realPath } from './local-names.js';
 import { type RenamedArgv, withTypedNames } from './names.js';
 
@@ -105,8 +106,9 @@ export function refuseRespelledInputs(outputs: readonly string[], inputs: readon
 }
 
 /** A notice if the user's shell would run another ffmpeg than this host does. */
-export function otherProgram({ ffmpeg }: LocalRunOrder, own: string): { code: string; message: string }[] {
-  if (ffmpeg === undefined || (existsSync(own) && realpathSync(own) === ffmpeg)) return [];
+export function otherProgram({ ffmpeg }: LocalRunOrder, programs: Programs): { code: string; message: string }[] {
+  const own = programs.wrappers?.ffmpeg?.path ?? programs.ffmpeg;
+  if (ffmpeg === undefined || isSameFile(own, ffmpeg) || isSameFile(programs.ffmpeg, ffmpeg)) return [];
   const fix = `to switch, run "reelhost stop" and set REELHOST_FFMPEG=${ffmpeg}`;
   return [{ code: 'other_ffmpeg', message: `this host runs ${own}; ${fix}` }];
 }

@@ -6,23 +6,25 @@
  */
 import { constants } from 'node:fs';
 import { access, realpath, stat } from 'node:fs/promises';
-import { delimiter, isAbsolute, join, resolve } from 'node:path';
+import { basename, delimiter, isAbsolute, join, resolve } from 'node:path';
 import { HeadBuffer } from '@reelhost/session-ops/core/output-tail';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { isOlderThan, type ProgramVersion, parseVersion } from '../core/version.js';
 import { installHint } from './advice.js';
 import type { ProbeMemory } from './probe-memory.js';
+import { isScript, type Launch, shimVariables, type Tool, unwrap } from './wrapper.js';
 
 /** The oldest release that is accepted without being asked for. */
 export const OLDEST = { major: 4, minor: 4 };
 /** A program that has not printed its version by then is not usable. */
 export const PROBE_TIMEOUT_MS = 10_000;
+const PROBE_ENVIRONMENT = { PATH: '/usr/bin:/bin', LANG: 'C.UTF-8' };
 const PROBE_OUTPUT_BYTES = 1 << 20;
 /** The start of the log names the cause; later lines are its effects. */
 const PROBE_LOG_BYTES = 400;
 
-/** A matching pair; paths are absolute and resolved. `version` is what `ffmpeg -version` calls itself. */
+/** A matching pair; paths are absolute. `version` is what `ffmpeg -version` calls itself. */
 export interface Programs {
   ffmpeg: string;
   ffprobe: string;
@@ -30,6 +32,15 @@ export interface Programs {
   parsed: ProgramVersion;
   /** What the operator should hear about them. */
   warnings: string[];
+  /** For each of the two that was found as a wrapper script or a shim. */
+  wrappers?: Partial<Record<Tool, Wrapper | undefined>>;
+}
+
+/** A wrapper script or a shim. `program` is the real one, unless there is an `obstacle`. */
+export interface Wrapper extends Launch {
+  readonly path: string;
+  /** Why jobs start the wrapper itself, as a sentence. */
+  readonly obstacle?: string;
 }
 
 /** Why there is no usable pair, and what to do. */
@@ -45,6 +56,8 @@ export interface ProgramSearch {
   /** Gives each probe its marker. */
   nextMarker(): string;
   memory?: ProbeMemory;
+  /** Without a sandbox there is no reason to bypass a wrapper. */
+  mode?: 'auto' | 'required' | 'off';
 }
 
 /**
@@ -54,18 +67,19 @@ export interface ProgramSearch {
 export async function findPrograms(search: ProgramSearch): Promise<Programs> {
   const ffmpeg = await locate('ffmpeg', search.ffmpeg ?? search.variables['REELHOST_FFMPEG'], search);
   const ffprobe = await locate('ffprobe', search.ffprobe ?? search.variables['REELHOST_FFPROBE'], search);
-  const [banner] = await Promise.all([
-    versionBanner('ffmpeg', ffmpeg.path, search),
-    versionBanner('ffprobe', ffprobe.path, search),
+  const [encoder, prober] = await Promise.all([
+    identify('ffmpeg', ffmpeg.path, search),
+    identify('ffprobe', ffprobe.path, search),
   ]);
-  const parsed = parseVersion(banner);
+  const parsed = parseVersion(encoder.banner);
   const warnings: string[] = [];
   if (isOlderThan(parsed, OLDEST)) {
     const old = `${ffmpeg.path} is ffmpeg ${parsed.text}, older than ${OLDEST.major}.${OLDEST.minor}`;
     if (!ffmpeg.named) throw new ProgramsMissing(`${old}: ${installHint()}`);
     warnings.push(`${old}; it has known decoder bugs and is fit for development only`);
   }
-  return { ffmpeg: ffmpeg.path, ffprobe: ffprobe.path, version: parsed.text, parsed, warnings };
+  const wrappers = { ffmpeg: encoder.wrapper, ffprobe: prober.wrapper };
+  return { ffmpeg: encoder.program, ffprobe: prober.program, version: parsed.text, parsed, warnings, wrappers };
 }
 
 /** How a probe is run. */
@@ -100,7 +114,7 @@ export async function probeAnswer(program: string, argv: readonly string[], more
     program,
     argv,
     cwd: more.cwd ?? '/',
-    env: more.environment ?? { PATH: '/usr/bin:/bin', LANG: 'C.UTF-8' },
+    env: more.environment ?? PROBE_ENVIRONMENT,
     marker: more.marker,
     ...(more.inputs && { inputs: more.inputs }),
     timeoutMs: more.timeoutMs ?? PROBE_TIMEOUT_MS,
@@ -131,12 +145,13 @@ async function locate(
     if (path === undefined) throw new ProgramsMissing(`no program "${given}" on PATH`);
     const problem = await whyNotRunnable(path);
     if (problem !== undefined) throw new ProgramsMissing(`${name} is set to ${path}, but ${problem}`);
-    return { path: await realpath(path), named: true };
+    return { path, named: true };
   }
-  const found = await onPath(name, search);
+  // Snap names a package's further programs after the package.
+  const found = (await onPath(name, search)) ?? (await onPath(`ffmpeg.${name}`, search));
   if (found === undefined)
     throw new ProgramsMissing(`no ${name} on PATH and REELHOST_${name.toUpperCase()} is not set: ${installHint()}`);
-  return { path: await realpath(found), named: false };
+  return { path: found, named: false };
 }
 
 async function onPath(name: string, search: ProgramSearch): Promise<string | undefined> {
@@ -163,16 +178,57 @@ async function whyNotRunnable(path: string): Promise<string | undefined> {
   }
 }
 
-async function versionBanner(name: 'ffmpeg' | 'ffprobe', path: string, search: ProgramSearch): Promise<string> {
-  let output: string | undefined;
-  try {
-    const ask = () => probeOutput(path, ['-hide_banner', '-version'], { marker: search.nextMarker() });
-    output = await (search.memory?.recall('version', [path], ask) ?? ask());
-  } catch (cause) {
-    throw new ProgramsMissing(`${path} cannot be started: ${(cause as Error).message}`, { cause });
-  }
-  if (output === undefined)
-    throw new ProgramsMissing(`${path} -version failed or did not answer within ${PROBE_TIMEOUT_MS / 1000} s`);
-  if (!output.startsWith(`${name} version `)) throw new ProgramsMissing(`${path} does not identify itself as ${name}`);
+interface Identified {
+  readonly program: string;
+  readonly banner: string;
+  readonly wrapper?: Wrapper;
+}
+
+/** A link to a program of another name stays a link: mise and Snap go by the name that they are called with. */
+async function identify(tool: Tool, found: string, search: ProgramSearch): Promise<Identified> {
+  const real = await realpath(found);
+  const isShim = basename(real) !== basename(found) && (isScript(real) || !basename(real).includes(tool));
+  if (!isShim && !isScript(real))
+    return { program: real, banner: await versionBanner(tool, { program: real, argv: [], variables: {} }, search) };
+
+  const path = isShim ? found : real;
+  const own = shimVariables(search.variables);
+  const through = async (launch: Launch, obstacle?: string): Promise<Identified> => {
+    const banner = await versionBanner(tool, launch, search);
+    return { program: launch.program, banner, wrapper: { ...launch, path, ...(obstacle && { obstacle }) } };
+  };
+  const inner = search.mode === 'off' ? 'is not bypassed' : await unwrap(tool, path, own, search.nextMarker());
+  const direct = typeof inner === 'string' ? undefined : await through(inner).catch(() => undefined);
+  if (direct !== undefined) return direct;
+
+  const kind = isScript(real) ? 'a script' : `a link to ${real}`;
+  const why = typeof inner === 'string' ? inner : `starts ${inner.program} in a way that cannot be repeated`;
+  const obstacle = `${path} is ${kind} that ${why}`;
+  // It gets the user's home and PATH only if it needs them.
+  return await through({ program: path, argv: [], variables: {} }, obstacle)
+    .catch(() => through({ program: path, argv: [], variables: own }, obstacle))
+    .catch((error: Error) => {
+      const fix = `it is ${kind}, so set REELHOST_${tool.toUpperCase()} to the real program`;
+      throw new ProgramsMissing(`${error.message}; ${fix}`, { cause: error });
+    });
+}
+
+async function versionBanner(tool: Tool, { program, argv, variables }: Launch, search: ProgramSearch): Promise<string> {
+  let reason = '';
+  const ask = async (): Promise<string | undefined> => {
+    const more = { marker: search.nextMarker(), environment: { ...PROBE_ENVIRONMENT, ...variables } };
+    const answer = await probeAnswer(program, [...argv, '-hide_banner', '-version'], more).catch((cause: Error) => {
+      throw new ProgramsMissing(`${program} cannot be started: ${cause.message}`, { cause });
+    });
+    if (answer.kind === 'printed') return answer.output;
+    reason = answer.reason;
+    return undefined;
+  };
+  // A shim may start another program tomorrow.
+  const memory = (await realpath(program)) === program ? search.memory : undefined;
+  const output = await (memory?.recall('version', [program], ask) ?? ask());
+  if (output === undefined) throw new ProgramsMissing(`${program} -version failed: ${reason}`);
+  if (!output.startsWith(`${tool} version `))
+    throw new ProgramsMissing(`${program} does not identify itself as ${tool}`);
   return output;
 }

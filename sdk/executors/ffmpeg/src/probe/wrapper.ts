@@ -1,0 +1,162 @@
+/**
+ * Finds the real program behind a wrapper script or the shim of a package manager (mise, asdf, Snap). A sandbox has no
+ * shell and no package manager, so only the real program can start there.
+ *
+ * The wrapper runs once, and /proc shows what it has started, with which arguments and variables. Jobs then start that
+ * program with the same additions. A wrapper is bypassed only if nothing that it does would be lost.
+ */
+import { closeSync, openSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
+import { basename, isAbsolute, normalize } from 'node:path';
+import { processTable } from '@reelhost/daemon/platform';
+import { runChild } from '@reelhost/session-ops/process/child';
+import { MARKER_VARIABLE } from '@reelhost/session-ops/process/marker';
+
+export type Tool = 'ffmpeg' | 'ffprobe';
+
+/** How to start a program. */
+export interface Launch {
+  readonly program: string;
+  /** They precede the job's arguments. */
+  readonly argv: readonly string[];
+  /** They are laid over the job's environment. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+const TRACE_TIMEOUT_MS = 10_000;
+const MAX_SCRIPT_BYTES = 65_536;
+/** Commands that print without end, so that the program is still there when its first output arrives. */
+const ENDLESS: Readonly<Record<Tool, readonly string[]>> = {
+  ffmpeg: ['-f', 's16le', '-i', '/dev/zero', '-f', 's16le', 'pipe:1'],
+  ffprobe: ['-f', 's16le', '-i', '/dev/zero', '-show_packets'],
+};
+/** What a shim needs to find the user's installation. */
+const FOR_SHIMS = /^(?:HOME|PATH|USER|XDG_\w+|(?:MISE|ASDF)_\w+)$/;
+/** Set by shells and package managers for their own use. */
+const BOOKKEEPING = /^(?:_|PATH|PWD|OLDPWD|SHLVL|_*MISE_\w+|ASDF_\w+)$/;
+const LIBRARY_PATH = 'LD_LIBRARY_PATH';
+/** The sandbox shows these folders to every job, so none may be one of the user's own, such as the home. */
+const LIBRARY_FOLDER = /\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap)\//;
+
+/** Whether the file begins with `#!`. */
+export function isScript(path: string): boolean {
+  const head = Buffer.alloc(2);
+  try {
+    const file = openSync(path, 'r');
+    readSync(file, head, 0, head.length, 0);
+    closeSync(file);
+  } catch {
+    // It may be executed but not read, which only a binary can.
+  }
+  return head.toString('latin1') === '#!';
+}
+
+/** The part of the executor's environment that a wrapper gets. */
+export function shimVariables(variables: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  const entries = Object.entries(variables).filter(([name]) => FOR_SHIMS.test(name));
+  return Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== undefined));
+}
+
+/** The folders of libraries that a launch needs in the sandbox. */
+export function libraryFolders({ variables }: Launch): string[] {
+  return variables[LIBRARY_PATH]?.split(':') ?? [];
+}
+
+/** @returns how to start the real program, or why the wrapper cannot be bypassed, as the end of a sentence about it */
+export async function unwrap(
+  tool: Tool,
+  wrapper: string,
+  env: Readonly<Record<string, string>>,
+  marker: string,
+): Promise<Launch | string> {
+  if (isScript(wrapper) && !onlyStartsProgram(wrapper)) return `does more than start ${tool}`;
+  const seen = await trace(wrapper, ENDLESS[tool], env, marker);
+  if (seen === undefined || !(basename(seen.program).includes(tool) || isSameInode(seen.program, wrapper)))
+    return `does not show which ${tool} it starts`;
+  const { program, argv } = seen;
+  const variables: Record<string, string> = {};
+  for (const [name, value] of Object.entries(seen.variables)) {
+    if (value === env[name] || name === MARKER_VARIABLE || BOOKKEEPING.test(name)) continue;
+    if (name === LIBRARY_PATH) {
+      // An empty or relative entry would load libraries from the job's own folder.
+      const folders = value.split(':').filter((folder) => isAbsolute(folder));
+      const other = folders.find((folder) => !LIBRARY_FOLDER.test(normalize(folder)));
+      if (other !== undefined) return `loads libraries from ${other}, which is no "lib" folder`;
+      if (folders.length > 0) variables[name] = folders.join(':');
+      continue;
+    }
+    // The other variables of a snap describe its own container, which our sandbox replaces.
+    if (program.startsWith('/snap/')) continue;
+    if (value.includes('/')) return `sets ${name} to a path`;
+    variables[name] = value;
+  }
+  if (argv.some((word) => word.includes('/'))) return `passes a path to ${tool}`;
+  return { program, argv, variables };
+}
+
+/** Whether a shell script only sets variables, and then passes all its arguments to one command. */
+function onlyStartsProgram(path: string): boolean {
+  if (statSync(path).size > MAX_SCRIPT_BYTES) return false;
+  const [first = '', ...rest] = readFileSync(path, 'utf8').replaceAll('\\\n', ' ').split('\n');
+  const lines = rest.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('#'));
+  const command = /^(.*) "\$(?:@|\{@\})"$/.exec(lines.pop() ?? '')?.[1];
+  if (!/\b(?:ba|da|z|k)?sh\b/.test(first) || command === undefined) return false;
+  const isSetting = (line: string): boolean => /^(?:export |set -[a-z]|\w+=\S*$|\w+=["'$])/.test(line);
+  const readsArguments = (line: string): boolean => /\$\{?[@*#1-9]/.test(line);
+  return lines.every(isSetting) && ![...lines, command].some((line) => /[;&|<>]/.test(line) || readsArguments(line));
+}
+
+async function trace(
+  program: string,
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>,
+  marker: string,
+): Promise<Launch | undefined> {
+  let seen: Launch | undefined;
+  let onOutput = (): void => undefined;
+  await runChild({
+    program,
+    argv,
+    cwd: '/',
+    env,
+    marker,
+    timeoutMs: TRACE_TIMEOUT_MS,
+    killAfterMs: 500,
+    onStarted(pid, stop) {
+      onOutput = () => {
+        seen ??= innermost(pid, argv);
+        stop('bound');
+      };
+    },
+    onStdout: () => onOutput(),
+  });
+  return seen;
+}
+
+/** The last process below `leader` that has these arguments. A wrapper that does not `exec` has them too. */
+function innermost(leader: number, argv: readonly string[]): Launch | undefined {
+  const table = [...processTable()];
+  const family = [leader];
+  for (const pid of family) family.push(...table.filter(([, { parent }]) => parent === pid).map(([child]) => child));
+  return family.map((pid) => launchOf(pid, argv)).findLast((launch) => launch !== undefined);
+}
+
+function launchOf(pid: number, own: readonly string[]): Launch | undefined {
+  try {
+    const read = (name: string): string[] => readFileSync(`/proc/${pid}/${name}`, 'utf8').split('\0').slice(0, -1);
+    const words = read('cmdline');
+    const program = readlinkSync(`/proc/${pid}/exe`);
+    // In a container the same path may be another program.
+    if (words.slice(-own.length).join('\0') !== own.join('\0') || !isSameInode(program, `/proc/${pid}/exe`))
+      return undefined;
+    const pairs = read('environ').map((pair) => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]);
+    return { program, argv: words.slice(1, -own.length), variables: Object.fromEntries(pairs) };
+  } catch {
+    // It has ended or belongs to another user, or this system has no /proc.
+    return undefined;
+  }
+}
+
+function isSameInode(one: string, other: string): boolean {
+  const [a, b] = [statSync(one), statSync(other)];
+  return a.dev === b.dev && a.ino === b.ino;
+}
