@@ -19,7 +19,7 @@ const POLL_MS = 100;
 export type Heard = 'yes' | 'not-running' | 'silent';
 
 export interface PauseRequest {
-  /** Suspend local jobs and hand gateway jobs back. Without it, suspended jobs continue. */
+  /** Suspend running jobs, or hand them back. Without it, suspended jobs continue. */
   readonly now?: boolean | undefined;
   readonly note?: string | undefined;
   readonly forMs?: number | undefined;

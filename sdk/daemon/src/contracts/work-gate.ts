@@ -45,7 +45,7 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
   return { isOpen: false, code: 'owner', note, until, holdsRunning: value['now'] === true };
 }
 
-/** The owner wants the CPUs at once (`reelhost pause --now`): local jobs are suspended, gateway jobs are handed back. */
+/** The owner wants the CPUs at once (`reelhost pause --now`): running jobs are suspended or handed back. */
 export function isPausedNow({ code, holdsRunning }: WorkGate): boolean {
   return code === 'owner' && holdsRunning;
 }

@@ -11,13 +11,12 @@
  */
 import { CANCEL_GRACE_SEC, type Cancel, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
-import { announceDrain } from './availability.js';
 import { isOwnGateway } from './gateway-kind.js';
+import { tokenLimitOf } from './gateway-limits.js';
 import { loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { isTearingDown, phaseOf } from './phase.js';
 import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
-import { tokenLimitOf } from './suspension.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
 /** Time between our answer to a cancel and its deadline, for a slow network. */
@@ -141,8 +140,6 @@ export function deliverEndings(turn: Turn): void {
     if (!due || link === null) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
-    // First, so that the engine does not choose this host for the replay.
-    if (isHandBack) announceDrain(turn);
     // Our gateway releases the op itself, and would record an `op_expired` as a failure.
     if (!isHandBack || !isOwnGateway(turn.state)) {
       if (terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;

@@ -9,6 +9,7 @@
  * the host drains there for as long as it rejects cancelled work (availability.ts).
  */
 import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
+import { announceDrain } from './availability.js';
 import { endJob, failure } from './endings.js';
 import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
@@ -38,6 +39,8 @@ export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
     const work = { workId: job.workId ?? jobId, rejectUntil: now + REJECT_CANCELLED_MS };
     state.cancelledWork.set(work.workId, work.rejectUntil);
     rows.push({ id: rowIdOf(work.workId), validUntil: work.rejectUntil, text: writeCancelledWork(work) });
+    // Before the `fail`, which may leave in this step.
+    announceDrain(turn);
   }
   endForOwner(turn, job, "the host's owner cancelled it there", STOP_LIMITS);
 }

@@ -10,11 +10,11 @@ import { MAX_PAYLOAD_BYTES, MAX_SESSION_SEC, type Malformed, OP_CACHE_SIZE } fro
 import type { OpOutcome, OpRef, Progress } from '../../../core/work.js';
 import { answer, problem, tooLarge } from './answers.js';
 import { closeAnswered, endJob, opCutOff } from './endings.js';
+import { trackWait } from './gateway-limits.js';
 import { noise } from './noise.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
 import type { Assignment, OpRequest, RunningOp } from './state.js';
-import { trackWait } from './suspension.js';
 import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */

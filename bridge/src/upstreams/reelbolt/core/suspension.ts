@@ -9,15 +9,11 @@
  * At the earlier of them the op is answered and the job fails, while the gateway still listens.
  */
 import { endJob, failure } from './endings.js';
+import { tokenLimitOf } from './gateway-limits.js';
 import { hasWorkLeft, isReplayed } from './hand-back.js';
 import { TIMEOUT_BACKSTOP_MS } from './ops.js';
-import type { Assignment, BridgeState, OpRequest } from './state.js';
+import type { Assignment, BridgeState } from './state.js';
 import { keepJob, log, type Turn } from './turn.js';
-
-/** Time to stop the work and answer before the gateway's timeout for the op. */
-const OP_MARGIN_MS = 3_000;
-/** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
-const TOKEN_GRACE_MS = 285_000;
 
 /** When the pause and the job must be over. Undefined unless `pause --now` suspends this job. */
 export function pauseLimitsOf(
@@ -29,18 +25,6 @@ export function pauseLimitsOf(
   const { until = never, isRepeat = false } = job.wait ?? {};
   const finishBy = Math.min(tokenLimitOf(job), isRepeat ? until : never, drain?.deadline ?? never);
   return { resumeBy: Math.min(until, finishBy), finishBy };
-}
-
-export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
-  return acceptedAt + timeoutSec * 1_000 + TOKEN_GRACE_MS;
-}
-
-/** Records how long the gateway waits for this op. A request that it resends after a reconnect has no more time. */
-export function trackWait({ now }: Turn, job: Assignment, { payload }: OpRequest): void {
-  const { opId, timeoutSec = job.timeoutSec } = payload;
-  const isRepeat = job.wait?.opId === opId;
-  if (isRepeat && now < (job.wait?.until ?? now)) return;
-  job.wait = { opId, until: now + timeoutSec * 1_000 - OP_MARGIN_MS, isRepeat };
 }
 
 /** Runs in every step, before the bridge's own timeouts. */

@@ -3,7 +3,7 @@
  *
  * A local job loses no time: its timeouts stop too. A gateway cannot know of the `[guest]` rules, and its clock runs on.
  * So those suspend the ops of a session for half of a time limit at most, all together, and the ops can still end in
- * time. `pause --now` has no such limit, because the bridge hands the gateway's jobs back.
+ * time. `pause --now` has no such limit, because the bridge ends a job before its gateway stops waiting.
  */
 import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';

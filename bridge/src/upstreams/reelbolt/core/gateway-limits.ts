@@ -1,0 +1,20 @@
+/** How long the gateway still listens for an op and for its job, less the time that ending the job takes. */
+import type { Assignment, OpRequest } from './state.js';
+import type { Turn } from './turn.js';
+
+/** Time to stop the work and answer before the gateway's timeout for the op. */
+const OP_MARGIN_MS = 3_000;
+/** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
+const TOKEN_GRACE_MS = 285_000;
+
+export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
+  return acceptedAt + timeoutSec * 1_000 + TOKEN_GRACE_MS;
+}
+
+/** Records how long the gateway waits for this op. A request that it resends after a reconnect has no more time. */
+export function trackWait({ now }: Turn, job: Assignment, { payload }: OpRequest): void {
+  const { opId, timeoutSec = job.timeoutSec } = payload;
+  const isRepeat = job.wait?.opId === opId;
+  if (isRepeat && now < (job.wait?.until ?? now)) return;
+  job.wait = { opId, until: now + timeoutSec * 1_000 - OP_MARGIN_MS, isRepeat };
+}
