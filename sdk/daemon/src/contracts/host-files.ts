@@ -123,6 +123,8 @@ export interface BridgeControlFile {
   readonly note?: string;
   /** The pause ends by itself at this time. */
   readonly until?: string;
+  /** It also ends at this uptime of the host. Since 0.5.0. */
+  readonly untilUptimeSec?: number;
   readonly requestedAt: string;
 }
 
