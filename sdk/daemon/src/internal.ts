@@ -33,4 +33,5 @@ export { flushFile, flushFolder } from './platform/flush.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
 export { systemFolders, systemProgram } from './platform/system-folders.js';
+export { isWsl } from './platform/wsl.js';
 export { USER_AGENT } from './user-agent.js';

@@ -31,9 +31,10 @@ export const EXECUTOR_NAMES: readonly string[] = Object.keys(EXECUTORS);
 export async function checkExecutors(
   env: NodeJS.ProcessEnv,
   remotion?: { readonly env: NodeJS.ProcessEnv; readonly args: readonly string[] },
+  ffmpegArgs: readonly string[] = [],
 ): Promise<CheckResult[]> {
   const checks = [
-    import('@reelhost/executor-ffmpeg/host-checks').then(({ checkHost }) => checkHost(env)),
+    import('@reelhost/executor-ffmpeg/host-checks').then(({ checkHost }) => checkHost(env, ffmpegArgs)),
     remotion === undefined
       ? [skip('containers', 'the configuration names no Remotion executor')]
       : import('@reelhost/executor-remotion/main').then(({ checkHost }) => checkHost(remotion.env, remotion.args)),

@@ -36,7 +36,7 @@ export async function doctor(
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
   const bencher = await checkBencher(config ?? checkConfig('', places), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
-  const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'));
+  const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpeg?.args);
   const wsl = readWslFacts(actual.stateDir);
   const results = [
     checkPlatform(),

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { release } from 'node:os';
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
 import type { GuestRules } from '@reelhost/daemon/host-files';
+import { isWsl } from '@reelhost/daemon/internal';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
 
 /** What the checks decide from. */
@@ -23,13 +24,10 @@ const WINDOWS_FS_TYPES = [0x01021997, 0x65735546, 0x53464846];
 
 /** Undefined outside WSL. */
 export function readWslFacts(stateDir: string): WslFacts | undefined {
-  const [kernel, distribution] = [release(), process.env['WSL_DISTRO_NAME'] || undefined];
-  // Docker Desktop's containers run on the same kernel.
-  const isWsl = distribution !== undefined || (/microsoft/i.test(kernel) && !existsSync('/.dockerenv'));
-  if (process.platform !== 'linux' || !isWsl) return undefined;
+  if (!isWsl()) return undefined;
   return {
-    kernel,
-    distribution,
+    kernel: release(),
+    distribution: process.env['WSL_DISTRO_NAME'] || undefined,
     hasSystemd: existsSync('/run/systemd/system'),
     hasKeepAlive: readdirSync('/proc').some(isKeepAlive),
     stateDir,

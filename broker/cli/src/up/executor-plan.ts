@@ -112,7 +112,6 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const args = [
     ...builtIn(block.name, block, rules.socket, host),
     ...(block.name === 'benchmark' ? [] : transferFlags(config)),
-    ...flag('--gpu', block.gpu),
     ...ownArgs(block, config),
   ];
   const env = {
@@ -125,8 +124,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
 }
 
 /** The arguments of a built-in executor that `doctor` needs too. */
-export function ownArgs({ name, args }: UpConfig['executor'][number], { bridge }: UpConfig): string[] {
-  return [...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []), ...args];
+export function ownArgs({ name, args, gpu }: UpConfig['executor'][number], { bridge }: UpConfig): string[] {
+  return [...flag('--gpu', gpu), ...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []), ...args];
 }
 
 function planTask(block: TaskConfig, host: Host): PartPlan {

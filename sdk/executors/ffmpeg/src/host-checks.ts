@@ -6,13 +6,17 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { isWsl } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
+import { checkGpu } from './gpu-checks.js';
 import { installHint, sandboxAdvice } from './probe/advice.js';
 import { brokenFilterText, type Capabilities } from './probe/capabilities.js';
 import type { Programs } from './probe/programs.js';
 import type { Sandbox, SandboxName } from './sandbox/sandbox.js';
-import { openToolchain, sandboxReasons } from './toolchain.js';
+import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
+
+type Variables = Readonly<Record<string, string | undefined>>;
 
 /** The parts that some builds of ffmpeg leave out, and what needs each. */
 const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Record<string, string>>>> = {
@@ -26,10 +30,13 @@ const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Reco
   filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles', zscale: 'HDR and log footage' },
 };
 
-/** Checks this computer for the executor, with the variables that it would get. */
-export async function checkHost(variables: Readonly<Record<string, string | undefined>>): Promise<CheckResult[]> {
+/** Checks this computer for the executor, with the variables and arguments that it would get. */
+export async function checkHost(variables: Variables, args: readonly string[] = []): Promise<CheckResult[]> {
   try {
-    const report = await reportSandbox(variables);
+    const [report, gpu] = await withToolchain(
+      variables,
+      async (toolchain, nextMarker) => [reportOf(toolchain), await checkGpu(toolchain, args, nextMarker)] as const,
+    );
     const { version, warnings } = report.programs;
     const [warning] = warnings;
     const program =
@@ -44,7 +51,8 @@ export async function checkHost(variables: Readonly<Record<string, string | unde
         'install ffmpeg 8.1 or newer',
       ),
     );
-    return [program, ...lists, ...broken, sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto')];
+    const sandbox = sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto');
+    return [program, ...lists, ...broken, sandbox, ...windowsDriveChecks(report), ...gpu];
   } catch (error) {
     if (!(error instanceof ExecutorUnusable)) throw error;
     return [fail('ffmpeg', error.message, null), skip('sandbox', 'cannot be tried without a usable ffmpeg')];
@@ -74,6 +82,14 @@ function sandboxCheck({ name, network, notTaken }: SandboxReport, mode: string):
   return pass('sandbox', `${name}, network closed${why}`);
 }
 
+/** 9P makes a new inode for each look-up, and Landlock's rules hold inodes. The self-test runs on the Linux disk. */
+function windowsDriveChecks({ name }: SandboxReport): CheckResult[] {
+  if (name !== 'landlock' || !isWsl()) return [];
+  return [
+    warn('wsl_sandbox', 'under Landlock, ffmpeg may be denied files on Windows drives such as /mnt/c', sandboxAdvice()),
+  ];
+}
+
 /** The choice. `notTaken` has a sentence for each mechanism that comes before it and did not pass. */
 export interface SandboxReport {
   name: SandboxName;
@@ -87,20 +103,24 @@ export interface SandboxReport {
  * Takes a second or two: ffmpeg is started several times. @throws ProgramsMissing when there is no ffmpeg to try it
  * with.
  */
-export async function reportSandbox(variables: Readonly<Record<string, string | undefined>>): Promise<SandboxReport> {
+export function reportSandbox(variables: Variables): Promise<SandboxReport> {
+  return withToolchain(variables, async (toolchain) => reportOf(toolchain));
+}
+
+function reportOf(toolchain: Toolchain): SandboxReport {
+  const { sandbox, programs, capabilities } = toolchain;
+  return { name: sandbox.name, network: sandbox.network, notTaken: sandboxReasons(toolchain), programs, capabilities };
+}
+
+async function withToolchain<T>(
+  variables: Variables,
+  use: (toolchain: Toolchain, nextMarker: () => string) => Promise<T>,
+): Promise<T> {
   const scratch = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-report-'));
   const nextMarker = markerSequence(ownerMarker());
   try {
     const gpu = { for: 'off', device: undefined } as const;
-    const toolchain = await openToolchain({ variables, nextMarker, scratch, mode: 'auto', gpu });
-    const { sandbox, programs, capabilities } = toolchain;
-    return {
-      name: sandbox.name,
-      network: sandbox.network,
-      notTaken: sandboxReasons(toolchain),
-      programs,
-      capabilities,
-    };
+    return await use(await openToolchain({ variables, nextMarker, scratch, mode: 'auto', gpu }), nextMarker);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

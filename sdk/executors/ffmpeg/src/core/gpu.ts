@@ -18,7 +18,8 @@ export interface GpuSettings {
 }
 
 /** The interfaces to encoders on graphics processors. */
-export type GpuKind = 'nvenc' | 'vaapi' | 'qsv' | 'amf' | 'videotoolbox';
+export const GPU_KINDS = ['nvenc', 'vaapi', 'qsv', 'amf', 'videotoolbox'] as const;
+export type GpuKind = (typeof GPU_KINDS)[number];
 
 /** Brings ordinary frames to the device. Frames that are there already stay. */
 export const UPLOAD = 'format=nv12|vaapi,hwupload';
@@ -42,9 +43,18 @@ export function gpuKindsOf(model: CommandModel): GpuKind[] {
   return [...new Set(model.files.flatMap((file) => (file.role === 'output' ? kindsOf(file) : [])))];
 }
 
-function kindsOf({ options }: Pick<ModelFile, 'options'>): GpuKind[] {
-  const kinds = options.map(({ name, words }) => (CODER_OPTIONS.has(name) ? gpuKindOf(words[1] ?? '') : undefined));
-  return kinds.filter((kind) => kind !== undefined);
+/** The encoders of an argv that need a GPU. */
+export function gpuEncodersOf(model: CommandModel): string[] {
+  const names = model.files.flatMap((file) => (file.role === 'output' ? codersOf(file) : []));
+  return names.filter((name) => gpuKindOf(name) !== undefined);
+}
+
+function kindsOf(file: Pick<ModelFile, 'options'>): GpuKind[] {
+  return codersOf(file).flatMap((name) => gpuKindOf(name) ?? []);
+}
+
+function codersOf({ options }: Pick<ModelFile, 'options'>): string[] {
+  return options.filter(({ name }) => CODER_OPTIONS.has(name)).map(({ words }) => words[1] ?? '');
 }
 
 /** Why the words for VAAPI cannot be added to this argv. */

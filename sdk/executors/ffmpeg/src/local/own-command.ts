@@ -17,7 +17,7 @@ import type { ProgramEnd, ProgramRequest } from '@reelhost/session-ops/process/p
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
-import { devicesFor } from '../ops/gpu-access.js';
+import { devicesFor, gpuProblem } from '../ops/gpu-access.js';
 import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
@@ -25,10 +25,10 @@ import type { ShownFile } from '../sandbox/sandbox.js';
 import { CommandLog, Spool } from './command-log.js';
 import { withLinkedInputs } from './linked-inputs.js';
 import { realPath } from './local-names.js';
-import type { RenamedArgv } from './names.js';
+import { type RenamedArgv, withTypedNames } from './names.js';
 import { withUmask } from './permissions.js';
 import type { PresetEnd as CommandEnd } from './preset-run.js';
-import { otherProgram } from './refusals.js';
+import { gpuFailure, otherProgram } from './refusals.js';
 import { userReads, userVariables } from './user-environment.js';
 
 /** A job of `run` or `watch`. */
@@ -65,7 +65,7 @@ const PROGRESS = `pipe:${PROGRESS_FD}`;
 /** The streams are sockets, which cannot be opened by path. */
 const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/${name}`, `pipe:${fd}`]));
 
-/** Runs the command in the sandbox. @throws TaskError stream_lost, and those of `execute` */
+/** Runs the command in the sandbox. @throws TaskError stream_lost, ffmpeg_failed for a GPU problem of the host, and those of `execute` */
 export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
   const { order, services } = job;
   const { verdict, renamed, shown, links, run } = command;
@@ -76,7 +76,11 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   // Another program reads a progress file while ffmpeg runs, so it cannot wait for the delivery.
   const progressFile = target === undefined || isStreamed ? undefined : new Spool(realPath(renamed.names, target));
   if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile.path, ''));
-  const additions = { progress: !isStreamed && PROGRESS, vaapiDevice: devices?.vaapiDevice };
+  const additions = {
+    progress: !isStreamed && PROGRESS,
+    vaapiDevice: devices?.vaapiDevice,
+    qsvDevice: devices?.qsvDevice,
+  };
   // ffmpeg would ask before it overwrites the device. Nothing else exists in the work folder.
   const isForced = files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n');
   const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
@@ -88,7 +92,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
   // A glob pattern lists its folder.
   if (links !== undefined) reads.push(links);
-  return attend(job, {
+  const end = await attend(job, {
     meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
     typed: renamed.typed,
     progressFile,
@@ -99,6 +103,9 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
         return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
       }),
   });
+  const problem = end.exitCode === 0 ? undefined : await gpuProblem(verdict.model, services, true);
+  if (problem !== undefined) throw gpuFailure(end.exitCode, withTypedNames(end.stderrTail, renamed), problem);
+  return end;
 }
 
 /** Runs the command without validator, sandbox and work folder. */

@@ -47,6 +47,12 @@ export function failure(exitCode: number, log: string, argv: readonly string[] =
   return new TaskError('ffmpeg_failed', `ffmpeg ended with exit code ${exitCode}: ${cause}${fix}`, { details });
 }
 
+/** The same, with what is wrong with the host's GPU encoder. */
+export function gpuFailure(exitCode: number, log: string, problem: string): TaskError {
+  const { code, message, details = {} } = failure(exitCode, log);
+  return new TaskError(code, `${message}; ${problem}`, { details });
+}
+
 /** Empty unless a whitelist of the user's command lacks what ffmpeg refused. Then the sandbox is not the cause. */
 function ownWhitelistFix(log: string, argv: readonly string[]): string {
   const [, formats, protocol] = NOT_ON_WHITELIST.exec(log) ?? [];

@@ -1,12 +1,16 @@
-/** Decides whether the encoders of an argv may use the graphics processor, and by which devices. */
+/** Decides whether the encoders of an argv may use the GPU and by which devices, and explains their failures. */
+import { tmpdir } from 'node:os';
 import { TaskError } from '@reelhost/sdk';
 import type { CommandModel } from '../core/argv/model.js';
-import { type GpuSettings, gpuKindsOf } from '../core/gpu.js';
+import { type GpuSettings, gpuEncodersOf, gpuKindOf, gpuKindsOf } from '../core/gpu.js';
+import { nodeAdvice } from '../probe/gpu-advice.js';
 import { gpuDevices } from '../probe/gpu-devices.js';
+import { blockedAdvice, blockedText, diagnoseEncoder } from '../probe/gpu-diagnosis.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
+import type { MediaServices } from './services.js';
 
-/** The devices for one argv. The node for VAAPI must stand in its words. */
-export type GpuAccess = ShownDevices & { readonly vaapiDevice: string | undefined };
+/** The devices for one argv. The nodes for VAAPI and QSV must stand in its words. */
+export type GpuAccess = ShownDevices & Readonly<Record<'vaapiDevice' | 'qsvDevice', string | undefined>>;
 
 /**
  * Undefined for an argv whose encoders run on the processor. @throws TaskError argv_not_allowed when the owner has not
@@ -21,18 +25,46 @@ export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boole
   }
   const shown = kinds.map((kind) => {
     const devices = gpuDevices(kind, gpu.device);
-    if (devices === undefined) throw refusal('gpu.missing', `this host has no device for ${kind}; use libx264`);
-    return devices;
+    if (devices !== undefined) return devices;
+    const advice = isLocal ? nodeAdvice(kind, devices) : undefined;
+    throw refusal('gpu.missing', `this host has no device for ${kind}; ${advice ?? 'use libx264'}`);
   });
-  const vaapi = shown[kinds.indexOf('vaapi')]?.nodes[0];
+  const links = new Map(shown.flatMap((each) => each.links).map((link) => [link.path, link]));
   return {
     nodes: [...new Set(shown.flatMap(({ nodes }) => nodes))],
     reads: [...new Set(shown.flatMap(({ reads }) => reads))],
-    links: shown
-      .flatMap(({ links }) => links)
-      .filter(({ path }, at, all) => all.findIndex((each) => each.path === path) === at),
-    vaapiDevice: vaapi,
+    links: [...links.values()],
+    lists: [...new Set(shown.flatMap(({ lists = [] }) => lists))],
+    calls: [...new Set(shown.flatMap(({ calls = [] }) => calls))],
+    variables: Object.assign({}, ...shown.map(({ variables }) => variables)),
+    vaapiDevice: shown[kinds.indexOf('vaapi')]?.nodes[0],
+    qsvDevice: shown[kinds.indexOf('qsv')]?.nodes[0],
   };
+}
+
+/**
+ * After a failed run: says if the host is why one of its GPU encoders fails, and how to go on. Undefined if the
+ * encoders work, or if ffmpeg's log already says all that is known.
+ */
+export async function gpuProblem(
+  model: CommandModel,
+  services: MediaServices,
+  isLocal: boolean,
+): Promise<string | undefined> {
+  const { programs, capabilities, sandbox, environment, gpu } = services;
+  const question = { ...services, ffmpeg: programs.ffmpeg, folder: environment['HOME'] ?? tmpdir() };
+  const named = gpuEncodersOf(model);
+  // The names come from ffmpeg's list, so no word of the job reaches a trial.
+  for (const encoder of capabilities.encoders.filter((name) => named.includes(name))) {
+    const state = await diagnoseEncoder(question, encoder);
+    if (state.kind === 'blocked') {
+      const advice = isLocal ? blockedAdvice(sandbox.name) : 'use libx264, or see "reelhost doctor" on the host';
+      return `${blockedText(encoder, sandbox.name, state.reason)}; ${advice}`;
+    }
+    const kind = gpuKindOf(encoder);
+    if (state.kind === 'broken' && isLocal && kind !== undefined) return nodeAdvice(kind, gpuDevices(kind, gpu.device));
+  }
+  return undefined;
 }
 
 function refusal(rule: string, message: string): TaskError {

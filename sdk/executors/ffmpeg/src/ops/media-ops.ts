@@ -23,7 +23,7 @@ import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } 
 import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progress.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
-import { devicesFor } from './gpu-access.js';
+import { devicesFor, gpuProblem } from './gpu-access.js';
 import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
 
@@ -63,11 +63,14 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   for (const folder of checked.missingFolders) await new Workspace(run.sessionDir).folder(folder);
   const log = followFfmpeg(argv, checked.expectedDurationUs, run, ANALYSIS_TAIL_BYTES);
   const devices = devicesFor(checked.model, run.services.gpu, false);
-  const additions = { progress: true, vaapiDevice: devices?.vaapiDevice };
+  const additions = { progress: true, vaapiDevice: devices?.vaapiDevice, qsvDevice: devices?.qsvDevice };
   const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
     execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads, pinFolder: checked.pinFolder }),
   );
-  const stderrTail = fitJson(log.end(outcome.exitCode), TAIL_JSON_BYTES, 'end');
+  const problem = outcome.exitCode === 0 ? undefined : await gpuProblem(checked.model, run.services, false);
+  // A line of the log and no error: an engine may fall back to a CPU encoder on the exit code.
+  const note = problem === undefined ? '' : `reelhost: ${withoutFolders(problem)}\n`;
+  const stderrTail = fitJson(log.end(outcome.exitCode) + note, TAIL_JSON_BYTES, 'end');
   // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
   const isSuspect = outcome.exitCode !== 0 || isDiskFull(outcome.exitCode, stderrTail);
   if (isSuspect && (await refusesWrites(run.sessionDir))) {
@@ -188,7 +191,7 @@ export async function execute(
   };
   const sinks = { stdio, onStarted, onStderr: keepLog, ...(onStdout && { onStdout }) };
   const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
-  const merged = Object.entries({ ...wrapped.environment, ...variables });
+  const merged = Object.entries({ ...wrapped.environment, ...shown.devices?.variables, ...variables });
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;
   try {
@@ -212,8 +215,12 @@ export async function execute(
 
 /** The error of a job that met a fault of the host. It may go to a gateway, so it names none of the owner's folders. */
 export function faultError({ code, message }: ExecutorFault): TaskError {
-  const cause = message.replace(/\/[^:;]*\//g, '');
+  const cause = withoutFolders(message);
   return new TaskError(code, `${cause} (a fault of the host; see "reelhost health" there)`, { retryable: true });
+}
+
+function withoutFolders(message: string): string {
+  return message.replace(/\/[^:;]*\//g, '');
 }
 
 function tailText(tail: TailBuffer, run: Pick<OpRun<MediaServices>, 'services' | 'sessionDir'>): string {

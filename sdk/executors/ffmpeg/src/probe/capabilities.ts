@@ -8,7 +8,8 @@
 
 import { hardwareEncoders, parseDecoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
 import { type GpuSettings, gpuKindOf, UPLOAD } from '../core/gpu.js';
-import type { Sandbox, ShownDevices } from '../sandbox/sandbox.js';
+import { noSandbox, type Sandbox, type ShownDevices } from '../sandbox/sandbox.js';
+import { lacksUvmNode } from './gpu-advice.js';
 import { gpuDevices } from './gpu-devices.js';
 import type { ProbeMemory } from './probe-memory.js';
 import { type ProbeAnswer, probeAnswer } from './programs.js';
@@ -68,13 +69,12 @@ export async function probeCapabilities(question: CapabilityQuestion): Promise<C
   ]);
   const brokenFilters = selected.split('\n').filter((line) => line.startsWith('0,')).length > 1 ? ['aselect'] : [];
   const encoders = parseEncoders(encoderTable);
-  const candidates = hardwareEncoders(encoders).filter((name) => /^(h264|hevc|av1|vp9)_/.test(name));
   return {
     encoders,
     decoders: parseDecoders(decoderTable),
     filters: parseFilters(filterTable).filter((name) => !brokenFilters.includes(name)),
     brokenFilters,
-    hardwareEncoders: question.gpu.for === 'off' ? [] : await tryEncoders(question, candidates),
+    hardwareEncoders: question.gpu.for === 'off' ? [] : await tryEncoders(question, trialEncoders(encoders)),
   };
 }
 
@@ -83,24 +83,43 @@ export function brokenFilterText(version: string, filter: string): string {
   return `the filter ${filter} of ffmpeg ${version} passes all audio, so a cut would keep its whole soundtrack`;
 }
 
+/** The hardware encoders among `encoders` that are worth a trial. */
+export function trialEncoders(encoders: readonly string[]): string[] {
+  return hardwareEncoders(encoders).filter((name) => /^(h264|hevc|av1|vp9)_/.test(name));
+}
+
 async function tryEncoders(question: CapabilityQuestion, names: readonly string[]): Promise<string[]> {
   const working: string[] = [];
   const until = performance.now() + TRIALS_BUDGET_MS;
+  const nvidia = gpuDevices('nvenc');
+  const nvenc = names.find((name) => gpuKindOf(name) === 'nvenc');
+  // CUDA creates the missing node, but only outside a sandbox.
+  if (nvenc && nvidia && lacksUvmNode(nvidia)) await tryEncoder({ ...question, sandbox: noSandbox }, nvenc);
   for (const name of names) {
     const kind = gpuKindOf(name);
-    const devices = kind && gpuDevices(kind, question.gpu.device);
-    if (devices === undefined) continue;
+    if (kind === undefined || gpuDevices(kind, question.gpu.device) === undefined) continue;
     if (performance.now() > until) {
       question.note?.(name, 'not tried, because the other trials took too long');
       continue;
     }
-    const [device, filters] = kind === 'vaapi' ? [`-vaapi_device ${devices.nodes[0]} `, `-vf ${UPLOAD} `] : ['', ''];
-    const trial = `${device}-v error -f lavfi -i color=size=256x256:rate=1 -frames:v 1 ${filters}-c:v ${name} -f null -`;
-    const answer = await askFfmpeg(question, trial.split(' '), TRIAL_TIMEOUT_MS, devices);
-    if (answer.kind === 'printed') working.push(name);
-    else question.note?.(name, answer.reason);
+    const answer = await tryEncoder(question, name);
+    if (answer?.kind === 'printed') working.push(name);
+    else if (answer !== undefined) question.note?.(name, answer.reason);
   }
   return working;
+}
+
+/** Encodes one generated frame. Undefined if this host has no device for the encoder. Never rejects. */
+export async function tryEncoder(question: CapabilityQuestion, name: string): Promise<ProbeAnswer | undefined> {
+  const kind = gpuKindOf(name);
+  const devices = kind && gpuDevices(kind, question.gpu.device);
+  if (devices === undefined) return undefined;
+  const device = kind === 'vaapi' || kind === 'qsv' ? `-${kind}_device ${devices.nodes[0]} ` : '';
+  const filters = kind === 'vaapi' ? `-vf ${UPLOAD} ` : '';
+  const trial = `-v error ${device}-f lavfi -i color=size=256x256:rate=1 -frames:v 1 ${filters}-c:v ${name} -f null -`;
+  // libva's notes would push the error out of the part of the log that is kept.
+  const environment = { ...question.environment, ...devices.variables, LIBVA_MESSAGING_LEVEL: '1' };
+  return await askFfmpeg({ ...question, environment }, trial.split(' '), TRIAL_TIMEOUT_MS, devices);
 }
 
 /** Runs ffmpeg in the sandbox. Never rejects. */

@@ -3,13 +3,15 @@
  * may make nodes, one that behaves like /dev/null is used in every sandbox of this computer.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requires, requiresThat } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMediaKit } from '../media-session.test-kit.js';
+import { nodeAdvice } from './gpu-advice.js';
 import { gpuDevices } from './gpu-devices.js';
+import { AMD, addFile, addGpu, addNvidiaDriver, INTEL, NVIDIA } from './gpu-tree.test-kit.js';
 
 let root: string;
 beforeEach(() => {
@@ -17,24 +19,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-/** A card as the system shows it. */
-function card(number: number, vendor: string): void {
-  const device = join(root, `sys/devices/pci0/0${number}`);
-  const drm = join(device, `drm/renderD${number}`);
-  mkdirSync(drm, { recursive: true });
-  writeFileSync(join(device, 'vendor'), `${vendor}\n`);
-  writeFileSync(join(drm, 'dev'), `226:${number}\n`);
-  symlinkSync('../..', join(drm, 'device'));
-  mkdirSync(join(root, 'sys/class/drm'), { recursive: true });
-  symlinkSync(drm, join(root, `sys/class/drm/renderD${number}`));
-  node(`dri/renderD${number}`);
-  node(`dri/card${number - 128}`);
-}
-function node(name: string): void {
-  mkdirSync(join(root, 'dev/dri'), { recursive: true });
-  writeFileSync(join(root, 'dev', name), '');
-}
-const [INTEL, AMD, NVIDIA] = ['0x8086', '0x1002', '0x10de'];
+const card = (number: number, vendor: string): void => addGpu(root, number, vendor);
+const node = (name: string): void => addFile(root, `/dev/${name}`);
 
 describe.runIf(requires('linux'))('the nodes of an encoder', () => {
   const nodes = (...question: Parameters<typeof gpuDevices> extends [infer K, ...unknown[]] ? [K, string?] : never) =>
@@ -64,6 +50,15 @@ describe.runIf(requires('linux'))('the nodes of an encoder', () => {
   it('WSL2 shows the card as dxg', () => {
     node('dxg');
     expect(nodes('nvenc')).toEqual(['/dev/dxg']);
+    addGpu(root, 128, undefined);
+    expect([nodes('vaapi'), nodes('qsv')]).toEqual([['/dev/dri/renderD128', '/dev/dxg'], undefined]);
+  });
+
+  it('a missing nvidia-uvm has a command that creates it', () => {
+    addNvidiaDriver(root);
+    expect(nodeAdvice('nvenc', gpuDevices('nvenc', undefined, root))).toContain('nvidia-modprobe -u -c 0');
+    node('nvidia-uvm');
+    expect(nodeAdvice('nvenc', gpuDevices('nvenc', undefined, root))).toBeUndefined();
   });
 
   it('the owner may choose another card, and only one that is there', () => {
@@ -72,8 +67,8 @@ describe.runIf(requires('linux'))('the nodes of an encoder', () => {
     expect(nodes('vaapi', '/dev/dri/renderD129')).toEqual(['/dev/dri/renderD129']);
     expect(nodes('vaapi', '/dev/dri/renderD130')).toBeUndefined();
     expect(gpuDevices('vaapi', undefined, root)).toMatchObject({
-      links: [{ path: '/sys/dev/char/226:128' }],
-      reads: expect.arrayContaining([join(root, 'sys/devices/pci0/0128')]),
+      links: [{ path: '/sys/dev/char/226:128' }, { path: '/sys/class/drm/renderD128' }],
+      reads: expect.arrayContaining([join(root, 'sys/devices/pci0000:00/0000:00:00.0')]),
     });
   });
 });

@@ -1,57 +1,83 @@
 /**
- * Chooses the device nodes that an encoder needs, and no others. `root` stands before every path, for tests with nodes of
- * their own.
+ * Chooses what an encoder's driver needs of the host, and nothing else. `root` stands before every path, for tests with
+ * nodes of their own.
  */
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import type { GpuKind } from '../core/gpu.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
 
-/** Under WSL2 the card is `dxg`, and its driver lies in /usr/lib/wsl. */
+type RenderKind = Exclude<GpuKind, 'nvenc' | 'videotoolbox'>;
+
+/** Under WSL 2 every GPU is `dxg`, and its driver lies in /usr/lib/wsl. */
 const NVIDIA = /^(?:nvidia(?:\d+|ctl|-uvm|-uvm-tools|-modeset)|dxg)$/;
 const RENDER = /^renderD\d+$/;
 
+const INTEL = '0x8086';
+const AMD = '0x1002';
 /** PCI vendors that an interface serves. NVIDIA's own driver has no VAAPI. */
-const VENDORS: Readonly<Record<'vaapi' | 'qsv' | 'amf', readonly string[]>> = {
-  vaapi: ['0x8086', '0x1002'],
-  qsv: ['0x8086'],
-  amf: ['0x1002'],
-};
+const VENDORS: Readonly<Record<RenderKind, readonly string[]>> = { vaapi: [INTEL, AMD], qsv: [INTEL], amf: [AMD] };
 
-/** What the drivers read besides libraries. */
+/** What the drivers read besides the system's libraries. */
 const READS: Readonly<Record<Exclude<GpuKind, 'videotoolbox'>, readonly string[]>> = {
-  nvenc: ['/proc/driver/nvidia', '/proc/devices', '/proc/modules'],
-  vaapi: ['/usr/share/libdrm', '/usr/share/drirc.d'],
-  qsv: ['/usr/share/libdrm'],
+  nvenc: [
+    '/proc/driver/nvidia',
+    '/proc/devices',
+    '/proc/modules',
+    '/proc/sys/vm/mmap_min_addr',
+    '/sys/module/nvidia/initstate',
+    '/sys/module/nvidia_uvm/initstate',
+    '/sys/module/nvidia_modeset/initstate',
+    '/sys/devices/system/memory/block_size_bytes',
+  ],
+  vaapi: ['/usr/share/libdrm', '/usr/share/drirc.d', '/etc/drirc'],
+  qsv: ['/usr/share/libdrm', '/usr/share/mfx', '/opt/intel/mediasdk'],
   amf: ['/usr/share/libdrm', '/usr/share/vulkan', '/etc/vulkan', '/opt/amdgpu', '/opt/amdgpu-pro'],
 };
+/** NixOS links its drivers here from the store. */
+const NIX_DRIVERS = '/run/opengl-driver';
+/** Without these, an older libva does not find the driver of WSL 2, and a newer Mesa takes its software renderer. */
+const WSL_VARIABLES = { LIBVA_DRIVER_NAME: 'd3d12', GALLIUM_DRIVER: 'd3d12' };
 
-/** The devices for one interface; undefined when this computer has none. `chosen` is the render node of the owner. */
+/** The devices for one interface; undefined when this host has none. `chosen` is the render node of the owner. */
 export function gpuDevices(kind: GpuKind, chosen?: string, root = ''): ShownDevices | undefined {
   if (kind === 'videotoolbox') return process.platform === 'darwin' ? { nodes: [], reads: [], links: [] } : undefined;
-  const reads = READS[kind].filter((path) => existsSync(path));
-  if (kind === 'nvenc') {
-    const names = namesIn(join(root, '/dev')).filter((name) => NVIDIA.test(name));
-    if (!names.includes('nvidiactl') && !names.includes('dxg')) return undefined;
-    return { nodes: names.map((name) => join(root, '/dev', name)), reads, links: [] };
-  }
-  const fact = (name: string, path: string): string => {
-    try {
-      return readFileSync(join(root, '/sys/class/drm', name, path), 'utf8').trim();
-    } catch {
-      return '';
-    }
-  };
-  const nodes = namesIn(join(root, '/dev/dri')).filter((name) => RENDER.test(name));
-  const suits = (name: string): boolean =>
-    chosen === undefined ? VENDORS[kind].includes(fact(name, 'device/vendor')) : join('/dev/dri', name) === chosen;
-  const name = nodes.sort().find(suits);
+  const own = kind === 'nvenc' ? nvidiaDevices(root) : renderDevices(kind, chosen, root);
+  if (own === undefined) return undefined;
+  const nix = existsSync(root + NIX_DRIVERS) ? [NIX_DRIVERS, '/nix/store'] : [];
+  const reads = [...READS[kind], ...nix].map((path) => root + path).filter((path) => existsSync(path));
+  return { ...own, reads: [...reads, ...own.reads] };
+}
+
+function nvidiaDevices(root: string): ShownDevices | undefined {
+  const names = namesIn(join(root, '/dev')).filter((name) => NVIDIA.test(name));
+  if (!names.includes('nvidiactl') && !names.includes('dxg')) return undefined;
+  return { nodes: names.map((name) => join(root, '/dev', name)), reads: [], links: [], calls: ['unix-listener'] };
+}
+
+function renderDevices(kind: RenderKind, chosen: string | undefined, root: string): ShownDevices | undefined {
+  const fact = (name: string, path: string): string => textOf(join(root, '/sys/class/drm', name, path));
+  const dxg = join(root, '/dev/dxg');
+  // WSL 2 has a virtual render node (vgem) without a vendor, and Mesa does the work through dxg.
+  const isVirtual = (name: string): boolean =>
+    kind === 'vaapi' && existsSync(dxg) && fact(name, 'device/vendor') === '';
+  const suits = (name: string): boolean => VENDORS[kind].includes(fact(name, 'device/vendor')) || isVirtual(name);
+  const names = namesIn(join(root, '/dev/dri')).filter((name) => RENDER.test(name));
+  const name = names.sort().find((each) => (chosen === undefined ? suits(each) : `/dev/dri/${each}` === chosen));
   if (name === undefined) return undefined;
   const place = realPlace(join(root, '/sys/class/drm', name));
   const device = realPlace(join(root, '/sys/class/drm', name, 'device'));
-  const links = place === undefined ? [] : [{ path: `/sys/dev/char/${fact(name, 'dev')}`, target: place }];
-  // Drivers find out by these facts which card a node belongs to.
-  return { nodes: [join(root, '/dev/dri', name)], reads: device === undefined ? reads : [...reads, device], links };
+  // libdrm finds the GPU of a node by the first link, and Intel's runtime finds its GPUs by the second.
+  const paths = [`/sys/dev/char/${fact(name, 'dev')}`, `/sys/class/drm/${name}`];
+  const shown: ShownDevices = {
+    nodes: [join(root, '/dev/dri', name)],
+    reads: device === undefined ? [] : [device],
+    links: place === undefined ? [] : paths.map((path) => ({ path, target: place })),
+    // libdrm's drmGetDevice2 fails without the listing, and AMD's driver with it.
+    lists: [join(root, '/dev/dri')],
+    calls: fact(name, 'device/vendor') === INTEL ? ['intel-memory'] : [],
+  };
+  return isVirtual(name) ? { ...shown, nodes: [...shown.nodes, dxg], variables: WSL_VARIABLES } : shown;
 }
 
 function namesIn(folder: string): string[] {
@@ -59,6 +85,14 @@ function namesIn(folder: string): string[] {
     return readdirSync(folder);
   } catch {
     return [];
+  }
+}
+
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, 'utf8').trim();
+  } catch {
+    return '';
   }
 }
 

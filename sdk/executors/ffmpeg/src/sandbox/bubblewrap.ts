@@ -57,13 +57,15 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
     protectsPins: true,
     wrap(command: SandboxCommand): WrappedCommand {
       const { program, argv, sessionDir, pinFolder, files = [], reads = [], devices } = command;
-      const filter = socketFilter(process.arch, { gpu: devices !== undefined });
+      const filter = socketFilter(process.arch, { devices });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
       // Beside the session, where its relative links lead.
       const pins = pinFolder === undefined ? [] : ['--ro-bind', pinFolder, `/${basename(pinFolder)}`];
       const session = ['--bind', sessionDir, SESSION_MOUNT, ...pins, ...shown, '--chdir', SESSION_MOUNT];
       const closed = ['--remount-ro', '/dev', '--remount-ro', '/'];
-      const own = readOnly([...installationOf(program), ...reads]);
+      // The sandbox has a /proc of its own, which shows drivers too.
+      const drivers = devices?.reads.filter((path) => !path.startsWith('/proc/')) ?? [];
+      const own = readOnly([...installationOf(program), ...reads, ...drivers]);
       const words = [
         ...fixed,
         ...(filter ? ['--seccomp', '4'] : []),
@@ -88,11 +90,9 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
 /** A plain bind of a device node could not be opened. */
 function deviceMounts(devices: ShownDevices | undefined): string[] {
   if (devices === undefined) return [];
-  const { nodes, reads, links } = devices;
+  const { nodes, links } = devices;
   return [
     ...nodes.flatMap((path) => ['--dev-bind', path, path]),
-    // The sandbox has a /proc of its own, which shows drivers too.
-    ...reads.filter((path) => !path.startsWith('/proc/')).flatMap((path) => ['--ro-bind', path, path]),
     ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
   ];
 }

@@ -8,8 +8,8 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
-import { socketFilter } from './seccomp.js';
+import type { DriverCall, ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
+import { type FilterOptions, socketFilter } from './seccomp.js';
 import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from './system-paths.js';
 
 /** The rights of Linux 5.13. They are named, because plain `fs` asks for all that setpriv knows, and an older kernel refuses. */
@@ -34,6 +34,9 @@ const KERNEL_FILES = ['/dev/urandom', '/dev/random', '/proc/cpuinfo', '/proc/mem
  */
 const DROP_CAPABILITIES = ['--inh-caps=-all', '--bounding-set=-all'];
 const CAP_SETPCAP = 8n;
+
+/** Each combination that the encoders of one job can need. */
+const CALL_SETS: readonly DriverCall[][] = [[], ['unix-listener'], ['intel-memory'], ['unix-listener', 'intel-memory']];
 
 /**
  * What closes the network: a filter in a file that the child cannot change, a namespace made by `unshare` (its absolute
@@ -96,6 +99,7 @@ export function landlock(
       ];
       if (devices !== undefined) {
         own.push(...allow([...WRITE, 'ioctl-dev'], devices.nodes), ...allow(READ, [...devices.reads, '/proc/self']));
+        own.push(...allow(['read-dir'], devices.lists ?? []));
         // CUDA names its threads through `task/<id>/comm`, and fails with error 304 if it cannot.
         own.push(...allow(WRITE, ['/proc/self/task']));
       }
@@ -112,13 +116,16 @@ export async function writeFilters(
   folder: string,
   guardsTruncation: boolean,
 ): Promise<((devices: ShownDevices | undefined) => string) | undefined> {
-  const fileOf = (gpu: boolean): string => join(folder, gpu ? 'gpu.bpf' : 'sockets.bpf');
-  for (const gpu of [false, true]) {
-    const bytes = socketFilter(process.arch, { gpu, guardsTruncation });
+  const fileOf = (devices: FilterOptions['devices']): string => {
+    const parts = devices === undefined ? ['sockets'] : ['gpu', ...[...(devices.calls ?? [])].sort()];
+    return join(folder, `${parts.join('+')}.bpf`);
+  };
+  for (const devices of [undefined, ...CALL_SETS.map((calls) => ({ calls }))]) {
+    const bytes = socketFilter(process.arch, { devices, guardsTruncation });
     if (bytes === undefined) return undefined;
-    await writeFile(fileOf(gpu), bytes, { mode: 0o600 });
+    await writeFile(fileOf(devices), bytes, { mode: 0o600 });
   }
-  return (devices) => fileOf(devices !== undefined);
+  return fileOf;
 }
 
 function rule(rights: readonly string[], path: string): string {

@@ -3,8 +3,9 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writ
 import { join } from 'node:path';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { gpuProfiles } from '../probe/gpu-tree.test-kit.js';
 import { noSandbox, type Sandbox, type SandboxCommand } from './sandbox.js';
-import { MAIN_SANDBOXES, makeSandbox, runWrapped, selectionParts } from './sandbox.test-kit.js';
+import { MAIN_SANDBOXES, makeSandbox, runWrapped, selectionParts, withDevices } from './sandbox.test-kit.js';
 import { selfTest } from './self-test.js';
 
 const scope = new Scope();
@@ -16,6 +17,8 @@ mkdirSync(sessionDir);
 const SETXATTR = process.arch === 'x64' ? 188 : 5;
 /** Version 2, then rw- for the owner, the group and others. */
 const OPEN_ACL = 'my $n = "system.posix_acl_access", my $v = pack("V(vvV)3", 2, map { $_, 6, -1 } 1, 4, 32), 28, 0';
+
+const profiles = Object.entries({ CPU: undefined, ...gpuProfiles(join(folder, 'host')) });
 
 async function allows(sandbox: Sandbox, call: string, more: Partial<SandboxCommand> = {}) {
   const argv = ['-e', `print((${call}) ? "yes" : "no")`, outside];
@@ -40,8 +43,8 @@ describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
     expect(await allows(sandbox, 'socket(S, 2, 1, 0)', { devices })).toBe(false);
   });
 
-  test('shows extra paths read-only, and only to the job that has them', async () => {
-    const sandbox = await makeSandbox(name, parts);
+  test.each(profiles)('%s: shows extra paths read-only, and only to the job that has them', async (_, devices) => {
+    const sandbox = withDevices(await makeSandbox(name, parts), devices);
     writeFileSync(outside, 'kept');
     const reads = [outside, join(folder, 'missing')];
     expect(await allows(sandbox, 'open(F, "<", $ARGV[0])', { reads })).toBe(true);
@@ -49,43 +52,46 @@ describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
     expect(await allows(sandbox, 'open(F, "<", $ARGV[0])')).toBe(false);
   });
 
-  test("lets a program read, replace and remove a pin's link, but change neither content nor mode", async () => {
-    const sandbox = await makeSandbox(name, parts);
-    const pinFolder = `${sessionDir}+pins`;
-    const pin = join(pinFolder, 'pin');
-    mkdirSync(pinFolder, { recursive: true });
-    const attempt = async (by: Sandbox, call: string) => {
-      for (const path of [pin, join(sessionDir, 'in'), join(sessionDir, 'new')]) rmSync(path, { force: true });
-      writeFileSync(pin, 'kept', { mode: 0o600 });
-      symlinkSync('../session+pins/pin', join(sessionDir, 'in'));
-      const isAllowed = await allows(by, call, { pinFolder });
-      const isIntact =
-        statSync(pin, { throwIfNoEntry: false })?.mode === 0o100600 && readFileSync(pin, 'utf8') === 'kept';
-      return { isAllowed, isIntact };
-    };
-    expect(sandbox.protectsPins).toBe(true);
-    for (const call of [
-      'open(F, "<", "in") && <F> eq "kept"',
-      'open(F, ">", "new") && rename("new", "in")',
-      'unlink("in")',
-    ])
-      expect(await attempt(sandbox, call), call).toEqual({ isAllowed: true, isIntact: true });
-    for (const call of [
-      'open(F, "+<", "in") && syswrite(F, "x")',
-      'open(F, "<", "in") && open(G, ">", "/proc/self/fd/" . fileno(F))',
-      'truncate("in", 0)',
-      'sysopen(F, "in", 01000)',
-      'chmod(0666, "in")',
-      'open(F, "<", "in") && chmod(0666, *F)',
-      `syscall(${SETXATTR}, my $path = "in", ${OPEN_ACL}) == 0`,
-      'link(readlink("in"), "new") && open(F, ">", "new")',
-      'rename(readlink("in"), "new")',
-      'unlink(readlink("in"))',
-    ]) {
-      expect(await attempt(sandbox, call), call).toEqual({ isAllowed: false, isIntact: true });
-      expect(await attempt(noSandbox, call), call).toEqual({ isAllowed: true, isIntact: false });
-    }
-  });
+  test.each(profiles)(
+    "%s: lets a program use a pin's link, but change neither content nor mode",
+    async (_, devices) => {
+      const sandbox = withDevices(await makeSandbox(name, parts), devices);
+      const pinFolder = `${sessionDir}+pins`;
+      const pin = join(pinFolder, 'pin');
+      mkdirSync(pinFolder, { recursive: true });
+      const attempt = async (by: Sandbox, call: string) => {
+        for (const path of [pin, join(sessionDir, 'in'), join(sessionDir, 'new')]) rmSync(path, { force: true });
+        writeFileSync(pin, 'kept', { mode: 0o600 });
+        symlinkSync('../session+pins/pin', join(sessionDir, 'in'));
+        const isAllowed = await allows(by, call, { pinFolder });
+        const isIntact =
+          statSync(pin, { throwIfNoEntry: false })?.mode === 0o100600 && readFileSync(pin, 'utf8') === 'kept';
+        return { isAllowed, isIntact };
+      };
+      expect(sandbox.protectsPins).toBe(true);
+      for (const call of [
+        'open(F, "<", "in") && <F> eq "kept"',
+        'open(F, ">", "new") && rename("new", "in")',
+        'unlink("in")',
+      ])
+        expect(await attempt(sandbox, call), call).toEqual({ isAllowed: true, isIntact: true });
+      for (const call of [
+        'open(F, "+<", "in") && syswrite(F, "x")',
+        'open(F, "<", "in") && open(G, ">", "/proc/self/fd/" . fileno(F))',
+        'truncate("in", 0)',
+        'sysopen(F, "in", 01000)',
+        'chmod(0666, "in")',
+        'open(F, "<", "in") && chmod(0666, *F)',
+        `syscall(${SETXATTR}, my $path = "in", ${OPEN_ACL}) == 0`,
+        'link(readlink("in"), "new") && open(F, ">", "new")',
+        'rename(readlink("in"), "new")',
+        'unlink(readlink("in"))',
+      ]) {
+        expect(await attempt(sandbox, call), call).toEqual({ isAllowed: false, isIntact: true });
+        expect(await attempt(noSandbox, call), call).toEqual({ isAllowed: true, isIntact: false });
+      }
+    },
+  );
 });
 
 it.runIf(requires('landlock'))('Landlock without the filter gets no pins, because it allows chmod', async () => {

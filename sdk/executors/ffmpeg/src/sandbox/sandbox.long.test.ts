@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { reportSandbox } from '../host-checks.js';
+import { gpuProfiles } from '../probe/gpu-tree.test-kit.js';
 import { openLoopbackTrap } from './loopback-trap.js';
-import { noSandbox, type Sandbox } from './sandbox.js';
-import { MAIN_SANDBOXES, runWrapped, selectionParts } from './sandbox.test-kit.js';
+import { noSandbox, type Sandbox, type ShownDevices } from './sandbox.js';
+import { MAIN_SANDBOXES, runWrapped, selectionParts, withDevices } from './sandbox.test-kit.js';
 import { seatbeltProfile } from './sandbox-exec.js';
 import { SandboxMissing, type SelectionParts, selectSandbox } from './select.js';
 import { selfTest } from './self-test.js';
@@ -37,16 +38,20 @@ afterAll(() => {
 });
 
 for (const [name, isThere] of EXPECTED) describe.runIf(isThere)(`in ${name}`, () => describeSandbox(name));
+for (const [gpu, devices] of Object.entries(gpuProfiles(join(folder, 'host')))) {
+  for (const [name, isThere] of MAIN_SANDBOXES)
+    describe.runIf(isThere)(`in ${name} with the ${gpu} profile`, () => describeSandbox(name, devices));
+}
 
-function describeSandbox(name: string) {
-  const sandbox = sandboxes.get(name) as Sandbox;
+function describeSandbox(name: string, devices?: ShownDevices) {
+  const sandbox = withDevices(sandboxes.get(name) as Sandbox, devices);
   let home: string;
   let session: string;
   beforeAll(async () => {
     expect(sandbox?.network, notes.join('\n')).toBe(
       name === 'landlock' || name.endsWith('namespace') ? 'open' : 'closed',
     );
-    home = join(folder, name.replaceAll(' ', '-'));
+    home = await mkdtemp(join(folder, 'home-'));
     session = join(home, 'session');
     await mkdir(session, { recursive: true });
   });

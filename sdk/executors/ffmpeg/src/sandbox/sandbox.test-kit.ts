@@ -5,7 +5,7 @@ import { childEnvironment } from '@reelhost/session-ops/process/child-environmen
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
 import { openFontSet } from '../fonts.js';
 import { findPrograms } from '../probe/programs.js';
-import type { Sandbox, WrappedCommand } from './sandbox.js';
+import type { Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
 import { candidates, type SelectionParts } from './select.js';
 
 const nextMarker = markerSequence(ownerMarker());
@@ -57,4 +57,9 @@ export async function runWrapped(
     onStderr: (chunk) => log.push(chunk),
   });
   return { exitCode: outcome.kind === 'ended' ? outcome.exitCode : -1, out: out.join(''), log: log.join('') };
+}
+
+/** The sandbox as a job with these devices has it. */
+export function withDevices(sandbox: Sandbox, devices: SandboxCommand['devices']): Sandbox {
+  return { ...sandbox, wrap: (command) => sandbox.wrap({ devices, ...command }) };
 }

@@ -32,7 +32,18 @@ export interface ShownDevices {
   readonly reads: readonly string[];
   /** Links of the system by which the driver finds them. */
   readonly links: readonly { readonly path: string; readonly target: string }[];
+  /** Folders that the driver lists. Their other entries stay closed. */
+  readonly lists?: readonly string[];
+  readonly calls?: readonly DriverCall[];
+  /** The caller adds these to the command's environment. */
+  readonly variables?: Readonly<Record<string, string>>;
 }
+
+/**
+ * System calls that only some drivers need. `unix-listener`: CUDA does not start unless it can listen on a Unix socket.
+ * `intel-memory`: Intel's driver does not start on a GPU with two video engines without a System V shared memory segment.
+ */
+export type DriverCall = 'unix-listener' | 'intel-memory';
 
 /** A file or folder from outside that the program may read in its session. */
 export interface ShownFile {

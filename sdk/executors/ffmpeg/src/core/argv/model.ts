@@ -41,12 +41,13 @@ export type CommandModel = {
 
 /**
  * Additions of the worker. `progress`: where ffmpeg reports progress. `true` is `pipe:1`, unless standard output is in
- * use. `vaapiDevice`: the device node for encoders of that kind. `inFile` returns the words that replace a graph
- * option when the command line has no room for the graph.
+ * use. `vaapiDevice`, `qsvDevice`: the device node for encoders of that kind. `inFile` returns the words that replace
+ * a graph option when the command line has no room for the graph.
  */
 export type RebuildOptions = {
   progress?: boolean | string;
   vaapiDevice?: string | undefined;
+  qsvDevice?: string | undefined;
   inFile?(option: string, graph: string): readonly string[];
 };
 
@@ -61,7 +62,9 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
     words.push('-progress', target);
     skipped.add('progress');
   }
-  const { vaapiDevice } = options;
+  const { vaapiDevice, qsvDevice } = options;
+  // ffmpeg's own search ends at the first node that the sandbox hides. The upload uses the last device, VAAPI's.
+  if (qsvDevice !== undefined) words.push('-qsv_device', qsvDevice);
   if (vaapiDevice !== undefined) words.push('-vaapi_device', vaapiDevice);
   let graphRoom = MAX_ARGUMENT_BYTES;
   const add = ({ name, words: own }: ModelOption): void => {

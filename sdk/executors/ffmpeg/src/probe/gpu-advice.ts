@@ -1,0 +1,31 @@
+/** What the owner can do about a GPU whose device nodes are missing or closed. */
+import { accessSync, constants, existsSync } from 'node:fs';
+import { basename } from 'node:path';
+import type { GpuKind } from '../core/gpu.js';
+import type { ShownDevices } from '../sandbox/sandbox.js';
+
+/** On many desktops the first CUDA program after a boot creates this node, through a setuid helper. */
+export function lacksUvmNode({ nodes }: ShownDevices): boolean {
+  const names = nodes.map((node) => basename(node));
+  return names.includes('nvidiactl') && !names.includes('nvidia-uvm');
+}
+
+/** Undefined if the nodes are not the problem. */
+export function nodeAdvice(kind: GpuKind, devices: ShownDevices | undefined): string | undefined {
+  if (devices === undefined) {
+    const lacksVgem = kind === 'vaapi' && existsSync('/dev/dxg') && !existsSync('/dev/dri');
+    return lacksVgem ? 'VAAPI under WSL 2 needs a render node: run "sudo modprobe vgem"' : undefined;
+  }
+  if (lacksUvmNode(devices)) return 'the device nvidia-uvm is missing: run "nvidia-modprobe -u -c 0"';
+  const closed = devices.nodes.find((node) => !mayOpen(node));
+  return closed && `this user may not open ${closed}: join its group, usually render or video, and log in again`;
+}
+
+function mayOpen(node: string): boolean {
+  try {
+    accessSync(node, constants.R_OK | constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Tells whether the sandbox is why a GPU encoder fails. The drivers are closed or change often, so no profile is sure
+ * to fit them all.
+ *
+ * ffmpeg also runs without the sandbox here. It gets only the fixed trial of capabilities.ts, never a job's arguments or media.
+ */
+import { noSandbox, type SandboxName } from '../sandbox/sandbox.js';
+import { type CapabilityQuestion, tryEncoder } from './capabilities.js';
+
+/** `blocked`: it works only without the sandbox. `broken`: it fails there too. The reasons are ffmpeg's. */
+export type EncoderState = { kind: 'works' | 'no_device' } | { kind: 'blocked' | 'broken'; reason: string };
+
+/** `encoder` must come from ffmpeg's own list. Never rejects. */
+export async function diagnoseEncoder(question: CapabilityQuestion, encoder: string): Promise<EncoderState> {
+  const inside = await tryEncoder(question, encoder);
+  if (inside === undefined) return { kind: 'no_device' };
+  if (inside.kind === 'printed') return { kind: 'works' };
+  const isConfined = question.sandbox.name !== 'none';
+  const outside = isConfined ? await tryEncoder({ ...question, sandbox: noSandbox }, encoder) : inside;
+  if (outside?.kind !== 'printed') return { kind: 'broken', reason: firstError((outside ?? inside).reason) };
+  // The first failure may have been a GPU that was asleep or busy.
+  const again = (await tryEncoder(question, encoder)) ?? inside;
+  return again.kind === 'printed' ? { kind: 'works' } : { kind: 'blocked', reason: firstError(again.reason) };
+}
+
+export function blockedText(encoders: string, sandbox: SandboxName, reason: string): string {
+  return `the sandbox (${sandbox}) blocks ${encoders}: a test frame encodes without it, but fails in it with "${reason}"`;
+}
+
+/** The ways to go on, for the host's owner. */
+export function blockedAdvice(sandbox: SandboxName): string {
+  const other = sandbox === 'landlock' ? 'try bubblewrap, ' : '';
+  return `${other}use a CPU encoder such as libx264, or run commands and media that you trust with "reelhost run --unchecked"`;
+}
+
+/** The driver's complaint comes first, and its consequences follow. */
+function firstError(log: string): string {
+  return log.replace(/^(?:\[[^\]]{1,80}\] ){1,4}/, '').split('; ')[0] ?? log;
+}
