@@ -110,7 +110,7 @@ const countFrames = (encoder: string): string =>
 describe.each([
   ['bubblewrap', canSimulate],
   ['landlock', canSimulate && requires('landlock')],
-])('in %s', { timeout: 120_000 }, (sandbox, isThere) => {
+])('in %s', (sandbox, isThere) => {
   const test = it.runIf(isThere);
 
   test('a NixOS laptop encodes with NVENC, QSV and VAAPI, also before its first CUDA program', async () => {
