@@ -96,7 +96,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'broker', ours: ['@reelhost/daemon', '@reelhost/protocol'] },
   {
     dir: 'broker/cli',
-    ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'],
+    ours: ['@reelhost/chunked', '@reelhost/media', '@reelhost/daemon', '@reelhost/protocol', '@reelhost/sdk'],
     starts: ['@reelhost/broker', '@reelhost/bridge', '@reelhost/gateway', '@reelhost/conformance', ...EXECUTORS],
   },
   {
