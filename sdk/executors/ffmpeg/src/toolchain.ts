@@ -58,10 +58,13 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
   return { programs, capabilities, sandbox, environment, home, unusableSandboxes, wrapperObstacle, unusableEncoders };
 }
 
-/** A sentence for each sandbox that was not taken. With a wrapper in the way, their errors would only mislead. */
-export function sandboxReasons({ unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
-  if (wrapperObstacle !== undefined) return [wrapperObstacle];
-  return unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
+/** A sentence for each sandbox that was not taken, after one for a wrapper that is in the way. */
+export function sandboxReasons({ programs, unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
+  const reasons = unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
+  if (wrapperObstacle === undefined) return reasons;
+  // A sandbox that got as far as starting the script works, and its "No such file" means the script's shell.
+  const isOnlyCause = reasons.some((reason) => reason.includes(programs.ffmpeg));
+  return isOnlyCause ? [wrapperObstacle] : [wrapperObstacle, ...reasons];
 }
 
 /** How to get a sandbox, or a better one. */
