@@ -29,7 +29,7 @@ export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
 export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';
-export { flushFile, flushFolder } from './platform/flush.js';
+export { flushFile, flushFolder, ignoreNotFlushable } from './platform/flush.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { NICE, niced, programProblem } from './platform/programs.js';
 export { systemFolders, systemProgram } from './platform/system-folders.js';

@@ -1,5 +1,5 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { flushFileSystems, type IsChanged } from '@reelhost/daemon/internal';
+import { flushFileSystems, type IsChanged, ignoreNotFlushable } from '@reelhost/daemon/internal';
 import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { ScriptPool } from './script-pool.js';
@@ -19,7 +19,10 @@ const SHOWN_AFTER_MS = 1_000;
 /** The work is done, so a flush may still finish after a stop or timeout. The SDK gives a stopping handler 3 s. */
 const ABORT_GRACE_MS = 2_000;
 
-/** Flushes a file, and each folder above it in which the program could make a name, also behind links. */
+/**
+ * Flushes a file's data, and each folder above it in which the program could make a name, also behind links. Without
+ * `-d`, the `sync` of uutils would flush all file systems and report no error.
+ */
 const FLUSH_FILE = `
 [ -e "$1" ] || exit 10
 [ -r "$1" ] || exit 11
@@ -34,12 +37,13 @@ for path in "$1" "$real"; do
     set -- "$@" "$path/"
   done
 done
-exec sync "$@"`;
+exec sync -d "$@"`;
 const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
 /** It is no regular file, or a folder above it cannot be opened. */
 const NEEDS_FILE_SYSTEM = 12;
-/** What `sync` says where a file system cannot flush single files or folders. */
-const NOT_FLUSHABLE = /(?:Invalid argument|not supported|not implemented|not permitted|Bad file descriptor)$/;
+/** What `sync` says where a file system cannot flush single files or folders, in the words of glibc, musl and uutils. */
+const NOT_FLUSHABLE =
+  /(?:Invalid (?:argument|input)|not (?:supported|implemented|permitted)|Permission denied|Bad file descriptor)$/i;
 
 /** @throws TaskError `flush_failed`, or the reason of the job's signal */
 export async function flushRun(run: FinishedRun, job: TaskContext, scripts: ScriptPool): Promise<void> {
@@ -74,8 +78,7 @@ async function flush(
     const { exitCode, stderr } = await scripts.run(FLUSH_FILE, [path], signal);
     const problem = OUTPUT_PROBLEMS[exitCode ?? 0];
     if (exitCode === 0) {
-      // There `sync` leaves the data in the drive's cache.
-      if (process.platform === 'darwin') await flushFile(path);
+      if (!(await flushAttributes(path))) others.push(path);
     } else if (problem !== undefined) {
       // A typo in the declaration must not cost the real output.
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
@@ -85,4 +88,18 @@ async function flush(
     else throw new Error(stderr || 'sync was killed');
   }
   if (others.length > 0) await flushFileSystems(cwd, others, signal, scripts.run, isChanged);
+}
+
+/**
+ * `sync -d` leaves out a file's mode and times, and on macOS the drive's cache. Call it only once the mount has answered.
+ * @returns false if the file system cannot flush a single file
+ */
+async function flushAttributes(path: string): Promise<boolean> {
+  try {
+    await flushFile(path);
+    return true;
+  } catch (error) {
+    ignoreNotFlushable(error);
+    return false;
+  }
 }
