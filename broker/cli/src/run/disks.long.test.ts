@@ -132,6 +132,12 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
       expect(framesOf(user.at(disk, 'passes.mp4'))).toBe(FRAMES);
     });
 
+    it("finds a filter's default file on exFAT", async () => {
+      await user.succeeds('exfat', 'reelhost run -- -i Clip.MP4 -vf vidstabdetect -f null -');
+      await user.succeeds('exfat', 'reelhost run -- -i Clip.MP4 -vf vidstabtransform steady.mp4');
+      expect(framesOf(user.at('exfat/steady.mp4'))).toBe(FRAMES);
+    });
+
     it("brings a fleet's outputs to a drive with neither links nor chmod, and the engine spares an input", async () => {
       const scope = new Scope();
       shell(user.dir, 'mkdir share; bindfs --chmod-deny exfat share');

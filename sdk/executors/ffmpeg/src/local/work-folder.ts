@@ -5,6 +5,7 @@ import { isSameFile } from '@reelhost/chunked/internal';
 import { walkTree } from '@reelhost/daemon/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
+import { DEFAULT_FILES } from '../core/argv/filter-review.js';
 import { STATS_PARAMETER } from '../core/argv/local-policy.js';
 import { foldedPath, normalPath, parentOf } from '../core/argv/path-rules.js';
 import type { Sandbox, ShownFile } from '../sandbox/sandbox.js';
@@ -66,11 +67,17 @@ export interface WorkFolder {
 export async function placeInputs(work: WorkFolder, sandbox: Sandbox, scratch: string): Promise<string | undefined> {
   const { folder, verdict, names, shown } = work;
   const links = sandbox.showsFiles || holdsLinks(folder) ? undefined : join(scratch, 'inputs');
-  // Pass 3 rewrites its logs. Pass 2 only reads them, but always in the work folder.
-  const logs = [...passLogs('3', verdict, names), ...(links === undefined ? [] : passLogs('2', verdict, names))];
-  for (const name of new Set(logs)) await copyContent(realPath(names, name), join(folder, name));
+  // Pass 3 rewrites the logs that it reads.
+  const copied = [...passLogs('3', verdict, names), ...(links === undefined ? [] : unnamedInputs(verdict, names))];
+  for (const name of new Set(copied)) await copyContent(realPath(names, name), join(folder, name));
   if (!sandbox.showsFiles) linkFiles(links ?? folder, shown);
   return links;
+}
+
+/** The files that ffmpeg looks for in the work folder although no argument names them. */
+function unnamedInputs(verdict: ArgvAllowance, names: LocalNames): string[] {
+  const defaults = Object.values(DEFAULT_FILES).map(({ name }) => name);
+  return [...passLogs('2', verdict, names), ...verdict.inputs.filter((name) => defaults.includes(name))];
 }
 
 /** Links each file into the folder, under its name. */
