@@ -79,6 +79,7 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     const events = lines.split('\n').map((line) => JSON.parse(line));
     expect(events.filter(({ event }) => event === 'unconfined')).toMatchObject([{ reason: report['unconfined'] }]);
     expect(events.at(-1)).toMatchObject({ event: 'idle', done: 2 });
+    expect((await user.run('doctor')).out.replace(/\s+/g, ' ')).toContain('REELHOST_FFPROBE to the real programs');
   });
 
   it('keeps a variable that names a file, at the price of the sandbox', async () => {

@@ -31,6 +31,10 @@ const EXECUTOR_ENVIRONMENT = [
   'TMPDIR',
   'XDG_RUNTIME_DIR',
   'XDG_CACHE_HOME',
+  // Where a shim finds its ffmpeg.
+  'MISE_DATA_DIR',
+  'MISE_CONFIG_DIR',
+  'ASDF_DATA_DIR',
   'DOCKER_HOST',
   'HTTP_PROXY',
   'HTTPS_PROXY',

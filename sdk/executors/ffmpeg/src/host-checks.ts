@@ -14,7 +14,7 @@ import { installHint, sandboxAdvice } from './probe/advice.js';
 import { brokenFilterText, type Capabilities } from './probe/capabilities.js';
 import type { Programs } from './probe/programs.js';
 import type { Sandbox, SandboxName } from './sandbox/sandbox.js';
-import { openToolchain, sandboxReasons, type Toolchain } from './toolchain.js';
+import { openToolchain, sandboxFix, sandboxReasons, type Toolchain } from './toolchain.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -67,8 +67,7 @@ function listCheck(kind: keyof typeof NEEDED, listed: readonly string[]): CheckR
   return warn(kind, `this ffmpeg lacks ${names}`, `use a full build: ${installHint()}`);
 }
 
-function sandboxCheck({ name, network, notTaken }: SandboxReport, mode: string): CheckResult {
-  const install = sandboxAdvice();
+function sandboxCheck({ name, network, notTaken, fix: install }: SandboxReport, mode: string): CheckResult {
   const why = notTaken.length === 0 ? '' : ` (${notTaken.join('; ')})`;
   if (name === 'none' && mode === 'required')
     return fail(
@@ -95,6 +94,8 @@ export interface SandboxReport {
   name: SandboxName;
   network: Sandbox['network'];
   notTaken: readonly string[];
+  /** How to get a better sandbox. */
+  fix: string;
   programs: Programs;
   capabilities: Capabilities;
 }
@@ -109,7 +110,14 @@ export function reportSandbox(variables: Variables): Promise<SandboxReport> {
 
 function reportOf(toolchain: Toolchain): SandboxReport {
   const { sandbox, programs, capabilities } = toolchain;
-  return { name: sandbox.name, network: sandbox.network, notTaken: sandboxReasons(toolchain), programs, capabilities };
+  return {
+    name: sandbox.name,
+    network: sandbox.network,
+    notTaken: sandboxReasons(toolchain),
+    fix: sandboxFix(toolchain),
+    programs,
+    capabilities,
+  };
 }
 
 async function withToolchain<T>(
