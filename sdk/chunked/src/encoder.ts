@@ -1,4 +1,5 @@
 /** Decides whether an encoder's settings give each chunk the quality of one pass. */
+import { parameterKey } from '@reelhost/media/internal';
 import type { Container } from './command.js';
 import { NotChunkable } from './not-chunkable.js';
 import type { Options } from './tracks.js';
@@ -24,7 +25,7 @@ const MAX_FIXED_GOP = 600;
 const PARAMETERS = /-params$|^x264opts$/;
 /** Encoder parameters that spread bits over time, count frames or use a file. */
 const SPANS_CHUNKS =
-  /(?:^|:)(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
+  /(?:^|:)(?:--)?(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
 
 /** Returns the encoder's name. @throws NotChunkable */
 export function judgeEncoder(options: Options, container: Container): string {
@@ -44,11 +45,16 @@ export function judgeEncoder(options: Options, container: Container): string {
 /** The number of frames from keyframe to keyframe if the command fixes it, as packagers of HLS and DASH need. Otherwise 1. */
 export function fixedGopOf(options: Options, encoder: string): number {
   const pairs = Object.entries(options).flatMap(([name, value]) => (PARAMETERS.test(name) ? value.split(':') : []));
-  const own: Options = Object.fromEntries(pairs.map((pair) => [...pair.split('='), '1']));
+  const own: Options = Object.fromEntries(
+    pairs.map((pair) => {
+      const [key = '', value = '1'] = pair.split('=');
+      return [parameterKey(key), value];
+    }),
+  );
   const gop = Number(own['keyint'] ?? options['g']);
   const followsScenes =
     encoder.startsWith('libx26') && (own['scenecut'] ?? options['sc_threshold']) !== '0' && own['no-scenecut'] !== '1';
-  const isFixed = !followsScenes || Number(own['min-keyint'] ?? options['keyint_min']) === gop;
+  const isFixed = !followsScenes || Number(own['min-keyint'] ?? own['keyint-min'] ?? options['keyint_min']) === gop;
   return isFixed && Number.isInteger(gop) && gop > 0 && gop <= MAX_FIXED_GOP ? gop : 1;
 }
 

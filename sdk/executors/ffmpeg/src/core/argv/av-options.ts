@@ -155,11 +155,12 @@ const NARROWED: Readonly<Record<string, readonly [RegExp, string]>> = {
   safe: [/^[01]$/, '0 or 1'],
   pattern_type: [/^(sequence|none|glob)$/, 'sequence, none or glob'],
   strftime: [/^(0|false|no|off)$/i, '0 (names from the clock are not allowed)'],
-  // Names only: a number or "all" could include append_list, which follows an existing playlist and deletes the files
-  // it names.
+  // Names only: a number or "all" could include append_list.
   hls_flags: [
     /^([-+]?(single_file|delete_segments|round_durations|discont_start|omit_endlist|split_by_time|program_date_time|temp_file|independent_segments|iframes_only|periodic_rekey)(?=[-+]|$))+$/,
-    'the names of flags, without append_list and second_level_…',
+    'the names of flags, without second_level_…, which builds file names that are not known beforehand, and without ' +
+      'append_list: appending reads the old playlist and can delete the files that it names, while a job may touch only ' +
+      'files that are known before it starts. Write a new playlist instead',
   ],
   hls_segment_type: [/^(mpegts|fmp4|[01])$/, 'mpegts or fmp4'],
   hls_playlist_type: [/^(event|vod|[012])$/, 'event or vod'],

@@ -1,8 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { checkAvOption } from './av-options.js';
 import { decodeUtf8, parseConcatList } from './concat-list.js';
 import { encoderParamsProblem } from './encoder-params.js';
 import { playlistKind } from './sniff.js';
+import { X264_KEYS, X265_KEYS } from './tables/encoder-keys.js';
 import { timeUs } from './time.js';
 
 describe('a concat list', () => {
@@ -95,6 +97,9 @@ describe('encoder parameters', () => {
       'x265-params',
       'log-level=error:keyint=24:pools=none:no-open-gop=1:hdr10=1:master-display=G(1,2)B(3,4)R(5,6)WP(7,8)L(9,1)',
     ],
+    ['x264opts', 'me_range=4:me-range=4:nf:non-deterministic:no-opencl:opencl=0:cqm=jvt:cqm4=16,16'],
+    ['x264-params', 'pass=1:zones=0,9,q=20,no-cabac,me_range=8/10,19,b=0.5/20,29,crf=30'],
+    ['x265-params', 'atc-sei=18:pic-struct=0:--ip_factor=1.2:scaling_list=default:video-signal-type-preset=BT709_YCC'],
     ['svtav1-params', 'tune=0:film-grain=8:keyint=10s'],
     ['aom-params', 'enable-cdef=1'],
     ['x264-params', ''],
@@ -117,9 +122,56 @@ describe('encoder parameters', () => {
     'STATS=x',
     ' stats =x',
     'nostats',
+    'cqm',
+    'cqm=',
+    'no-cqm=flat',
+    'pass',
+    'no-opencl=0',
+    'zones=0,9stats=x',
+    'zones=0,9,q=20stats=x',
+    'zones=0,9,b=1,no_cqm=flat',
+    'zones=0,9,pass=1',
+    'zones=0,9,zones=0',
+    'zones=0,9,q=1/10,19,dump_yuv=x',
   ])('but not x264 %j', (value) => {
     expect(encoderParamsProblem('x264-params', value)).toBeDefined();
   });
+
+  /** The second list follows the calls of `fopen` and `dlopen` in the libraries' sources. */
+  describe.each([
+    ['x264-params', X264_KEYS, 'cqm cqmfile dump-yuv opencl opencl-clbin stats'],
+    [
+      'x265-params',
+      X265_KEYS,
+      'analysis-load analysis-reuse-file analysis-save aom-film-grain csv dhdr10-info film-grain lambda-file nalu-file ' +
+        'multi-pass-opt-analysis multi-pass-opt-distortion scaling-list stats svt',
+    ],
+  ])('of -%s, in each spelling,', (option, keys, opening) => {
+    const spellings = (key: string, value: string, negated: string) =>
+      [`${key}=${value}`, `no-${key}=${negated}`, `no${key}=${negated}`]
+        .flatMap((piece) => [piece, piece.replaceAll('-', '_')])
+        .flatMap((piece) => (option === 'x265-params' ? [piece, `--${piece}`] : [piece]));
+    const isAllowed = (piece: string) => encoderParamsProblem(option, piece) === undefined;
+
+    it('pass if they open no file', () => {
+      const harmless = keys.split(' ').filter((key) => !`${opening} pass zones`.split(' ').includes(key));
+      expect(harmless.length).toBeGreaterThan(100);
+      expect(harmless.flatMap((key) => spellings(key, '1', '1')).filter((piece) => !isAllowed(piece))).toEqual([]);
+    });
+
+    it('are refused if they do', () => {
+      const pieces = opening.split(' ').flatMap((key) => [key, ...spellings(key, '1', '0')]);
+      const inZones = pieces.map((piece) => `zones=0,9,q=20,${piece}`);
+      expect([...pieces, ...inZones, '--pass=1'].filter(isAllowed)).toEqual([]);
+    });
+  });
+});
+
+it('the refusal of -hls_flags append_list gives the reason', () => {
+  const { problem } = checkAvOption('hls_flags', 'temp_file+append_list');
+  expect(problem.message).toMatch(
+    /append_list: appending reads the old playlist and can delete the files that it names/,
+  );
 });
 
 describe('times', () => {

@@ -20,6 +20,7 @@ describe('what an argv may ask of the computer', () => {
     ['threads of complex graphs', 'demand.threads', ['-filter_complex_threads', '100000', ...INPUT, 'out.mp4']],
     ['a false number of processors', 'demand.threads', ['-cpucount', '100000', ...INPUT, 'out.mp4']],
     ['threads of x264', 'demand.threads', [...INPUT, '-x264-params', 'threads=128:lookahead_threads=129', 'out.mp4']],
+    ['threads of x265, with dashes', 'demand.threads', [...INPUT, '-x265-params', '--numa_pools=400', 'out.mp4']],
     ['threads of x265', 'demand.threads', [...INPUT, '-x265-params', 'pools=200,200', 'out.mp4']],
     ['threads of SVT-AV1', 'demand.threads', [...INPUT, '-svtav1-params', 'lp=9999', 'out.mp4']],
     ['threads of libaom', 'demand.threads', [...INPUT, '-aom-params', 'threads=9999', 'out.mp4']],

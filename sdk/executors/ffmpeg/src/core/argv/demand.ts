@@ -3,6 +3,7 @@
  * modest while the sum is not. This file bounds only numbers that the argv names; the sandbox bounds processes, memory
  * and disk.
  */
+import { parameterKey } from '@reelhost/media/internal';
 import type { Problem } from './verdict.js';
 
 /** The most that one argv may ask for, by rule. */
@@ -69,7 +70,7 @@ export class Demand {
     if (!/(params|opts)$/.test(name)) return undefined;
     for (const piece of value.split(':')) {
       const [key = '', own = ''] = piece.split('=', 2);
-      const plain = key.trim().replaceAll('_', '-');
+      const plain = parameterKey(key);
       const problem = THREADS.test(plain) || POOLS.has(plain) ? this.#threads(plain, own) : undefined;
       if (problem !== undefined) return problem;
     }

@@ -3,32 +3,27 @@
  * library also has keys that read or write files (stats, dump-yuv, cqmfile, csv, analysis-save, qpfile, film-grain
  * tables).
  */
+import { parameterKey } from '@reelhost/media/internal';
+import { X264_KEYS, X265_KEYS } from './tables/encoder-keys.js';
 import type { Problem } from './verdict.js';
 
 const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
+/**
+ * The libraries' own keys, then those that keep a string but open no file or are guarded below, then names that only
+ * their command-line programs or other releases know. ffmpeg skips an unknown key with a warning.
+ */
 const X264 = words(`
-  profile preset tune slow-firstpass keyint min-keyint infinite-keyint no-scenecut scenecut intra-refresh bframes b-adapt b-bias b-pyramid open-gop cabac ref deblock filter slices slices-max
-  slice-max-size slice-max-mbs slice-min-mbs tff bff interlaced constrained-intra pulldown fake-interlaced frame-packing qp qp-constant bitrate crf rc-lookahead vbv-maxrate vbv-bufsize vbv-init crf-max
-  qpmin qpmax qpstep qp-min qp-max qp-step ratetol ipratio pbratio ip-factor pb-factor chroma-qp-offset aq-mode aq-strength aq-sensitivity mbtree qcomp cplxblur qblur zones partitions analyse direct direct-pred weightb weightp me
-  merange mvrange mv-range mvrange-thread mv-range-thread subme subq psy-rd psy mixed-refs chroma-me 8x8dct trellis fast-pskip dct-decimate nr deadzone-inter deadzone-intra sar fps overscan
-  videoformat range fullrange colorprim transfer colormatrix chromaloc alternative-transfer mastering-display cll nal-hrd filler pic-struct crop-rect force-cfr threads lookahead-threads sliced-threads sync-lookahead
-  non-deterministic asm cpu-independent aud sps-id force-key bluray-compat avcintra-class avcintra-flavor stitchable level annexb timebase vfr-input psnr ssim log log-level verbose threads-input level-idc
-  bframe-bias rc-method pass frameref keyint-min keyint-max cqm global-header repeat-headers dts-compress vbv-init i8x8dct no-deblock
+  ${X264_KEYS}
+  cqm zones
+  aq-sensitivity bframe-bias dts-compress force-key i8x8dct infinite-keyint keyint-max log-level preset profile pulldown range
+  rc-method slow-firstpass threads-input timebase tune verbose vfr-input
 `);
 
 const X265 = words(`
-  preset tune profile level-idc level high-tier no-high-tier allow-non-conformance uhd-bd ref interlace field fps input-res input-csp input-depth output-depth total-frames log-level log
-  frame-threads pools numa-pools wpp pmode pme lookahead-threads lookahead-slices slices copy-pic asm ssim psnr
-  keyint min-keyint open-gop scenecut scenecut-bias hist-scenecut hist-threshold scenecut-aware-qp masking-strength intra-refresh rc-lookahead gop-lookahead b-adapt bframes bframe-bias b-pyramid radl
-  force-flush fades rd rd-refine ctu min-cu-size limit-refs limit-modes limit-tu rect amp early-skip rskip rskip-edge-threshold splitrd-skip fast-intra b-intra cu-lossless tskip-fast tskip rdoq-level tu-intra-depth tu-inter-depth
-  nr-intra nr-inter constrained-intra strong-intra-smoothing max-merge me subme merange temporal-mvp weightp weightb analyze-src-pics hme hme-search hme-range rdpenalty max-tu-size dynamic-rd ssim-rd max-ausize-factor
-  aq-mode aq-strength aq-motion hevc-aq qg-size auto-aq cutree rc-grain multi-pass-opt-rps opt-qp-pps opt-ref-list-length-pps opt-cu-delta-qp
-  bitrate crf crf-max crf-min vbv-bufsize vbv-maxrate vbv-init vbv-end vbv-end-fr-adj vbv-live-multi-pass min-vbv-fullness max-vbv-fullness qp lossless ipratio pbratio qcomp qpstep qpmin qpmax rc-zones strict-cbr cbqpoffs crqpoffs cplxblur qblur const-vbv
-  zones psy-rd psy-rdoq rdoq signhide deblock sao sao-non-deblock limit-sao selective-sao
-  sar display-window overscan videoformat range colorprim transfer colormatrix chromaloc master-display max-cll min-luma max-luma cll hdr hdr10 hdr10-opt hdr-opt dhdr10-opt
-  annexb repeat-headers aud eob eos hrd hrd-concat info hash temporal-layers vui-timing-info vui-hrd-info idr-recovery-sei single-sei lowpass-dct log2-max-poc-lsb
-  pass slow-firstpass cpuid vbv frame-dup dup-threshold mcstf alpha sbrc threaded-me vui
+  ${X265_KEYS}
+  master-display numa-pools pools scaling-list video-signal-type-preset
+  auto-aq cpuid output-depth preset profile rc-zones threaded-me tune vbv vui
 `);
 
 const AOM = words(`
@@ -65,6 +60,35 @@ const KEYS: Readonly<Record<string, ReadonlySet<string>>> = {
   'rav1e-params': RAV1E,
 };
 
+const SWITCHED_OFF = /^(?:--)?(?:no[\w-]+(?:=(?:1|true|yes))?|(?!no)\w[\w-]*=(?:0|false|no))$/;
+const WRITES_ANALYSIS = {
+  allowed: SWITCHED_OFF,
+  advice: 'writes an analysis file, which is not allowed; leave it out',
+};
+
+/**
+ * Keys of x264 and x265 that can open a file, and the forms in which they do not. With `no-` or without a value, a key
+ * that takes a file name opens the file "false" or "1".
+ */
+const GUARDS: ReadonlyMap<string, { readonly allowed: RegExp; readonly advice: string }> = new Map(
+  Object.entries({
+    cqm: { allowed: /^cqm=(?:flat|jvt)$/, advice: 'takes flat or jvt; matrix files are not allowed' },
+    'scaling-list': {
+      allowed: /^(?:--)?scaling[-_]list=(?:off|default)$/,
+      advice: 'takes off or default; matrix files are not allowed',
+    },
+    // The check of the output finds this form, and accounts for the log.
+    pass: { allowed: /^pass\s*=/, advice: 'writes a log, and must be given as pass=N' },
+    'multi-pass-opt-analysis': WRITES_ANALYSIS,
+    'multi-pass-opt-distortion': WRITES_ANALYSIS,
+    opencl: {
+      allowed: SWITCHED_OFF,
+      advice: 'loads a GPU driver and writes a cache, which is not allowed; leave it out',
+    },
+    svt: { allowed: SWITCHED_OFF, advice: 'hands the parameters to a library that was not reviewed; leave it out' },
+  }),
+);
+
 /** The problem with a parameter string of one of the encoders' private options, or undefined. */
 export function encoderParamsProblem(option: string, value: string): Problem | undefined {
   const keys = KEYS[option];
@@ -83,36 +107,49 @@ export function encoderParamsProblem(option: string, value: string): Problem | u
     if (piece === '') continue;
     const equals = piece.indexOf('=');
     const key = (equals < 0 ? piece : piece.slice(0, equals)).trim();
-    if (!isKnown(keys, key))
+    const name = listedName(keys, key);
+    if (name === undefined)
       return { rule: 'params.key', message: `"${key}" is not an allowed parameter of -${option}; leave it out` };
     if (equals >= 0 && !/^[\w.,+\-()*| =@%][\w.,+\-()*| =@%/]*$|^$/.test(piece.slice(equals + 1)))
       return {
         rule: 'params.value',
         message: `the value of "${key}" may contain only letters, digits and . , + - ( )`,
       };
-    const narrowed = narrowedProblem(key, equals < 0 ? '' : piece.slice(equals + 1));
-    if (narrowed !== undefined) return narrowed;
+    const problem = guardProblem(option, name, piece);
+    if (problem !== undefined) return problem;
   }
   return undefined;
 }
 
-/** A quantiser zone: first and last frame, then quantiser, bit rate factor or parameters that are numbers. */
-const ZONE =
-  /^\d+,\d+(,(q|b|crf|qp|bitrate|subme|me|merange|trellis|ref|deblock|psy-rd|aq-strength|aq-mode|deadzone-inter|deadzone-intra|direct|partitions|no-8x8dct|8x8dct)=[-\w.:]+)+$/;
-
-/** Keys that need a closer look: a matrix may be a file, and a zone contains parameters of its own. */
-function narrowedProblem(key: string, value: string): Problem | undefined {
-  const name = key.replaceAll('_', '-').replace(/^no-?/, '').toLowerCase();
-  if (name === 'cqm' && !/^(flat|jvt)?$/.test(value))
-    return { rule: 'params.value', message: 'cqm takes flat or jvt; matrix files are not allowed' };
-  if (name === 'zones' && !value.split('/').every((zone) => ZONE.test(zone)))
-    return { rule: 'params.value', message: 'zones takes FIRST,LAST,q=N or FIRST,LAST,b=N, joined by "/"' };
-  return undefined;
+/** `piece` is `key=value` as it was typed. */
+function guardProblem(option: string, name: string, piece: string): Problem | undefined {
+  if (!option.startsWith('x26')) return undefined;
+  if (name === 'zones' && !isZones(option, piece.slice(piece.indexOf('=') + 1))) {
+    const message = 'zones takes FIRST,LAST and then q=N, b=N or parameters that open no file; join zones with "/"';
+    return { rule: 'params.value', message };
+  }
+  const guard = GUARDS.get(name);
+  if (guard === undefined || guard.allowed.test(piece.trimStart())) return undefined;
+  return { rule: 'params.value', message: `${name} ${guard.advice}` };
 }
 
-/** The libraries accept `_` for `-`, and also `no-KEY` and `noKEY`. */
-function isKnown(keys: ReadonlySet<string>, key: string): boolean {
-  const dashed = key.replaceAll('_', '-');
-  const candidates = [key, dashed, dashed.replace(/^no-?/, '')];
-  return candidates.some((one) => keys.has(one));
+/** x264 parses what follows the frames of a zone as parameters again. */
+function isZones(option: string, value: string): boolean {
+  return value.split('/').every((zone) => {
+    const [first = '', last = '', ...pieces] = zone.split(',');
+    return /^\d+$/.test(first) && /^\d+$/.test(last) && pieces.every((piece) => isZoneParameter(option, piece));
+  });
+}
+
+function isZoneParameter(option: string, piece: string): boolean {
+  // Whatever follows this number is a parameter too, even without a comma.
+  if (/^[qb]=/.test(piece)) return /^.=[-+]?[\d.]+$/.test(piece);
+  const name = listedName(KEYS[option], piece.split('=')[0] ?? '');
+  return name !== undefined && name !== 'zones' && !GUARDS.has(name);
+}
+
+/** The libraries also accept `no-KEY` and `noKEY`. */
+function listedName(keys: ReadonlySet<string> | undefined, key: string): string | undefined {
+  const plain = parameterKey(key);
+  return [key, plain, plain.replace(/^no-?/, '')].find((one) => keys?.has(one));
 }
