@@ -127,6 +127,20 @@ describe.runIf(requires('system-ffmpeg')).each([
   });
 });
 
+withFfmpeg('a fleet job with -v error shows the time written', async () => {
+  connectRunner();
+  host.makeVideo('live.mp4', 20);
+  const { out: id } = await host.reelhost(`run ${flags} --detach -- -v error -re -i live.mp4 out/live.mp4`);
+  const times = new Set();
+  await until(async () => {
+    const [time] = /[\d:.]+(?= written)/.exec((await host.reelhost('status')).out) ?? [];
+    if (time !== undefined) times.add(time);
+    return times.size > 1;
+  }, PATIENT);
+  await host.reelhost(`cancel ${id}`);
+  await until(async () => (await list('files')).length === 0, PATIENT);
+});
+
 withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
   host.ffmpeg(...'-f lavfi -i color=s=32x32:r=1:d=660 -c:v libx264 -g 10 long.mp4'.split(' '));
   const plan = async (...words: string[]): Promise<string> =>

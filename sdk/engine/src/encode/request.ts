@@ -20,6 +20,8 @@ export interface EncodeProgress {
   readonly finished: number;
   /** 1 for an encode in one piece. */
   readonly chunks: number;
+  /** Only while the length of the output is unknown, so that `share` stays 0: what ffmpeg has written so far. */
+  readonly detail?: string;
 }
 
 /** All have defaults. */

@@ -71,8 +71,11 @@ export async function encodeWhole(
   const outputs = [...names.outputs].map(([name, path]) => ({ name, path: placeOutput(path) }));
   const [title = ENCODE] = [...names.inputs.values(), ...names.outputs.values()];
   const onEvent = (event: SessionEvent): void => {
-    if (event.type !== 'progress' || event.label !== ENCODE || event.percent === undefined) return;
-    onProgress?.({ share: event.percent / 100, finished: 0, chunks: 1 });
+    if (event.type !== 'progress' || event.label !== ENCODE) return;
+    const { percent, detail } = event;
+    // A runner reads the length from ffmpeg's log, which `-v error` silences. It still knows the time written.
+    if (percent !== undefined) onProgress?.({ share: percent / 100, finished: 0, chunks: 1 });
+    else if (detail) onProgress?.({ share: 0, finished: 0, chunks: 1, detail });
   };
   const facts = { outputs: outputs.map(({ path }) => path), chunks: 1, ...(fallback !== undefined && { fallback }) };
   const work = async (session: MediaSession): Promise<EncodeResult> => {

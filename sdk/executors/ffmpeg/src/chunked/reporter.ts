@@ -3,6 +3,7 @@
  * The broker pushes the report back, with the reason if the job or its steps have to wait.
  */
 import { EventEmitter, once } from 'node:events';
+import type { EncodeProgress } from '@reelhost/engine';
 import type { ProgressReport } from '@reelhost/sdk';
 import { formatTime } from '../core/progress.js';
 import type { LocalJob } from '../local/own-command.js';
@@ -20,7 +21,8 @@ export class Reporter {
   #busy: number | undefined;
   #timer: NodeJS.Timeout | undefined;
   #obstacle: { stage: string; detail: string } | undefined;
-  #share = 0;
+  /** Undefined while the length of the output is unknown. */
+  #share: number | undefined = 0;
   #text = 'starting';
   /** Without the chunks of earlier runs and the time spent waiting. */
   #pace: { from: number; ms: number } | undefined;
@@ -43,8 +45,9 @@ export class Reporter {
     [this.#share, this.#text] = [share, text];
   }
 
-  showChunks({ share, finished, chunks }: { share: number; finished: number; chunks: number }): void {
-    if (chunks === 1) this.show(share, 'on the fleet');
+  showChunks({ share, finished, chunks, detail }: EncodeProgress): void {
+    if (detail !== undefined) [this.#share, this.#text] = [undefined, `on the fleet, ${detail}`];
+    else if (chunks === 1) this.show(share, 'on the fleet');
     else this.show(share, finished === chunks ? 'audio and join' : `${finished} of ${chunks} chunks`);
   }
 
@@ -76,10 +79,11 @@ export class Reporter {
 
   #report(): void {
     const { from = 0, ms = 0 } = this.#pace ?? {};
-    const leftSec = Math.ceil(((ms / 1_000) * (1 - this.#share)) / (this.#share - from));
+    const share = this.#share ?? from;
+    const leftSec = Math.ceil(((ms / 1_000) * (1 - share)) / (share - from));
     const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${this.#text}, ${formatTime(leftSec)} left` : this.#text;
-    const percent = Math.min(99, 100 * this.#share);
+    const known = this.#share !== undefined && { percent: Math.min(99, 100 * share) };
     const terms = { held: true, coordinating: true, ...(this.#busy !== undefined && { busy: this.#busy }) };
-    this.context.progress({ stage: 'ffmpeg', percent, detail, ...this.#obstacle, ...terms });
+    this.context.progress({ stage: 'ffmpeg', ...known, detail, ...this.#obstacle, ...terms });
   }
 }
