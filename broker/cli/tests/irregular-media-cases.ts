@@ -36,7 +36,7 @@ export const IRREGULAR = {
     make: '-i in.mp4 -an -c copy -bsf:v setts=pts=PTS:dts=DTS:duration=DURATION+floor(N/49)*2/TB',
     web: { check: lasts(4) },
     archive: { check: lasts(4) },
-    edit: { check: lasts(4) },
+    edit: { notices: 'frame_rate', streams: [{ r_frame_rate: '25/1' }], check: lasts(4) },
   },
   'sparse.mp4': {
     make: `${source(4)} -f lavfi -i sine=d=4 ${sparse('lt(n,10)+eq(n,50)+eq(n,99)')}`,

@@ -27,7 +27,7 @@ export const VIDEO_OPTIONS = names(`${ENCODER} crf qp preset tune level pix_fmt 
   a53cc quality usage auto-alt-ref lag-in-frames frame-parallel alpha_bits quant_mat fps_mode r enc_time_base bsf`);
 export const AUDIO_OPTIONS =
   names(`${ENCODER} ar ac sample_fmt channel_layout ch_layout compression_level vbr application
-  cutoff mapping_family aac_coder frame_duration dialnorm`);
+  cutoff mapping_family aac_coder aac_pns frame_duration dialnorm`);
 /** They pass to the join unchanged, because its streams are in the same order. */
 export const MUXER_OPTIONS =
   names(`movflags brand tag metadata map_metadata map_chapters attach timecode write_tmcd strict
@@ -80,6 +80,9 @@ export function readCommand(argv: readonly string[]): Command {
       options.push({ name, specifier, value });
     } else throw new NotChunkable(`the option ${word} cannot be applied to chunks`);
   }
+  // Releases differ in whether this tag turns an encoded video, but the join copies, and then it does.
+  const turn = options.find(({ name, value }) => name === 'metadata' && /^rotate=(?!0?$)/i.test(value));
+  if (turn !== undefined) throw new NotChunkable(`-metadata ${turn.value} cannot be applied to chunks`);
   const [input, output] = [onlyFile(inputs, 'input'), onlyFile(outputs, 'output')];
   const format = options.findLast(({ name }) => name === 'f')?.value ?? output.slice(output.lastIndexOf('.') + 1);
   const container = CONTAINERS.get(format.toLowerCase());

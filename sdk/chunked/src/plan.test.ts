@@ -35,6 +35,8 @@ test.each([
   ['-b:v 1M', 'bitrate'],
   ['-crf 20 -maxrate 1M', '-maxrate'],
   ['-c:v libx265 -x265-params crf=20:vbv-maxrate=9', 'vbv'],
+  ['-c:v libx265 -x265-params --vbv_maxrate=9', 'vbv'],
+  ['-c:v libx264 -metadata:s:v rotate=90', 'rotate=90'],
   ['-c copy', 'copied'],
   ['-c:v h264_nvenc', 'h264_nvenc'],
   ['-map 0 -map 0', '2 video streams'],
@@ -53,6 +55,7 @@ test.each([
   '-y -map 0:v -map 0:a?',
   '-threads 4 -i in.mov -x264opts ref=2 -vf deband out.mp4',
   '-g 60',
+  '-metadata:s:v rotate=0',
   '-c:v libvpx-vp9 -g 9999',
 ])('%s runs in chunks', async (options) =>
   expect((await plan(options)).chunks.map(({ pts }) => pts)).toEqual([0, 200, 400, 600, 800]),
@@ -63,6 +66,7 @@ test.each([
   '-g 60 -keyint_min 60',
   '-x264opts keyint=60:no-scenecut',
   '-c:v libx265 -x265-params keyint=60:scenecut=0',
+  '-x264opts keyint=60:keyint_min=60',
   '-c:v libsvtav1 -g 60',
 ])('%s keeps its keyframe interval across chunks', async (options) =>
   expect((await plan(options)).chunks.map(({ gaps }) => gaps.length)).toEqual([60, 60, 60, 70]),

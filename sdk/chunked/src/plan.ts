@@ -6,6 +6,7 @@ import { fixedGopOf, judgeEncoder, withEqualHeaders } from './encoder.js';
 import { type FilterChain, fieldOrderAfter, judgeFilters, nameOf, splitChain } from './filters.js';
 import { NotChunkable } from './not-chunkable.js';
 import { askFor, listPackets, type StreamingFfprobe } from './packets.js';
+import { withFilledGrid } from './preset-options.js';
 import { fieldsOf, hasCleanKeyframes, type VideoStream } from './samples.js';
 import { type Options, selectTracks, type Track } from './tracks.js';
 
@@ -66,7 +67,8 @@ interface Source {
 export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprobe): Promise<ChunkPlan> {
   const { chunkSec, isPreset = false } = request;
   if (!(chunkSec >= MIN_CHUNK_SEC)) throw new RangeError(`a chunk must last at least ${MIN_CHUNK_SEC} s`);
-  const command = readCommand(request.argv);
+  const typed = readCommand(request.argv);
+  const command = isPreset ? { ...typed, options: withFilledGrid(typed.options) } : typed;
   const { input, container } = command;
   const { streams, format } = JSON.parse(await askFor(ffprobe, '-show_streams -show_format -of json', input)) as Source;
   const [demuxer = ''] = format.format_name.split(',');

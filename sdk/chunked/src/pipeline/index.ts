@@ -2,10 +2,11 @@
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { failureReason, type Notice } from '@reelhost/media';
-import { readCommand } from '../command.js';
+import { type Option, readCommand } from '../command.js';
 import { NotChunkable } from '../not-chunkable.js';
 import type { StreamingFfprobe } from '../packets.js';
 import { type ChunkPlan, type ChunkRequest, planChunks } from '../plan.js';
+import { chunkIdentity } from '../preset-options.js';
 import { type ChunkRunner, encodeChunks, type ScheduleOptions } from '../schedule.js';
 import { audioArgv, concatList, joinArgv } from '../steps.js';
 import { verifyJoined } from '../verify.js';
@@ -69,19 +70,32 @@ export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResu
   const { cwd = '.', chunkSec, isPreset = false, alsoReads = [] } = order;
   const { input, container, options } = readCommand(order.argv);
   const files = [input.replace(/^file:/, ''), ...alsoReads].map((path) => resolve(cwd, path));
-  const stamp = (): Promise<string> => stampOf([FORMAT, container, options, chunkSec, isPreset], files);
+  const stampWith = (some: readonly Option[]): Promise<string> =>
+    stampOf([FORMAT, container, some, chunkSec, isPreset], files);
+  const stamp = (): Promise<string> => stampWith(isPreset ? chunkIdentity(options) : options);
   const folder = await WorkFolder.open(resolve(cwd, order.workDir), await stamp());
   const expectUnchanged = async (): Promise<void> => {
     if ((await stamp()) !== folder.stamp) throw new InputChanged(`${input} changed during the encode; run it again`);
   };
   try {
-    const plan = folder.found[0]?.plan ?? (await planChunks(order, order.ffprobe));
-    if (folder.found.length === 0) await folder.add({ plan });
-    return await new Pipeline(order, folder, plan, input, expectUnchanged).run();
+    const commandStamp = await stampWith(options);
+    const plan = await planIn(folder, order, commandStamp);
+    const audio = `audio-${commandStamp.slice(0, 8)}.${plan.audioExtension}`;
+    return await new Pipeline(order, folder, plan, input, audio, expectUnchanged).run();
   } catch (error) {
     if (error instanceof NotChunkable) await Promise.all([expectUnchanged(), expectSpace(folder.path, 0)]);
     throw error;
   }
+}
+
+/** The stored plan, or a new one. A plan of an earlier release keeps its chunks, and gets today's audio and tags. */
+async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: string): Promise<ChunkPlan> {
+  const { plan: stored, commandStamp: storedStamp = folder.stamp } = folder.found[0] ?? {};
+  if (stored !== undefined && storedStamp === commandStamp) return stored;
+  const fresh = await planChunks(order, order.ffprobe);
+  const plan = stored === undefined ? fresh : { ...stored, tracks: fresh.tracks, muxerOptions: fresh.muxerOptions };
+  await folder.add({ plan, commandStamp });
+  return plan;
 }
 
 /** A decoder that starts midway may conceal damage in another way, so one piece decides. @throws NotChunkable */
@@ -92,17 +106,16 @@ export function expectUndamaged(finding: string | undefined): void {
 class Pipeline {
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #audio: string;
 
   constructor(
     private readonly order: PipelineOrder,
     private readonly folder: WorkFolder,
     private readonly plan: ChunkPlan,
     private readonly input: string,
+    private readonly audioFile: string,
     private readonly expectUnchanged: () => Promise<void>,
   ) {
     this.#signal = AbortSignal.any([this.#stop.signal, ...(order.signal ? [order.signal] : [])]);
-    this.#audio = `audio-${folder.stamp.slice(0, 8)}.${plan.audioExtension}`;
   }
 
   async run(): Promise<PipelineResult> {
@@ -142,18 +155,18 @@ class Pipeline {
   }
 
   async #encodeAudio(): Promise<string> {
-    const earlier = this.folder.found.find(({ audio }) => audio !== undefined)?.audio;
-    const argv = audioArgv(this.plan, { input: this.input, output: join(this.order.workDir, this.#audio) });
+    const earlier = this.folder.found.find(({ audio }) => audio?.file === this.audioFile)?.audio;
+    const argv = audioArgv(this.plan, { input: this.input, output: join(this.order.workDir, this.audioFile) });
     if (earlier !== undefined || argv === undefined) return earlier?.log ?? '';
     const log = await this.#step('audio', argv);
-    await this.folder.add({ audio: { file: this.#audio, log } });
+    await this.folder.add({ audio: { file: this.audioFile, log } });
     return log;
   }
 
   async #join(chunks: readonly LoggedChunk[]): Promise<string> {
     const { plan, input, folder } = this;
     const { cwd = '.', workDir, output, ffprobe } = this.order;
-    const [list, audio, path] = [join(workDir, 'list.txt'), join(workDir, this.#audio), resolve(cwd, output)];
+    const [list, audio, path] = [join(workDir, 'list.txt'), join(workDir, this.audioFile), resolve(cwd, output)];
     let bytes = 0;
     for (const { file } of chunks) bytes += (await stat(join(folder.path, file))).size;
     // An interrupted join must not take the space of this one.

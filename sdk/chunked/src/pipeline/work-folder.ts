@@ -12,6 +12,8 @@ export interface LoggedChunk extends FinishedChunk {
 
 interface Entry {
   readonly plan?: ChunkPlan;
+  /** Beside a plan: the stamp of the whole command. Before 0.5.0 it was the folder's. */
+  readonly commandStamp?: string;
   readonly chunk?: LoggedChunk;
   readonly audio?: { readonly file: string; readonly log: string };
 }

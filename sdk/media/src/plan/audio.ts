@@ -9,6 +9,14 @@ import { type Container, converted, copied, type Track } from './step.js';
 
 /** Fills holes in the timestamps with silence. Without it everything after a hole plays early. */
 const FILL_GAPS = 'aresample=async=1';
+/**
+ * A mix of several channels can exceed full scale by 8 dB. Normalising it would make all dialogue that much quieter, so
+ * only its peaks are limited. They stay 6 dB below full scale, because ffmpeg's AAC overshoots by up to 5.6 dB on a dense
+ * mix and in the centre of 5.1. The attack is short because it delays the audio.
+ */
+const LIMIT_PEAKS = 'alimiter=limit=0.5:attack=1:release=200:level=0';
+/** For channels that come only midway, as in a broadcast, and for builds without the limiter. Stereo is not mixed. */
+const NORMALISE_MIX = 'rematrix_maxval=0.8';
 const MAX_AAC_HZ = 48_000;
 /** Up to this much hidden audio is the encoder's priming, which the decoder needs. */
 const MAX_PRIMING_SEC = 0.15;
@@ -43,7 +51,7 @@ export function planAudio(
   }
   switch (audio.mode) {
     case 'aac':
-      return [aac(main, audio.kbps, audio.surround)];
+      return [aac(main, audio.kbps, audio.surround, capabilities)];
     case 'pcm':
       return usable.map((source) => encoded(source, 'pcm_s16le'));
     case 'lossless':
@@ -66,13 +74,15 @@ function encoded(source: Stream, codec: string): Track {
 }
 
 /** Only mono, stereo and 5.1: other layouts need a program config element, which players get wrong. */
-function aac(source: Stream, kbps: number, surround: boolean): Track {
+function aac(source: Stream, kbps: number, surround: boolean, capabilities: Capabilities): Track {
   const { channels = 0, channel_layout: from = 'unknown' } = source;
   const isUnknown = /^(?:unknown|\d+ channels$)/.test(from);
   const isAmbisonic = from.startsWith('ambisonic');
   const hasSurround = !isAmbisonic && (isUnknown ? channels === 6 : channels >= 5);
   const layout = surround && channels === 1 ? 'mono' : surround && hasSurround ? '5.1' : 'stereo';
-  const filters = [FILL_GAPS, `aformat=channel_layouts=${layout}`];
+  const format = `aformat=channel_layouts=${layout}`;
+  const limits = channels > 2 && offers(capabilities.filters, 'alimiter');
+  const filters = limits ? [FILL_GAPS, format, LIMIT_PEAKS] : [`${FILL_GAPS}:${NORMALISE_MIX}`, format];
   const changes: string[] = [];
   if (isAmbisonic) filters.unshift('pan=stereo|c0=c0|c1=c0');
   else if (isUnknown && channels > 2 && !hasSurround) filters.unshift(mixOfPairs(channels));
@@ -86,6 +96,8 @@ function aac(source: Stream, kbps: number, surround: boolean): Track {
     c: 'aac',
     b: `${layout === '5.1' ? 2 * kbps : kbps}k`,
     filter: filters.join(','),
+    // Substituted noise has higher peaks than the limited noise that it replaces.
+    ...(limits && { aac_pns: '0' }),
     ...(resamples && { ar: `${MAX_AAC_HZ}` }),
   };
   return { source, codec: 'aac', options, notices: changes.map((how) => converted(source, how)) };

@@ -74,7 +74,7 @@ export function planColour(
   else if (colours.colorspace === undefined) filters.push(scale(...size.scale, ...range, 'out_range=tv'));
   else filters.push(scale(...reading, ...writing));
   filters.push(`format=${target.pixelFormat}`);
-  const params = Object.entries({ ...reservedTags(stream), ...Object.fromEntries(tags) });
+  const params = Object.entries({ ...invalidTags(stream, isRgb), ...Object.fromEntries(tags) });
   // Newer releases take the tags from the frames, older ones from the options.
   if (params.length > 0 && offers(known, 'setparams'))
     filters.push(`setparams=${params.map((tag) => tag.join('=')).join(':')}`);
@@ -93,10 +93,11 @@ function coloursOf({ color_space, color_primaries = '', color_transfer = '' }: S
   };
 }
 
-/** Clears the tags that have a reserved value. ffmpeg 5 passes them on, and libx265 refuses them. */
-function reservedTags({ color_space, color_primaries, color_transfer }: Stream): Record<string, string> {
+/** Clears tags that ffmpeg would pass on: reserved values, which libx265 refuses, and the matrix of RGB on YUV pixels. */
+function invalidTags({ color_space, color_primaries, color_transfer }: Stream, isRgb: boolean): Record<string, string> {
   const tags = Object.entries({ colorspace: color_space, color_primaries, color_trc: color_transfer });
-  return Object.fromEntries(tags.filter(([, value]) => value === 'reserved').map(([name]) => [name, 'unknown']));
+  const invalid = tags.filter(([, value]) => value === 'reserved' || (value === 'gbr' && !isRgb));
+  return Object.fromEntries(invalid.map(([name]) => [name, 'unknown']));
 }
 
 /** What players assume for untagged video. If scaling changes their guess, the output needs a tag. */

@@ -22,17 +22,15 @@ const USUAL_RATES: readonly number[] = [24, 25, 30, 50, 60];
 /** A higher nominal rate counts only if the frames really come so fast. */
 const MAX_UNPROVEN_FPS = 61;
 /** Matroska and FLV round timestamps to milliseconds. */
-const JITTER_SEC = 0.0021;
+export const JITTER_SEC = 0.0021;
 /** B-frames leave holes at the end of a sample. */
 export const MAX_REORDERED = 16;
 
 /** Compares what the container says with the sampled timestamps. */
-export function frameRateOf({ packets }: Probe, stream: Stream): FrameRate {
-  const all = packets.map(({ pts_time }) => Number(pts_time)).sort((a, b) => a - b);
-  const times = all.some(Number.isNaN) ? [] : all.slice(0, Math.max(MAX_REORDERED, all.length - MAX_REORDERED));
-  const gaps = times.slice(1).map((time, at) => time - (times[at] ?? 0));
+export function frameRateOf(probe: Probe, stream: Stream): FrameRate {
+  const gaps = sampledGaps(probe);
   const average = numberOf(stream.avg_frame_rate);
-  const spanSec = (times.at(-1) ?? 0) - (times[0] ?? 0);
+  const spanSec = gaps.reduce((sum, gap) => sum + gap, 0);
   const measured = spanSec > 0 ? gaps.length / spanSec : average;
   const isUneven = Math.max(...gaps) - Math.min(...gaps) > JITTER_SEC;
   // H.264 and MPEG-2 may state their field rate.
@@ -47,22 +45,41 @@ export function frameRateOf({ packets }: Probe, stream: Stream): FrameRate {
   return { rate: `${usual ?? 60}/1`, isCredible: false, isVariable: true };
 }
 
-/** Always names the mode, because its default differs between releases. */
+/** The seconds from each of the first frames to the next. */
+export function sampledGaps({ packets }: Probe): number[] {
+  const all = packets.map(({ pts_time }) => Number(pts_time)).sort((a, b) => a - b);
+  const times = all.some(Number.isNaN) ? [] : all.slice(0, Math.max(MAX_REORDERED, all.length - MAX_REORDERED));
+  return times.slice(1).map((time, at) => time - (times[at] ?? 0));
+}
+
+/** Always names the mode, because its default differs between releases. `lateSec`: when the video starts in its file. */
 export function planTiming(
   { rate, isCredible, isVariable }: FrameRate,
   timing: Timing,
+  lateSec: number,
   capabilities: Capabilities,
 ): Step {
   const sync = frameSyncOption(capabilities);
+  if (timing === 'constant' && !isVariable) {
+    // `cfr` would fill the time before a late video with copies of its first frame.
+    return { filters: [`fps=${rate}${roundingFor(lateSec * numberOf(rate))}`], options: [sync, 'passthrough'] };
+  }
   if (timing === 'constant' || (timing === 'playable' && !isCredible)) {
     const message = `the variable frame rate is converted to a constant ${Number(numberOf(rate).toFixed(3))} fps`;
     // Before ffmpeg 7, `cfr` alone shows the frame after a pause too early and repeats the last one.
     return {
       filters: [`fps=${rate}:eof_action=pass`],
       options: [sync, 'cfr', '-r', rate],
-      notices: isVariable ? [{ code: 'frame_rate', message }] : [],
+      notices: [{ code: 'frame_rate', message }],
     };
   }
   // The default time base is one frame, which drops frames that come closer together.
   return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };
+}
+
+/** Frames that lie midway between two places of the grid must all move the same way, or jitter drops and repeats some. */
+function roundingFor(lateFrames: number): string {
+  const phase = lateFrames - Math.floor(lateFrames);
+  if (phase < 0.25 || phase > 0.75) return '';
+  return phase < 0.5 ? ':round=down' : ':round=up';
 }

@@ -1,6 +1,6 @@
 /** Plans the tags. Left alone, ffmpeg drops the recording date and copies the location. */
 import type { Probe } from '../probe/result.js';
-import { type Tags, tagOf } from '../probe/streams.js';
+import { printable, type Tags, tagOf } from '../probe/streams.js';
 import type { Step, Track } from './step.js';
 
 const LOCATION = /(?:^|[^a-z])(?:location|gps|xyz|latitude|longitude)/i;
@@ -37,6 +37,18 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
   ];
   const notices = removed.length === 0 ? [] : [{ code: 'location_removed', message: 'the location is removed' }];
   return { options: [...options, ...removed], notices };
+}
+
+/** Passes on the reel name. MOV holds it in the timecode track, which ffmpeg rebuilds from the tags of the video. */
+export function planReelName({ format, streams }: Probe, video: Track | undefined, output: string): Step {
+  if (video === undefined) return {};
+  const holders = [video.source, ...streams, format];
+  const reel = holders.map(({ tags }) => tagOf(tags, 'reel_name')).find(Boolean);
+  if (reel === undefined) return {};
+  const hasTimecode = [video.source, format].some(({ tags }) => tagOf(tags, 'timecode'));
+  if (/\.(?:mkv|mxf|nut)$/i.test(output) || (hasTimecode && /\.mov$/i.test(output)))
+    return { options: ['-metadata:s:0', `reel_name=${printable(reel)}`] };
+  return { notices: [{ code: 'metadata_dropped', message: `the reel name (${printable(reel)}) is dropped` }] };
 }
 
 function cleared(tags: Tags | undefined, pattern: RegExp, specifier: string): string[] {

@@ -13,7 +13,7 @@ import { planCaptions } from './captions.js';
 import { checkExtension, containerOf } from './container.js';
 import { attachCover, coversOf, droppedNotices, planExtras } from './extras.js';
 import { x265LightLevels } from './hdr-metadata.js';
-import { planMetadata } from './metadata.js';
+import { planMetadata, planReelName } from './metadata.js';
 import { planPauses } from './pauses.js';
 import { type Container, copied, type Track } from './step.js';
 import { planVideo, videoOf } from './video.js';
@@ -78,6 +78,7 @@ export function planPreset(request: PlanRequest): Plan {
   const tracks = [...mapped, ...covers.map(({ source }) => copied(source))];
   const dropped = probe.streams.filter((stream) => !tracks.some(({ source }) => source === stream));
   const metadata = planMetadata(probe, mapped, preset.keeps.includes('location'));
+  const reel = planReelName(probe, video.tracks[0], output);
   return {
     before: covers.map(({ source, file }) => ({
       file,
@@ -88,12 +89,13 @@ export function planPreset(request: PlanRequest): Plan {
       ...mapped.flatMap((track, at) => trackOptions(track, at, preset)),
       ...covers.flatMap(({ source, file }, at) => attachCover(source, file, mapped.length + at)),
       ...(metadata.options ?? []),
+      ...(reel.options ?? []),
       ...(container === 'mp4' && preset.audio.mode === 'aac' ? ['-movflags', '+faststart'] : []),
       output,
     ],
     notices: [
       ...damage,
-      ...[...tracks, metadata].flatMap(({ notices = [] }) => notices),
+      ...[...tracks, metadata, reel].flatMap(({ notices = [] }) => notices),
       ...droppedNotices(dropped, preset, capabilities),
     ],
     expected: expectedOf(probe, tracks, container),

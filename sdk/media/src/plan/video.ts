@@ -12,6 +12,7 @@ import { type ColourTarget, planColour } from './colour.js';
 import { frameRateOf, planTiming, type Timing } from './frame-rate.js';
 import { peakNitsOf, planSideData } from './hdr-metadata.js';
 import { keepShape, planSize } from './size.js';
+import { standardRateOf } from './standard-rate.js';
 import type { Step } from './step.js';
 import { stereoNotices } from './stereo.js';
 
@@ -49,10 +50,11 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
   const stream = videoOf(probe, capabilities);
   const order = fieldOrderOf(probe, stream);
   const deinterlacer = target.deinterlace && ['bwdif', 'yadif'].find((name) => offers(capabilities.filters, name));
-  const source = frameRateOf(probe, stream);
+  const source = target.timing === 'constant' ? standardRateOf(probe, stream) : frameRateOf(probe, stream);
   const doubles = order !== undefined && deinterlacer && target.deinterlace === 'fields';
   const rate = doubles ? source.rate.replace(/^\d+/, (top) => `${2 * Number(top)}`) : source.rate;
-  const timing = planTiming({ ...source, rate }, target.timing ?? 'playable', capabilities);
+  const lateSec = numberOf(stream.start_time) - numberOf(probe.format.start_time);
+  const timing = planTiming({ ...source, rate }, target.timing ?? 'playable', lateSec, capabilities);
   const size = planSize(probe, stream, target.fit);
   const decoder = alphaDecoder(stream, capabilities);
   const decoded = decoder === undefined ? stream : { ...stream, pix_fmt: 'yuva420p' };

@@ -1,0 +1,34 @@
+/** Rewrites the options of a preset's single pass into the forms that chunks need. */
+import type { Option } from './command.js';
+
+/** The filter with which a preset keeps the frames of a video that starts at a constant rate. */
+const KEEPS_FRAMES = /(?<=^|,)fps=(\d+\/\d+)(?::round=\w+)?(?=,|$)/;
+const OVERLOAD_PROTECTION = /:rematrix_maxval=[\d.]+|,alimiter=[^,]+/g;
+
+/** A preset judges the rate by its first frames. Chunks see them all, so they start from the form for a variable rate. */
+export function withFilledGrid(options: readonly Option[]): readonly Option[] {
+  const filter = options.find(({ name, value }) => name === 'filter' && KEEPS_FRAMES.test(value));
+  if (filter === undefined) return options;
+  const [, rate = ''] = KEEPS_FRAMES.exec(filter.value) ?? [];
+  return options.flatMap((option) => {
+    if (option === filter) return { ...option, value: option.value.replace(KEEPS_FRAMES, 'fps=$1:eof_action=pass') };
+    if (option.name !== 'fps_mode') return option;
+    return [
+      { ...option, value: 'cfr' },
+      { name: 'r', specifier: '', value: rate },
+    ];
+  });
+}
+
+/**
+ * The options that identify a preset's video chunks. They leave out what presets have gained since 0.4.0 in the audio
+ * and the tags, so that the chunks of an encode that began before an upgrade still match.
+ */
+export function chunkIdentity(options: readonly Option[]): Option[] {
+  return withFilledGrid(options)
+    .filter(({ name }) => name !== 'aac_pns')
+    .filter(({ name, value }) => name !== 'metadata' || !/^reel_name=./.test(value))
+    .map((option) =>
+      option.name === 'filter' ? { ...option, value: option.value.replace(OVERLOAD_PROTECTION, '') } : option,
+    );
+}

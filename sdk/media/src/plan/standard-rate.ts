@@ -1,0 +1,52 @@
+/** Chooses the constant rate of a proxy. ffprobe only guesses a rate, and editors match a proxy to its source by it. */
+import type { Probe } from '../probe/result.js';
+import { numberOf, type Stream } from '../probe/streams.js';
+import { type FrameRate, frameRateOf, JITTER_SEC, sampledGaps } from './frame-rate.js';
+
+/** The rates of cameras and timelines. */
+const STANDARD_RATES: readonly string[] = [
+  ...[12, 15, 24, 25, 30, 48, 50, 60, 72, 90, 96, 100, 120, 144, 200, 240].map((rate) => `${rate}/1`),
+  ...[15, 24, 30, 48, 60, 120, 240].map((rate) => `${rate}000/1001`),
+];
+/** ffprobe guesses in steps of 1/12 fps, which is 0.35 % of 24. */
+const MAX_DEVIATION = 0.005;
+/** A smaller deviation is a rounded fraction, such as Matroska's 19001/317 for 60000/1001. */
+const SAME_RATE = 1e-5;
+/** This share of the sampled frames must follow each other evenly to prove a rate. */
+const MIN_EVEN_SHARE = 0.8;
+/** ffprobe prints times in microseconds. */
+const PRINTED_SEC = 2e-6;
+
+/** The stream's rate, or the standard one that its timestamps prove or that lies very near. */
+export function standardRateOf(probe: Probe, stream: Stream): FrameRate {
+  const found = frameRateOf(probe, stream);
+  const nominal = numberOf(found.rate);
+  const near = nearest(STANDARD_RATES, nominal);
+  const guess = deviation(near, nominal) <= MAX_DEVIATION ? near : found.rate;
+  const proven = provenRates(sampledGaps(probe), numberOf(stream.avg_frame_rate));
+  const rate = proven.length === 0 ? guess : nearest(proven, nominal);
+  return { ...found, rate, isVariable: found.isVariable || deviation(rate, nominal) > SAME_RATE };
+}
+
+/** The standard rates that fit the even gaps. One odd gap, as between joined clips, can double ffprobe's guess. */
+function provenRates(gaps: readonly number[], averageFps: number): string[] {
+  const median = [...gaps].sort((a, b) => a - b)[gaps.length >> 1] ?? 0;
+  const even = gaps.filter((gap) => Math.abs(gap - median) <= JITTER_SEC);
+  if (median <= 0 || even.length < MIN_EVEN_SHARE * gaps.length) return [];
+  const totalSec = even.reduce((sum, gap) => sum + gap, 0);
+  const measured = even.length / totalSec;
+  // The sample covers only the start, and later frames may come faster.
+  if (averageFps > measured * (1 + 2 * MAX_DEVIATION)) return [];
+  // Rounding errors cancel out within each run of even gaps.
+  const runs = gaps.length - even.length + 1;
+  const errorSec = runs * (Math.max(...even) - Math.min(...even) + PRINTED_SEC);
+  return STANDARD_RATES.filter((rate) => deviation(rate, measured) <= Math.min(MAX_DEVIATION, errorSec / totalSec));
+}
+
+function nearest(rates: readonly string[], fps: number): string {
+  return rates.reduce((best, rate) => (deviation(rate, fps) < deviation(best, fps) ? rate : best));
+}
+
+function deviation(rate: string, fps: number): number {
+  return Math.abs(numberOf(rate) / fps - 1);
+}
