@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
+import { systemProgram } from '@reelhost/daemon/internal';
 import { markOf } from '@reelhost/daemon/local-run';
 import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
@@ -197,10 +198,12 @@ function entries(folder: string): string[] {
 
 /** Compares device and inode, because lsof escapes names according to its locale. */
 export async function writtenByLsof(films: readonly Film[]): Promise<Set<string>> {
+  // The PATH of cron lacks this folder, and a missing lsof would find no writer.
+  const lsof = systemProgram('lsof', ['/usr/sbin']) ?? 'lsof';
   const written = new Set<string>();
   for (let at = 0; at < films.length; at += LSOF_BATCH) {
     const paths = films.slice(at, at + LSOF_BATCH).map(({ path }) => path);
-    const { stdout } = await runShort('lsof', ['-w', '-n', '-F', 'aDi', '--', ...paths]);
+    const { stdout } = await runShort(lsof, ['-w', '-n', '-F', 'aDi', '--', ...paths]);
     for (const [, device = '', inode] of stdout.matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
       written.add(`${BigInt(device)}:${inode}`);
     }

@@ -15,7 +15,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFileSystems, stateDirOf } from '@reelhost/daemon/internal';
+import { flushFileSystems, runScript, stateDirOf, watchChanges } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
@@ -93,10 +93,12 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
     if (order.unchecked && typeof order.chunkSec === 'number')
       coordinator.inOnePiece('--unchecked runs the command as typed');
+    const isChanged = watchChanges();
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
     // Only the validator knows the outputs of a command.
-    if (!onlyPrintsInformation(order.argv)) await flushFileSystems(order.cwd, order.argv);
+    if (!onlyPrintsInformation(order.argv))
+      await flushFileSystems(order.cwd, order.argv, undefined, runScript, isChanged);
     return { ...end, ...coordinator.withNotices(report), outputs: [] };
   }
   const finished = readFinished(stateDir, context.jobId);
