@@ -228,7 +228,9 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each(Object.keys(BUI
     expect(streamsOf((await encode(preset, 'gbr.mp4', how)).output)[0].color_space).toBeUndefined();
   });
 
-  test.runIf(build === 'system').each([
+  // These are the commands that 0.4.0 plans for that build.
+  if (build !== 'system') return;
+  test.each([
     [
       'web-1080p',
       `-c:v libx264 -preset fast -crf 22 -color_range tv -fps_mode vfr -map 0:0 -filter:0 ${SCALE},format=yuv420p,${SHAPE} -map 0:1 -c:1 aac -b:1 160k -filter:1 aresample=async=1,aformat=channel_layouts=stereo -disposition:1 default -movflags +faststart`,
