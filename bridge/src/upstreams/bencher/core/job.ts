@@ -65,10 +65,10 @@ export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
   if (outcome.ok && job.stage !== 'pulling' && job.stop?.isFinal !== true) {
     // The progress may have been missed, and the server rejects a `completed` without `running`.
     progressed(turn, id, RUNNING_STAGE);
-    return finish(turn, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
+    return finish(turn, job, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
   }
-  if (job.stop !== null) return finish(turn, job.stop.terminal);
-  if (!outcome.ok) return finish(turn, failed(job.uuid, failureOf(outcome.code, outcome.message)));
+  if (job.stop !== null) return finish(turn, job, job.stop.terminal);
+  if (!outcome.ok) return finish(turn, job, failed(job.uuid, failureOf(outcome.code, outcome.message)));
   enter(turn, job, 'waiting');
   log(turn, 'info', 'job.waiting', { jobId: job.uuid });
   submit(turn);
@@ -86,7 +86,7 @@ export function stop(turn: Turn, terminal: Terminal, isFinal = false): void {
 export function expire(turn: Turn): void {
   const { job } = turn.state;
   if (job === null) return;
-  if (job.stop !== null && turn.now >= job.stop.by) finish(turn, job.stop.terminal);
+  if (job.stop !== null && turn.now >= job.stop.by) finish(turn, job, job.stop.terminal);
   else if (job.stage === 'running') interrupt(turn, job);
   else limitWait(turn, job);
 }
@@ -133,7 +133,7 @@ function enter(turn: Turn, job: Job, stage: Job['stage']): void {
   record(turn, job.uuid, { uuid: job.uuid, measures: job.measures, timeoutSec: job.timeoutSec, stage });
 }
 
-function finish(turn: Turn, terminal: Terminal): void {
+function finish(turn: Turn, { claimedAt, timeoutSec = 0 }: Job, terminal: Terminal): void {
   turn.state.job = null;
-  post(turn, terminal);
+  post(turn, terminal, claimedAt + timeoutSec * 1_000);
 }

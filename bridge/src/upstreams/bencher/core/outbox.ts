@@ -9,8 +9,10 @@ import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import { failed, shortened } from './results.js';
 import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type Turn } from './state.js';
 
-/** The server's default heartbeat timeout of 90 s, and a margin. */
-const UNSTARTED_MS = 95_000;
+/** The server's default heartbeat timeout of 90 s and its longest, each with a margin. */
+const UNSTARTED_MS = { usual: 95_000, longest: 905_000 };
+/** The wait for a long one ends so long before the job's timeout, so that a `failed` can still give the reason. */
+const EXPLAIN_MARGIN_MS = 120_000;
 /** The longest wait meanwhile. It is short, because the job's deadline may soon follow that timeout. */
 const UNSTARTED_RESEND_MS = 15_000;
 /** The wait after each drop that counts. */
@@ -27,9 +29,9 @@ const VERSION_MS = 3_000;
 export const MIN_MESSAGE_BYTES = 16_384;
 const LEAN_CHARS = 1_000;
 
-export function post(turn: Turn, terminal: Terminal): void {
+export function post(turn: Turn, terminal: Terminal, timeoutAt?: number): void {
   record(turn, terminal.job, { terminal });
-  turn.state.outbox.set(terminal.job, deliveryOf(terminal, turn.now));
+  turn.state.outbox.set(terminal.job, deliveryOf(terminal, turn.now, timeoutAt));
   const how = terminal.event === 'failed' ? `failed: ${terminal.error}` : terminal.event;
   log(turn, 'info', 'job.ending', { jobId: terminal.job, how });
 }
@@ -86,8 +88,9 @@ export function dropped(turn: Turn, delivery: Delivery): void {
   const { job: jobId, event } = delivery.terminal;
   delivery.firstDropAt ??= now;
   const sinceMs = now - delivery.firstDropAt;
+  const patienceMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;
   // The server may still wait for `running`. Then the drop says nothing about the message, and does not count.
-  const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < UNSTARTED_MS;
+  const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < patienceMs;
   const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
   delivery.sendAt = now + waitMs;
   if (!mayBeUnstarted) delivery.drops += 1;

@@ -42,6 +42,8 @@ export type Delivery = {
   drops: number;
   /** Null until a drop, also one that `drops` does not count. */
   firstDropAt: number | null;
+  /** When the job's timeout ends, counted from its claim. If that is not known, a time that has passed. */
+  readonly timeoutAt: number;
   /** The server has acknowledged a `failed` that says why the message does not arrive. */
   isExplained: boolean;
   sendAt: number;
@@ -145,8 +147,8 @@ export function restore(settings: Settings, rows: readonly string[], paused: boo
   };
 }
 
-export function deliveryOf(terminal: Terminal, now: number): Delivery {
-  return { terminal, drops: 0, firstDropAt: null, isExplained: false, sendAt: now };
+export function deliveryOf(terminal: Terminal, now: number, timeoutAt = now): Delivery {
+  return { terminal, drops: 0, firstDropAt: null, timeoutAt, isExplained: false, sendAt: now };
 }
 
 /** Null removes the row. A failed removal costs only a duplicate, so it need not be durable. */

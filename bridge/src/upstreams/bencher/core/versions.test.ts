@@ -41,6 +41,19 @@ describe('a result whose running never arrived', () => {
     expect([job.results[0].stderr.length, world.count('failed')]).toEqual([5_000, 0]);
   });
 
+  test.each([
+    [200, 300],
+    [900, 3_600],
+  ])('outlasts a heartbeat timeout of %d s, if the timeout of %d s allows', (heartbeatSec, timeout) => {
+    start(CURRENT);
+    world.result = LARGE;
+    world.server.heartbeatTimeoutMs = heartbeatSec * 1_000;
+    world.fail('running', 'drop');
+    const job = world.submit({ config: { timeout } });
+    world.pass(heartbeatSec + 30);
+    expect(job).toMatchObject({ history: ['claimed', 'unknown', 'processed'], metrics: [42] });
+  });
+
   test('is delivered after a restart, which forgets what was acknowledged', () => {
     start(CURRENT);
     world.result = LARGE;
@@ -56,7 +69,7 @@ describe('a result whose running never arrived', () => {
     world.result = LARGE;
     world.server.maxMessageBytes = 18_000;
     world.fail('running', 'drop');
-    expect(reach(world.submit(), 'failed', 300)).toMatchObject({
+    expect(reach(world.submit(), 'failed', 360)).toMatchObject({
       history: ['claimed', 'unknown', 'failed'],
       error: expect.stringContaining('too large'),
     });
