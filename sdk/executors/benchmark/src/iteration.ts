@@ -11,6 +11,7 @@ import { refused } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
 import { OutputEnds } from '@reelhost/containers/output-ends';
 import type { BenchmarkIteration } from '@reelhost/daemon/benchmark';
+import { awakeClock } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';
 import type { Job } from './job.js';
@@ -23,6 +24,8 @@ const NOT_EXECUTED = /^ERROR \(catatonit:\d+\): failed to exec pid1: (No such fi
 const FRAME_BYTES = 256;
 /** Measuring the disk disturbs the benchmark, so it waits this many times as long as it took, within bounds. */
 const DISK_REST = { factor: 100, minMs: 1_000, maxMs: 15_000 };
+/** A larger step of the wall clock is a sleep, or falsifies a timing like one. Under WSL it wavers by a few seconds. */
+const CLOCK_STEP_MS = 5_000;
 
 export interface IterationPlan {
   readonly job: Job;
@@ -55,6 +58,7 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
       throw new TaskError('disk_full', `the benchmark wrote more than its ${job.diskBytes} bytes of disk`);
   };
   const startedAt = performance.now();
+  const leadMs = wallLeadMs();
   let end: ContainerEnd | undefined;
   let files: BenchmarkIteration['files'] = [];
   let error: TaskError | undefined;
@@ -75,6 +79,8 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
       onStdout: (chunk) => stdout.feed(chunk),
       onStderr: (chunk) => stderr.feed(chunk),
     }).finally(() => over.abort());
+    if (Math.abs(wallLeadMs() - leadMs) > CLOCK_STEP_MS)
+      throw new TaskError('interrupted', 'the host slept, or its clock was set, during the benchmark');
     if (!end.isOutputComplete)
       throw new TaskError(
         'container_unavailable',
@@ -106,6 +112,11 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
 
 export function jsonBytes(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));
+}
+
+/** Constant while the host is awake and nobody sets its clock. */
+function wallLeadMs(): number {
+  return Date.now() - awakeClock.now();
 }
 
 /** Engines enforce a size only on few file systems. Rejects when the limit is passed, or after `signal`. */
