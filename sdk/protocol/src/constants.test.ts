@@ -62,3 +62,9 @@ it('has the limits, codes, states and types of the product', async () => {
   };
   await expect(`${JSON.stringify(constants, null, 2)}\n`).toMatchFileSnapshot(FILE);
 });
+
+it('admits a value of 32 levels under VALUE_LIMITS, as every release and our broker do', () => {
+  const nested = (levels: number): string => `${'['.repeat(levels - 1)}0${']'.repeat(levels - 1)}`;
+  expect(protocol.checkJson(nested(32), protocol.VALUE_LIMITS)).toBeUndefined();
+  expect(protocol.checkJson(nested(33), protocol.VALUE_LIMITS)).toBeDefined();
+});

@@ -129,10 +129,14 @@ export const JSON_LIMITS: JsonLimits = { maxDepth: 33, maxValues: 10_000, maxKey
 /** How the values of a `reelhost.1` frame are bounded: their number only by the frame's size. */
 export const JSON_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS, maxValues: Number.POSITIVE_INFINITY };
 
-/** How one value inside a message for Tay itself is bounded: a level less than its 32, and room for the fields around it. */
-export const VALUE_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 31, maxValues: 9_990 };
-/** How one value is bounded on a `reelhost.1` connection. */
+/** How one value inside a Tay v1 message is bounded: a level less, and room for the fields around it. */
+export const VALUE_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 32, maxValues: 9_990 };
+/** The same on a `reelhost.1` connection. */
 export const VALUE_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS_EXTENSION, maxDepth: 32 };
+
+/** Tay's own engine reads a level less than our broker, and ends the connection for a frame beyond these. */
+export const TAY_JSON_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 32 };
+export const TAY_VALUE_LIMITS: JsonLimits = { ...VALUE_LIMITS, maxDepth: 31 };
 
 /** The limits of requests that a broker can change. */
 export interface RequestLimits {

@@ -7,20 +7,17 @@ import {
   type Envelope,
   EXTENSION,
   encode,
-  JSON_LIMITS,
   type MessageFields,
   type Push,
   readPush,
   readWireError,
 } from '@reelhost/protocol';
+import { TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
 import { Deferred } from './deferred.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
-
-/** Tay ends the connection for a message beyond these. The request would be repeated, and end the next one too. */
-const TAY_LIMITS = { ...JSON_LIMITS, maxDepth: 32 };
 
 /** The fields of `hello`, and how long to wait for replies. */
 export interface ConnectionOptions {
@@ -240,7 +237,8 @@ export class ClientConnection implements LinkOwner {
     for (const effect of effects) {
       switch (effect.type) {
         case 'send': {
-          const excess = this.terms.extension ? undefined : checkJson(effect.text, TAY_LIMITS);
+          // Such a request would be repeated, and end each new connection to Tay.
+          const excess = this.terms.extension ? undefined : checkJson(effect.text, TAY_JSON_LIMITS);
           if (excess !== undefined) {
             const message = `the request cannot be sent to a Tay v1 broker: ${excess.replaceAll('_', ' ')}`;
             this.#fail(effect.requestId, new BrokerError('value_limit', message));

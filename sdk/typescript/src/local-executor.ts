@@ -14,9 +14,9 @@ import {
   readPush,
   readWireError,
   sessionTaskKey,
-  VALUE_LIMITS,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
+import { TAY_VALUE_LIMITS } from '@reelhost/protocol/internal';
 import { Deferred } from './deferred.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { stderrLog } from './event-log.js';
@@ -272,7 +272,7 @@ export class LocalExecutor implements Executor, LinkOwner {
 
   #greeted(envelope: Envelope): void {
     const terms = readHelloOk(envelope);
-    this.#runs.limits = { ...terms, json: terms.extension ? VALUE_LIMITS_EXTENSION : VALUE_LIMITS };
+    this.#runs.limits = { ...terms, json: terms.extension ? VALUE_LIMITS_EXTENSION : TAY_VALUE_LIMITS };
     if (terms.extension) this.#link.allowLargeFrames(terms.maxFrameBytes);
     this.#link.input({ type: 'greeted' });
   }
