@@ -4,6 +4,8 @@ import type { BencherUpFlags } from '../bencher/bencher-up.js';
 import { IGNORED_FLAGS } from '../bencher/ignored-flags.js';
 import type { CommandMaker } from './command-maker.js';
 
+const CACHE_NEEDED = 'the image cache is always on, and needs a size in bytes';
+
 export function declareBencherCommands(maker: CommandMaker): void {
   const up = maker
     .command('bencher', 'Run benchmarks for a Bencher server.')
@@ -40,7 +42,7 @@ export function declareBencherCommands(maker: CommandMaker): void {
     .option('--cpus <list>', 'the CPUs for benchmarks, such as 2-5,7')
     .option('--image-cache-bytes <n>', 'size of the image cache (BENCHER_IMAGE_CACHE_SIZE)', parseWhole)
     // The name in Bencher's runner.
-    .addOption(new Option('--image-cache-size <n>').env('BENCHER_IMAGE_CACHE_SIZE').argParser(parseWhole).hideHelp())
+    .addOption(new Option('--image-cache-size <n>').env('BENCHER_IMAGE_CACHE_SIZE').hideHelp())
     .option('--max-processes <n>', 'processes in one container', parseWhole)
     .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
@@ -55,7 +57,9 @@ export function declareBencherCommands(maker: CommandMaker): void {
     }
   }
   up.action(async (flags: BencherUpFlags) => {
-    flags['imageCacheBytes'] ??= flags['imageCacheSize'];
+    const size = String(flags['imageCacheSize'] ?? '');
+    if (/^[1-9]\d{0,14}$/.test(size)) flags['imageCacheBytes'] ??= Number(size);
+    else if (size !== '') notes.add(`--image-cache-size (BENCHER_IMAGE_CACHE_SIZE) is ignored: ${CACHE_NEEDED}`);
     maker.end(await (await import('../bencher/bencher-up.js')).bencherUp(flags, [...notes]));
   });
 }
