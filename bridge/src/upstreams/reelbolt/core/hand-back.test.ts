@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { statusOf } from './index.js';
+import { readAssignment, statusOf } from './index.js';
 import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
 const NEXT = '00000000-0000-4000-8000-00000000000c';
@@ -65,6 +65,16 @@ it('cancelled work is still rejected after a restart of the bridge, until the sa
   expect(rig.assign({ jobId: NEXT }).of('reject')).toHaveLength(1);
   expect(rig.advance(1_000).held({ jobId: NEXT }).of('accept')).toHaveLength(1);
   expect(rig.reborn().state.cancelledWork.size).toBe(0);
+});
+
+it('a bridge that reads every row as a job, as 0.4.0 does, drops the row of cancelled work', () => {
+  const { records } = named().held().input(cancel);
+  const { id, text } = records.find((row) => row.id !== JOB);
+  const job = readAssignment(text);
+  const rig = new Rig();
+  rig.state.jobs.set(job.jobId, job);
+  expect(rig.advance(0).records).toEqual([{ id, validUntil: 0, text: null }]);
+  expect(rig.did('closeSession')).toEqual([]);
 });
 
 it('a gateway up to 0.3.0 gets its job back at pause --now, also from a bridge that has just restarted', () => {

@@ -38,7 +38,8 @@ export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
   if (isReplayed(job) !== false) {
     const work = { workId: job.workId ?? jobId, rejectUntil: now + REJECT_CANCELLED_MS };
     state.cancelledWork.set(work.workId, work.rejectUntil);
-    rows.push({ id: rowIdOf(work.workId), validUntil: work.rejectUntil, text: writeCancelledWork(work) });
+    const id = rowIdOf(work.workId);
+    rows.push({ id, validUntil: work.rejectUntil, text: writeCancelledWork(id, work) });
     // Before the `fail`, which may leave in this step.
     announceDrain(turn);
   }

@@ -15,8 +15,9 @@ export function readAssignment(text: string): Assignment {
   return { ...job, parked: [], leaseUntil: job.leaseUntil - RESTART_MARGIN_MS };
 }
 
-export function writeCancelledWork(work: CancelledWork): string {
-  return JSON.stringify(work);
+/** A bridge up to 0.4.0 opens this journal too and takes every row for a job. It drops one whose lease has ended. */
+export function writeCancelledWork(rowId: string, work: CancelledWork): string {
+  return JSON.stringify({ ...work, jobId: rowId, leaseUntil: 0, session: null });
 }
 
 export function readRow(text: string): Assignment | CancelledWork {
