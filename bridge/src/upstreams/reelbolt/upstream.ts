@@ -80,6 +80,7 @@ function configure(command: Command): ConfiguredUpstream {
   const url = gatewayUrl(raw.gateway, raw.insecureDev === true, CONNECT_PATH);
   const identity = identityOf(raw);
   const relay = relayOf(command, identity.kind);
+  const drainIdleMs = raw.drainIdleSec * 1_000;
   return {
     endpoint: { url, subprotocol: SUBPROTOCOL, maxMessageBytes: MAX_MESSAGE_BYTES },
     identity,
@@ -96,7 +97,8 @@ function configure(command: Command): ConfiguredUpstream {
         kind: identity.kind,
         identity: identity.label,
         drainLimitMs: raw.drainLimitSec * 1_000,
-        drainIdleMs: raw.drainIdleSec * 1_000,
+        drainIdleMs,
+        unreplayedIdleMs: command.getOptionValueSource('drainIdleSec') === 'default' ? undefined : drainIdleMs,
         instance: randomUUID(),
         relay: relay?.settings,
       };

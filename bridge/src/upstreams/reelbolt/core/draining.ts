@@ -11,10 +11,10 @@ import { backoffMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
 import { leave } from './connection.js';
 import { endJob, failure } from './endings.js';
-import { endForOwner } from './hand-back.js';
+import { endForOwner, isReplayed, OWNER_STOPPED } from './hand-back.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
-import type { Drain, OpenLink } from './state.js';
+import type { Assignment, Drain, OpenLink } from './state.js';
 import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 
 /** How long `bye` waits for the answer to the last heartbeat. */
@@ -70,12 +70,13 @@ export function drainOn(turn: Turn): void {
 function endOn(turn: Turn, drain: Drain): void {
   if (turn.state.ended) return;
   for (const job of turn.state.jobs.values()) {
-    if (job.ending !== null || turn.now < abandonAt(turn, drain, job.op !== null, job.lastOpAt)) continue;
+    if (job.ending !== null || turn.now < abandonAt(turn, drain, job)) continue;
     if (drain.fast) endForOwner(turn, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
       endJob(turn, job, failure('shutting_down', 'this runner is shutting down', true), {
         answerMs: 9_500,
         killMs: 8_000,
+        ...(isReplayed(job) === false && { closeReason: OWNER_STOPPED }),
       });
   }
   if (turn.now >= hardEndOf(drain)) return exit(turn, drain);
@@ -109,9 +110,12 @@ function holdsModel({ state: { relay } }: Turn): boolean {
   return relay !== null && (relay.abandoned.size > 0 || relay.model !== 'unloaded');
 }
 
-function abandonAt(turn: Turn, drain: Drain, isRunning: boolean, lastOpAt: number): number {
-  if (drain.fast || isRunning) return drain.deadline;
-  return Math.min(drain.deadline, Math.max(lastOpAt, drain.since) + turn.state.settings.drainIdleMs);
+/** ReelBolt's engine closes a media session with its step, so an idle one waits for the engine's own part of the work. */
+function abandonAt(turn: Turn, drain: Drain, job: Assignment): number {
+  const { drainIdleMs, unreplayedIdleMs } = turn.state.settings;
+  const idleMs = isReplayed(job) === false ? unreplayedIdleMs : drainIdleMs;
+  if (drain.fast || job.op !== null || idleMs === undefined) return drain.deadline;
+  return Math.min(drain.deadline, Math.max(job.lastOpAt, drain.since) + idleMs);
 }
 
 /** When a drain ends even if something hangs. */

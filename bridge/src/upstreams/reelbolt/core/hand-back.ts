@@ -19,6 +19,8 @@ import { dropRow, type Turn } from './turn.js';
 const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
 /** How long the replay of cancelled work is rejected here. */
 const REJECT_CANCELLED_MS = 120_000;
+/** The close reason of a session whose workflow run fails with it. */
+export const OWNER_STOPPED = 'owner_stopped';
 
 /** Undefined for a job of an earlier version's journal, until a gateway has resumed it. */
 export function isReplayed({ atOwnGateway, jobType }: Assignment): boolean | undefined {
@@ -66,7 +68,7 @@ export function handBackWhilePaused(turn: Turn): void {
 /** The session's close reason tells the host's history whether the work moves. */
 export function endForOwner(turn: Turn, job: Assignment, message: string, limits: typeof STOP_LIMITS): void {
   const isLost = isReplayed(job) === false;
-  const closeReason = isLost ? 'owner_stopped' : HANDED_BACK;
+  const closeReason = isLost ? OWNER_STOPPED : HANDED_BACK;
   endJob(turn, job, failure(isLost ? 'shutting_down' : HANDED_BACK, message, true), { ...limits, closeReason });
 }
 

@@ -105,7 +105,7 @@ it('every op is answered before the fail or reject of its job [RB-JOB-09]', () =
         EVENTS[name]?.(platform);
         platform.listen();
       }
-      platform.pass(90);
+      platform.pass(150);
       ends.add(platform.end);
       expect(platform.isOver).toBe(true);
       expect(platform.waiting).toBeNull();

@@ -32,6 +32,8 @@ export type Settings = {
   readonly drainLimitMs: number;
   /** After this time a drain ends an idle session that the engine did not close. */
   readonly drainIdleMs: number;
+  /** The same for a job that nobody replays. Without it, such a job has until the drain's limit. */
+  readonly unreplayedIdleMs?: number | undefined;
   /** Random UUID of this process. Message ids are made from it. */
   readonly instance: string;
   /** Set if the owner shares a model server. */

@@ -77,3 +77,15 @@ it("a bridge that stops during the pause reports its drain's limit", () => {
   const rig = compile().running('op-1', 'ffmpeg', { timeoutSec: 600 }).input(pauseNow);
   expect(limits(rig.input({ kind: 'stopRequested', reason: 'shutdown' }))).toEqual([120, 120]);
 });
+
+it('a stop waits for a compile between two ops until its limit, and records that the run failed', () => {
+  const rig = compile().running('op-1').settled('op-1').input({ kind: 'stopRequested', reason: 'shutdown' });
+  expect(rig.advance(119_000).did('closeSession')).toEqual([]);
+  expect(limits(rig)).toEqual([1, 1]);
+  expect(rig.advance(1_000).did('closeSession')).toMatchObject([{ reason: 'owner_stopped' }]);
+});
+
+it('an idle limit that the owner has given also ends such a compile', () => {
+  const rig = new Rig({ unreplayedIdleMs: 3_000 }).atReelBolt().answered().held();
+  expect(ends(rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(3_000))[0]).toBe('fail');
+});
