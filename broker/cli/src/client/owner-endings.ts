@@ -1,6 +1,6 @@
 /** What it costs a gateway's job when the host's owner takes the host back, from the facts that the bridge records. */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { formatMoment } from '../terminal/amounts.js';
+import { count, formatMoment } from '../terminal/amounts.js';
 
 /** The reasons with which the bridge closes the job's session. */
 export const HANDED_BACK_REASON = 'handed_back';
@@ -31,4 +31,27 @@ export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly
 export function describePauseLimits({ resumeBy, finishBy }: PauseLimits): string {
   const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
   return `resume ${resume === finish ? '' : `by ${resume} `}and finish by ${finish}, or its workflow run fails`;
+}
+
+/** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
+export function endedNow(remote: readonly BridgeJob[]): { handedBack: string[]; failedRuns: string[] } {
+  const idsOf = (isReplayed: boolean): string[] =>
+    remote
+      .filter((job) => job.isReplayed === isReplayed && !job.ending && job.op !== 'close')
+      .map(({ jobId }) => jobId);
+  return { handedBack: idsOf(true), failedRuns: idsOf(false) };
+}
+
+export function describeFailedRuns(runs: number): string {
+  return `this fails ${count(runs, 'workflow run')} at the gateway, which must be started again`;
+}
+
+/** The price of ending the bridge while the host runs on. Nothing continues suspended jobs for that. */
+export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
+  const runs = endedNow(remote).failedRuns.length;
+  if (runs === 0) return [];
+  return [
+    `${count(runs, 'job')} must finish within drain_limit_sec, or the workflow run fails`,
+    ...(isSuspended ? ['suspended jobs cannot finish until "reelhost resume"'] : []),
+  ];
 }

@@ -1,6 +1,10 @@
 /** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
 import { setTimeout as wait } from 'node:timers/promises';
+import type { BridgeJob } from '@reelhost/daemon/host-files';
+import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
+import { describeFailedRuns, drainPriceLines, endedNow } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
@@ -45,7 +49,10 @@ export function restart(name: string, options: ChangeOptions & PatienceFlags): P
 
 async function change(request: UpRequest, options: ChangeOptions): Promise<number> {
   const { stateDir, socket, up } = await runningUp(options);
+  const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
+  if ([...changes.restarted, ...changes.stopped].includes('bridge'))
+    for (const line of priceLines(request, remote, stateDir)) remark(line);
   const names = [...changes.started, ...changes.restarted, ...changes.stopped];
   const told = new Set<string>();
   let left = await unsettled(names, stateDir, socket);
@@ -66,6 +73,13 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     });
   else print(...describe(changes, left));
   return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
+}
+
+function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
+  if (request.type !== 'restart' || request.patience !== 'none')
+    return drainPriceLines(remote, isPausedNow(readGate(stateDir)));
+  const { failedRuns } = endedNow(remote);
+  return failedRuns.length === 0 ? [] : [describeFailedRuns(failedRuns.length)];
 }
 
 async function unsettled(names: readonly string[], stateDir: string, socket: string): Promise<Unsettled[]> {

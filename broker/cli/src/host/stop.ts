@@ -4,7 +4,7 @@ import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
-import { withPauseLimits } from '../client/owner-endings.js';
+import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
@@ -79,13 +79,6 @@ async function localJobs(
   return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
 }
 
-/** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
-function endedNow(remote: readonly BridgeJob[]): { handedBack: string[]; failedRuns: string[] } {
-  const idsOf = (isReplayed: boolean): string[] =>
-    remote.filter((job) => job.isReplayed === isReplayed && job.op !== 'close').map(({ jobId }) => jobId);
-  return { handedBack: idsOf(true), failedRuns: idsOf(false) };
-}
-
 function priceLines(remote: readonly BridgeJob[], patience: Patience): string[] {
   const { handedBack, failedRuns } = endedNow(remote);
   const runs = count(failedRuns.length, 'workflow run');
@@ -93,7 +86,7 @@ function priceLines(remote: readonly BridgeJob[], patience: Patience): string[] 
     return failedRuns.length === 0 ? [] : [`"reelhost stop --now", or the bridge's drain limit, would fail ${runs}`];
   return [
     ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),
-    ...(failedRuns.length === 0 ? [] : [`this fails ${runs} at the gateway, which must be started again`]),
+    ...(failedRuns.length === 0 ? [] : [describeFailedRuns(failedRuns.length)]),
   ];
 }
 

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeControlFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import { pauseEndIn } from '@reelhost/daemon/internal';
-import { readGate } from '@reelhost/daemon/work-gate';
+import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus } from '../client/bridge-status.js';
+import { drainPriceLines } from '../client/owner-endings.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
 import type { UpConfig } from '../config/config.js';
@@ -40,6 +41,7 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       if (isTold || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
       remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
+      for (const line of drainPriceLines(jobs, isPausedNow(readGate(stateDir)))) remark(line);
       isTold = true;
     }
     return await work();
