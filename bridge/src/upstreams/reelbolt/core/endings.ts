@@ -9,7 +9,7 @@
  * stopped here, and the job is over before the engine opens the next. An answer after the `fail` is discarded, so the
  * `fail` of a busy session without a waiting op waits a moment for the next one.
  */
-import { CANCEL_GRACE_SEC, type Cancel, printable } from '@reelhost/reelbolt-protocol';
+import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { tokenLimitOf } from './gateway-limits.js';
@@ -36,6 +36,8 @@ const REPLAY_MS = 2_000;
 const LATE_COMPLETE_MS = 6_000;
 /** A session that was answered this recently is busy: its engine's next op may be under way. */
 const NEXT_OP_MS = 2_000;
+/** How long ReelBolt's engine remembers that a desktop is online for a job type. */
+const CHOICE_CACHE_MS = 5_000;
 /** More ops than this of an ending job are answered at once. */
 const MAX_CUT_OFF = 16;
 /** After this many requests to close a session, its slot is given back with an error in the log. */
@@ -142,7 +144,8 @@ export function deliverEndings(turn: Turn): void {
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
     // Our gateway releases the op itself, and would record an `op_expired` as a failure.
     if (!isHandBack || !isOwnGateway(turn.state)) {
-      if (terminal.type === 'fail' && turn.now < Math.max(link.resendsUntil, nextOpBy(turn, job))) continue;
+      const notBefore = Math.max(link.resendsUntil, nextOpBy(turn, job), isHandBack ? choiceCachedUntil(turn) : 0);
+      if (terminal.type === 'fail' && turn.now < notBefore) continue;
       for (const asked of ending.cutOff ?? []) expire(turn, job, terminal, asked);
     }
     ending.cutOff = undefined;
@@ -158,6 +161,13 @@ export function deliverEndings(turn: Turn): void {
 
 function nextOpBy({ state }: Turn, { ending, lastOpAt }: Assignment): number {
   return (ending?.cutOff ?? []).length > 0 || state.drain?.fast === true ? 0 : lastOpAt + NEXT_OP_MS;
+}
+
+/** Until then ReelBolt's engine would queue a replay for this host, in spite of its `drain`. It chose before it assigned. */
+function choiceCachedUntil({ state }: Turn): number {
+  if (state.drain?.fast === true) return 0;
+  const sessions = [...state.jobs.values()].filter(({ jobType }) => jobType === CONTAINER_JOB_TYPE);
+  return Math.max(0, ...sessions.map(({ acceptedAt }) => acceptedAt + CHOICE_CACHE_MS));
 }
 
 /** The connection is lost. Its unconfirmed messages are owed again. A job that is owed nothing is forgotten. */

@@ -104,12 +104,19 @@ describe("at ReelBolt's gateway", () => {
     ['pause --now', [pauseNow]],
     ['stop --now', [stop, stop]],
   ])('%s moves a Remotion session with drain, op_expired and fail', (_, inputs) => {
-    const rig = desktop().held({ jobType }).running('op-1', 'exec').mark();
+    const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(5_000).mark();
     for (const input of inputs) rig.input(input);
     expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
     expect(moves(rig.sessionGone()).slice(0, 3)).toEqual(['drain', 'op.response', 'fail']);
     expect(rig.of('op.response')).toMatchObject([{ payload: { error: { code: 'op_expired' } } }]);
     expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'shutting_down' } }]);
+  });
+
+  it('a session moves only when the engine has forgotten that it chose this host for the newest one', () => {
+    const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(60_000).held({ jobType, jobId: NEXT });
+    rig.advance(1_000).mark().input(pauseNow).sessionGone();
+    expect(moves(rig.advance(3_900))).toEqual(['drain']);
+    expect(moves(rig.advance(100))).toEqual(['drain', 'op.response', 'fail', 'fail']);
   });
 
   it('drain comes first also when there is no work to stop', () => {
