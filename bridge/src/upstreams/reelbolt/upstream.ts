@@ -56,7 +56,7 @@ function declare(command: Command): void {
     )
     .option(
       '--drain-idle-sec <sec>',
-      'at shutdown, end a session that is idle for this long',
+      "at shutdown, end a session that is idle for this long; ReelBolt's media sessions only if this is given",
       wholeNumber(0, 3_600),
       DEFAULT_SETTINGS.drainIdleMs / 1_000,
     );
