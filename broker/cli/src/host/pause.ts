@@ -45,7 +45,8 @@ export async function pause(given: PauseOptions): Promise<number> {
     const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
     if (options.json === true) return code;
     print(...describeEffect(effect, options.wait === true, until), ...exemptLines(exempt));
-    if (effect.suspended.length > 0 && isUpStopping(readUpStatus(runningHost(options).stateDir)))
+    const up = readUpStatus(runningHost(options).stateDir);
+    if (effect.suspended.length > 0 && up !== null && isUpStopping(up))
       print(
         'The host is stopping, and may wait for them. "reelhost resume" or another "reelhost stop" continues them.',
       );
