@@ -10,6 +10,7 @@ import { durableMark } from './durable-mark.js';
 
 /** How long an answer is reused. An executor that ends with a thousand jobs is asked about a thousand times. */
 const FRESH_MS = 20;
+const PF_KTHREAD = 0x0020_0000;
 
 export function hostProcesses(): Processes {
   const boot = bootId() ?? '';
@@ -25,8 +26,7 @@ export function hostProcesses(): Processes {
     const named = allPids().filter((each) => ownPidOf(each) === pid);
     if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
     const isCertain = named.length === 1 && named[0] === pid && pid > 1;
-    // A kernel thread has no command line.
-    return isCertain && read(`/proc/${pid}/cmdline`) !== '' ? pid : null;
+    return isCertain && !isKernelThread(pid) ? pid : null;
   }
 
   return {
@@ -55,6 +55,13 @@ function ownPidOf(pid: number): number | null {
   const status = read(`/proc/${pid}/status`);
   if (status === '' || /^State:\s+[ZX]/m.test(status)) return null;
   return Number(/^NSpid:(.*)$/m.exec(status)?.[1]?.split('\t').at(-1) ?? pid);
+}
+
+/** An empty command line is no proof: a program has none either until its `exec` has finished. */
+function isKernelThread(pid: number): boolean {
+  const stat = read(`/proc/${pid}/stat`);
+  const flags = Number(stat.slice(stat.lastIndexOf(')')).split(' ')[7]);
+  return (flags & PF_KTHREAD) !== 0;
 }
 
 function reusing<Args extends unknown[]>(ask: (...args: Args) => boolean): (...args: Args) => boolean {
