@@ -16,14 +16,16 @@ const restartExitCode = 75
 // Main runs the executor until SIGTERM or SIGINT, and exits: with 0 after an orderly stop, with 1 when the broker
 // refuses the executor. A second signal ends the grace of running jobs.
 //
-// It also stops when standard input is a socket or a pipe that ends, because the parent is gone then.
+// It also stops when standard input is a socket or a pipe that ends, because the parent is gone then. Child
+// processes inherit /dev/null in its place.
 func Main(e *Executor) {
 	e.signals = make(chan os.Signal, 1)
 	signal.Notify(e.signals, syscall.SIGTERM, syscall.SIGINT)
 	ctx, stop := context.WithCancel(context.Background())
 	if isHeld(os.Stdin) {
+		pipe := takeStdin()
 		go func() {
-			io.Copy(io.Discard, os.Stdin)
+			io.Copy(io.Discard, pipe)
 			stop()
 		}()
 	}
@@ -41,4 +43,23 @@ func Main(e *Executor) {
 func isHeld(input *os.File) bool {
 	info, err := input.Stat()
 	return err == nil && info.Mode()&(fs.ModeSocket|fs.ModeNamedPipe) != 0
+}
+
+// takeStdin moves standard input to a private descriptor, so that no child blocks on it. If it cannot, it stays.
+func takeStdin() *os.File {
+	empty, err := os.Open(os.DevNull)
+	if err != nil {
+		return os.Stdin
+	}
+	defer empty.Close()
+	// No fork may come between the copy and its close-on-exec flag.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	pipe, err := syscall.Dup(syscall.Stdin)
+	if err != nil {
+		return os.Stdin
+	}
+	syscall.CloseOnExec(pipe)
+	dup2(int(empty.Fd()), syscall.Stdin)
+	return os.NewFile(uintptr(pipe), "the parent's pipe")
 }

@@ -1,6 +1,14 @@
 /** Stops an executor on SIGTERM and SIGINT, and when the parent at the other end of standard input is gone. */
-import { fstatSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { closeSync, fstatSync, openSync } from 'node:fs';
 import type { Executor } from './executor.js';
+import { hostSettings } from './host-settings.js';
+
+/** Exits with 0 at the end of its input. A signal to the whole group is for the executor. */
+const READ_TO_END = "trap '' HUP INT TERM; while read -r _; do :; done";
+
+/** Resolves when `up` is gone. Set once standard input has been replaced. */
+let supervisorGone: Promise<void> | undefined;
 
 /**
  * Starts the executor, and resolves when it has stopped.
@@ -15,6 +23,9 @@ export async function runWithProcess(executor: Executor): Promise<void> {
   const parentGone = (): void => {
     if (!isStopping) stop();
   };
+  // Outside `up` the program may read data from its standard input.
+  if (hostSettings().name !== undefined && isPipe(0)) supervisorGone ??= handOverStdin();
+  void supervisorGone?.then(parentGone);
   const isWatched = isPipe(0);
   process.on('SIGTERM', stop).on('SIGINT', stop);
   if (isWatched) {
@@ -29,6 +40,24 @@ export async function runWithProcess(executor: Executor): Promise<void> {
     process.off('SIGTERM', stop).off('SIGINT', stop);
     if (isWatched) process.stdin.off('end', parentGone).off('error', parentGone).pause();
   }
+}
+
+/**
+ * Puts /dev/null on standard input, so that no child blocks on the supervisor's pipe. Node cannot duplicate a
+ * descriptor, so a shell watches the pipe from now on. Undefined if there is no shell.
+ */
+function handOverStdin(): Promise<void> | undefined {
+  const shell = spawn('/bin/sh', ['-c', READ_TO_END, 'reelhost-stdin'], {
+    cwd: '/',
+    env: {},
+    stdio: [0, 'ignore', 'ignore'],
+  });
+  shell.on('error', () => undefined).unref();
+  if (shell.pid === undefined) return undefined;
+  closeSync(0);
+  // It gets the lowest free number.
+  openSync('/dev/null', 'r');
+  return new Promise((resolve) => shell.once('exit', (code) => code === 0 && resolve()));
 }
 
 /** Whether a parent can hold the other end. That is not so for a file, a terminal or /dev/null. */

@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import inspect
 import itertools
 import logging
 import os
-import signal
-import socket
-import stat
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypeVar
 
-from . import host_settings, job_log, job_output, own_process
+from . import host_settings, job_log, job_output, own_process, stop_requests
 from .arguments import reader_of
 from .connection import LOG, Connection, chance, check_names
 from .dependency import read_dependency
@@ -154,12 +150,15 @@ class Executor:
         under `reelhost up`, else 10. Idempotent jobs that it could not finish run again. A second signal cancels at once.
         Raises `BrokerError` when the broker refuses this executor for good.
         """
+        if stop_requests.is_imported_by_worker():
+            return
         job_log.configure()
-        with _words() as (listen, say):
+        pipe = stop_requests.parent_pipe()
+        with stop_requests.words() as (listen, say):
             connection = self.start()
             spawn("reelhost-end", lambda: connection.ended.wait() and say(_ENDED))
-            if _has_parent():
-                spawn("reelhost-stdin", lambda: _outlives_parent() and say(_PARENT_GONE))
+            if pipe is not None:
+                spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(_PARENT_GONE))
             grace = host_settings.stop_grace() if grace is None else grace
             is_stopping = False
             while (word := listen()) != _ENDED:
@@ -363,48 +362,3 @@ def _place_of(job: Job) -> str:
     """Where the thread of a job is, for people."""
     frame = sys._current_frames().get(job._thread or 0)
     return "" if frame is None else f", in {frame.f_code.co_filename}, line {frame.f_lineno}"
-
-
-@contextlib.contextmanager
-def _words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
-    """A pipe for single bytes. Each SIGTERM and SIGINT puts its number in, where this thread may ask for them.
-
-    A signal may come in the middle of anything, also right before a wait. So its handler does nothing, and Python
-    itself writes the byte.
-    """
-    ours, theirs = socket.socketpair()
-    theirs.setblocking(False)
-
-    def say(word: bytes) -> None:
-        with contextlib.suppress(OSError):
-            theirs.send(word)
-
-    with ours, theirs:
-        if threading.current_thread() is not threading.main_thread():
-            yield lambda: ours.recv(1), say
-            return
-        before = {number: signal.signal(number, lambda *_: None) for number in (signal.SIGTERM, signal.SIGINT)}
-        file = signal.set_wakeup_fd(theirs.fileno())
-        try:
-            yield lambda: ours.recv(1), say
-        finally:
-            signal.set_wakeup_fd(file)
-            for number, handler in before.items():
-                signal.signal(number, handler)
-
-
-def _has_parent() -> bool:
-    """Whether a parent can hold the other end of standard input. That is not so for a file or /dev/null."""
-    try:
-        mode = os.fstat(0).st_mode
-    except OSError:
-        return False
-    return stat.S_ISSOCK(mode) or stat.S_ISFIFO(mode)
-
-
-def _outlives_parent() -> bool:
-    """Returns when standard input ends."""
-    with contextlib.suppress(OSError):
-        while os.read(0, 65_536):
-            pass
-    return True

@@ -1,0 +1,100 @@
+"""How a process learns that it must stop: by a signal, or by the end of standard input. Its children share neither."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import signal
+import socket
+import stat
+import sys
+import threading
+from collections.abc import Callable, Iterator
+
+_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+# While `words` listens: puts the program's own signal handlers back.
+_restore: Callable[[], None] | None = None
+_forking = threading.local()
+
+
+@contextlib.contextmanager
+def words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
+    """A pipe for single bytes. Each SIGTERM and SIGINT puts its number in, where this thread may ask for them.
+
+    A signal may come in the middle of anything, also right before a wait. So its handler does nothing, and Python
+    itself writes the byte.
+    """
+    global _restore
+    ours, theirs = socket.socketpair()
+    theirs.setblocking(False)
+
+    def say(word: bytes) -> None:
+        with contextlib.suppress(OSError):
+            theirs.send(word)
+
+    with ours, theirs:
+        if threading.current_thread() is not threading.main_thread():
+            yield lambda: ours.recv(1), say
+            return
+        before = {number: signal.signal(number, lambda *_: None) for number in _SIGNALS}
+        file = signal.set_wakeup_fd(theirs.fileno())
+
+        def restore() -> None:
+            global _restore
+            _restore = None
+            signal.set_wakeup_fd(file)
+            for number, handler in before.items():
+                signal.signal(number, handler)
+
+        _restore = restore
+        try:
+            yield lambda: ours.recv(1), say
+        finally:
+            restore()
+
+
+def _before_fork() -> None:
+    # Until the child has its handlers back, it would report its own signals to the executor.
+    _forking.mask = None if _restore is None else signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
+
+
+def _after_fork() -> None:
+    if _forking.mask is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
+
+
+def _in_child() -> None:
+    if _restore is not None:
+        _restore()
+    _after_fork()
+
+
+os.register_at_fork(before=_before_fork, after_in_parent=_after_fork, after_in_child=_in_child)
+
+
+@functools.cache
+def parent_pipe() -> int | None:
+    """Standard input as a private descriptor, if a parent can hold its other end. Children then inherit /dev/null."""
+    try:
+        mode = os.fstat(0).st_mode
+    except OSError:
+        return None
+    if not (stat.S_ISSOCK(mode) or stat.S_ISFIFO(mode)):
+        return None
+    pipe = os.dup(0)
+    with open(os.devnull, "rb") as empty:
+        os.dup2(empty.fileno(), 0)
+    return pipe
+
+
+def wait_for_end(pipe: int) -> bool:
+    with contextlib.suppress(OSError):
+        while os.read(pipe, 65_536):
+            pass
+    return True
+
+
+def is_imported_by_worker() -> bool:
+    """Whether multiprocessing is importing the main module in a new process, as `spawn` and `forkserver` do."""
+    return sys.modules.get("__mp_main__", sys.modules["__main__"]) is not sys.modules["__main__"]
