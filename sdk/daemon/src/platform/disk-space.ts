@@ -18,6 +18,7 @@ import { stat, statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { systemPath } from './system-folders.js';
 
 export interface DiskSpace {
   /** What this user can still write. */
@@ -79,14 +80,10 @@ function typeOf({ type }: StatsFs): number {
   return type >>> 0;
 }
 
-function systemPath(): NodeJS.ProcessEnv {
-  return { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
-}
-
 /** The output, or '' after a failure. The option `timeout` would wait for a process that hangs in the kernel. */
 async function runTool(program: string, args: string[], timeoutMs: number): Promise<string> {
   try {
-    const options = { env: systemPath(), signal: AbortSignal.timeout(timeoutMs) };
+    const options = { env: { PATH: systemPath() }, signal: AbortSignal.timeout(timeoutMs) };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch {
     return '';
@@ -109,7 +106,7 @@ function fuseUnitSync(path: string): number {
   const { dev } = statSync(path);
   if (!fuseUnits.has(dev)) {
     try {
-      const options = { env: systemPath(), timeout: STAT_TIMEOUT_MS, stdio: 'pipe' } as const;
+      const options = { env: { PATH: systemPath() }, timeout: STAT_TIMEOUT_MS, stdio: 'pipe' } as const;
       fuseUnits.set(dev, Number(execFileSync('stat', [...STAT_UNIT, path], options).toString()));
     } catch {
       fuseUnits.set(dev, 0);

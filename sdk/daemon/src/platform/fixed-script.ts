@@ -3,6 +3,7 @@
  * would block the event loop, or one of Node's four threads for good. A child process blocks only its caller.
  */
 import { execFile } from 'node:child_process';
+import { systemPath } from './system-folders.js';
 
 export interface ScriptEnd {
   /** Null after a signal. */
@@ -12,7 +13,7 @@ export interface ScriptEnd {
 
 /** The arguments are never part of the script's text. @throws the reason of `signal`, or the error of the start */
 export function runScript(script: string, args: readonly string[], signal?: AbortSignal): Promise<ScriptEnd> {
-  const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}`, LC_ALL: 'C' };
+  const env = { PATH: systemPath(), LC_ALL: 'C' };
   const options = { cwd: '/', env, signal, killSignal: 'SIGKILL' } as const;
   return new Promise((resolve, reject) => {
     const child = execFile('/bin/sh', ['-c', script, 'sh', ...args], options, (error, _, stderr) => {

@@ -1,7 +1,8 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
-import { Scope } from '@reelhost/fixtures/harness';
+import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { systemFolders, systemProgram } from './system-folders.js';
 
@@ -21,4 +22,19 @@ it.each([
   const folders = systemFolders().map((folder) => root + folder);
   expect(systemProgram('bwrap', folders)).toBe(root + path);
   expect(systemProgram('cp', folders)).toBeUndefined();
+});
+
+it.runIf(requires('bubblewrap'))('finds nice and the tools of a script where NixOS has them, without a PATH', () => {
+  const profile = '/run/current-system/sw/bin';
+  const kept = readdirSync('/').filter((name) => !['bin', 'dev', 'proc', 'run'].includes(name));
+  const mounts = [
+    ...kept.flatMap((name) => ['--ro-bind-try', `/${name}`, `/${name}`]),
+    ...['--dev', '/dev', '--proc', '/proc', '--tmpfs', '/usr/bin', '--ro-bind', realpathSync('/bin/sh'), '/bin/sh'],
+    ...['nice', 'sleep'].flatMap((name) => ['--ro-bind', systemProgram(name) ?? '', `${profile}/${name}`]),
+    ...['--ro-bind', process.execPath, '/run/node'],
+  ];
+  const script = `const { NICE, runScript } = await import('@reelhost/daemon/internal');
+    console.log(NICE, (await runScript('sleep 0', [])).exitCode);`;
+  const argv = [...mounts, '--unsetenv', 'PATH', '/run/node', '--input-type=module', '-e', script];
+  expect(execFileSync('bwrap', argv, { encoding: 'utf8' })).toBe(`${profile}/nice 0\n`);
 });

@@ -1,22 +1,32 @@
-/** Where the system's own tools are. `PATH` is never searched: any project folder or shim may be on it. */
+/** Where the system's own tools are. `PATH` never comes first: any project folder or shim may be on it. */
 import { userInfo } from 'node:os';
 import { programProblem } from './programs.js';
 
+/** Read once, because the user database may be on the network. */
+let profiles: string[] | undefined;
+
 /** The folders in search order. NixOS has almost nothing in the first three; its programs are in profiles. */
 export function systemFolders(): string[] {
+  profiles ??= userProfiles();
   return [
     '/usr/bin',
     '/bin',
     '/usr/local/bin',
     '/run/current-system/sw/bin',
     '/nix/var/nix/profiles/default/bin',
-    ...userProfiles(),
+    ...profiles,
   ];
 }
 
 /** The absolute path of a tool such as `cp` or `bwrap`, if one of `folders` has it. */
 export function systemProgram(name: string, folders: readonly string[] = systemFolders()): string | undefined {
   return folders.map((folder) => `${folder}/${name}`).find((path) => programProblem(path, '', '/') === null);
+}
+
+/** The `PATH` for our own scripts and helper programs. This process's own comes last, for a system that is not known here. */
+export function systemPath(): string {
+  const own = process.env['PATH'];
+  return [...systemFolders(), ...(own ? [own] : [])].join(':');
 }
 
 /** From the user database, because `sudo` may keep another user's `HOME`. */

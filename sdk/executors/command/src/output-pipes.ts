@@ -10,6 +10,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { systemPath } from '@reelhost/daemon/internal';
 import { socketPair } from './socket-pair.js';
 
 /** A process that escaped the tree may keep a pipe open. */
@@ -102,7 +103,7 @@ async function makeFifos(count: number): Promise<number[]> {
   const folder = await mkdtemp(join(tmpdir(), 'reelhost-pipes-'));
   try {
     const names = Array.from({ length: count }, (_, at) => String(at));
-    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}` };
+    const env = { PATH: systemPath() };
     // Not by execa: its modules would make every later fork of this process slower.
     await promisify(execFile)('mkfifo', ['-m', '600', ...names], { cwd: folder, env });
     return names.map((name) => openSync(join(folder, name), O_PATH));

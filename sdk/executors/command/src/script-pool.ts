@@ -6,7 +6,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
-import { runScript } from '@reelhost/daemon/internal';
+import { runScript, systemPath } from '@reelhost/daemon/internal';
 import { kill } from '@reelhost/session-ops/process/marker';
 
 type ScriptEnd = Awaited<ReturnType<typeof runScript>>;
@@ -58,7 +58,7 @@ class Shell {
   #caller: { resolve(end: ScriptEnd): void; reject(error: unknown): void } | undefined;
 
   constructor(readonly script: string) {
-    const env = { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? ''}`, LC_ALL: 'C' };
+    const env = { PATH: systemPath(), LC_ALL: 'C' };
     // In a group of its own, so that an abort reaches the script's processes too.
     this.#child = spawn('/bin/sh', ['-c', serving(script), 'sh'], {
       cwd: '/',

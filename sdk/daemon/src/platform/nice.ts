@@ -1,0 +1,20 @@
+/** Starts programs at a lower CPU priority. */
+import { getPriority } from 'node:os';
+import { NICENESS } from './niceness.js';
+import { systemProgram } from './system-folders.js';
+
+/** The absolute path of `nice`, where there is one. */
+export const NICE = systemProgram('nice');
+
+/** The command under `nice`, which acts before the first thread or child exists. A later call would miss those. */
+export function niced(
+  file: string,
+  args: readonly string[],
+  priority: keyof typeof NICENESS,
+): [file: string, args: readonly string[]] {
+  const increment = NICENESS[priority] - getPriority();
+  if (NICE === undefined || increment <= 0) return [file, args];
+  // BusyBox would take `--` for the program.
+  const separator = file.startsWith('-') ? ['--'] : [];
+  return [NICE, ['-n', String(increment), ...separator, file, ...args]];
+}
