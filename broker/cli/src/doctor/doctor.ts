@@ -36,7 +36,9 @@ export async function doctor(
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
   const bencher = await checkBencher(config ?? checkConfig('', places), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
-  const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpeg?.args);
+  // The host that `run` starts has the GPU on.
+  const ffmpegArgs = ffmpeg?.args ?? ['--gpu', 'local'];
+  const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpegArgs);
   const wsl = readWslFacts(actual.stateDir);
   const results = [
     checkPlatform(),

@@ -18,7 +18,7 @@ export async function checkGpu(
   const { programs, capabilities, sandbox, environment, home } = toolchain;
   const gpu = gpuSettingsOf(args);
   const question = { ffmpeg: programs.ffmpeg, sandbox, environment, folder: home, nextMarker, gpu };
-  if (gpu.for === 'off') return [skip('gpu', 'the configuration sets gpu = "off"')];
+  if (gpu.for === 'off') return [skip('gpu', 'off; gpu = "local" in [[executor]] enables it')];
   const states = new Map<string, EncoderState>();
   for (const encoder of trialEncoders(capabilities.encoders))
     states.set(encoder, await diagnoseEncoder(question, encoder));
@@ -38,16 +38,15 @@ export async function checkGpu(
   return checks;
 }
 
-/** Without a setting it is that of the host which `reelhost run` starts. The check of the configuration reports bad arguments. */
+/** The check of the configuration reports bad arguments. */
 function gpuSettingsOf(args: readonly string[]): GpuSettings {
-  const table = { ...SESSION_OPTIONS, ...OPTIONS, gpu: { ...OPTIONS.gpu, initial: 'local' } };
   try {
-    const options = readOptions(table, args);
+    const options = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, args);
     if (typeof options === 'object') return { for: options.gpu, device: options['gpu-device'] };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
   }
-  return { for: 'local', device: undefined };
+  return { for: 'off', device: undefined };
 }
 
 /** For each reason, the encoders that fail with it. */

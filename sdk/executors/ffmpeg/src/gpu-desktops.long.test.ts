@@ -133,6 +133,14 @@ describe.each([
     expect(checks['wsl_sandbox']?.state).toBe(sandbox === 'landlock' ? 'warn' : undefined);
   });
 
+  test('doctor leaves the GPU of a configured host alone until the owner enables it', async () => {
+    const script = `printf '[[executor]]\\nname = "ffmpeg"\\n' >host.toml; reelhost doctor --config host.toml --json`;
+    const { checks } = JSON.parse(await onDesktop(FUTURE_NVIDIA, sandbox, script)) as { checks: CheckResult[] };
+    expect(checks.filter(({ code }) => code.startsWith('gpu'))).toMatchObject([
+      { code: 'gpu', state: 'skip', message: expect.stringContaining('gpu = "local"') },
+    ]);
+  });
+
   test('doctor and the job name the sandbox if a driver needs more than it allows', async () => {
     const cause = `the sandbox \\(${sandbox}\\) blocks h264_nvenc.*"/sys/module/nvidia/version failed: `;
     const checks = await doctor(FUTURE_NVIDIA, sandbox);

@@ -51,7 +51,7 @@ async function failedOp(script: string) {
   return await session.ffmpeg(line, { services: hostWith(script) });
 }
 
-function doctor(script: string, args: string[] = []) {
+function doctor(script: string, args: string[] = ['--gpu', 'local']) {
   const rest = { environment: {}, home: kit.folder, unusableSandboxes: [], unusableEncoders: [] };
   return checkGpu({ ...hostWith(script), ...rest }, args, kit.services.nextMarker);
 }
