@@ -88,6 +88,11 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     expect(existsSync(join(user.dir, 'report'))).toBe(true);
   });
 
+  it("runs in the sandbox if a script names the system's own libraries", async () => {
+    wrap(`LD_LIBRARY_PATH=/lib/:/lib64:/usr/lib exec '${REAL.ffmpeg}' "$@"`);
+    expect((await encode()).report).toMatchObject({ state: 'done', sandbox: 'bubblewrap' });
+  });
+
   describe.runIf(requires('program:cc'))('that is a link to a package manager', () => {
     beforeEach(() => {
       execFileSync('cc', ['-x', 'c', '-o', join(user.dir, 'manager'), '-'], { input: MANAGER });

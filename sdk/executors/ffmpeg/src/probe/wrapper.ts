@@ -3,13 +3,14 @@
  * shell and no package manager, so only the real program can start there.
  *
  * The wrapper runs once, and /proc shows what it has started, with which arguments and variables. Jobs then start that
- * program with the same additions. A wrapper is bypassed only if nothing that it does would be lost.
+ * program with the same additions. A wrapper is bypassed only if nothing but its priority would be lost.
  */
 import { closeSync, openSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { basename, isAbsolute, normalize } from 'node:path';
 import { processTable } from '@reelhost/daemon/platform';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { MARKER_VARIABLE } from '@reelhost/session-ops/process/marker';
+import { LIBRARY_FOLDERS } from '../sandbox/system-paths.js';
 
 export type Tool = 'ffmpeg' | 'ffprobe';
 
@@ -34,8 +35,13 @@ const FOR_SHIMS = /^(?:HOME|PATH|USER|XDG_\w+|(?:MISE|ASDF)_\w+)$/;
 /** Set by shells and package managers for their own use. */
 const BOOKKEEPING = /^(?:_|PATH|PWD|OLDPWD|SHLVL|_*MISE_\w+|ASDF_\w+)$/;
 const LIBRARY_PATH = 'LD_LIBRARY_PATH';
-/** The sandbox shows these folders to every job, so none may be one of the user's own, such as the home. */
-const LIBRARY_FOLDER = /\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap)\//;
+/** The sandbox shows these folders to every job, so none may hold private data, as a home and /var/lib do. */
+const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/lib\/snapd)\/[^/]/;
+/** A word of a shell command, with its quotes. */
+const WORD = /(?:"[^"]*"|'[^']*'|\S)+/g;
+/** What may precede the program: variables, and commands that only set a priority, with their options. */
+const PREFIX = /^(?:\w+=.*|-.*|\d[\da-fx,-]*|\$0|(?:.*\/)?(?:exec|command|env|nice|ionice|taskset|chrt))$/;
+const MANAGERS = ['asdf', 'mise', 'snap'];
 
 /** Whether the file begins with `#!`. */
 export function isScript(path: string): boolean {
@@ -56,9 +62,10 @@ export function shimVariables(variables: Readonly<Record<string, string | undefi
   return Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== undefined));
 }
 
-/** The folders of libraries that a launch needs in the sandbox. */
+/** The folders of libraries that a launch needs besides the system's. bubblewrap cannot mount onto a link such as /lib. */
 export function libraryFolders({ variables }: Launch): string[] {
-  return variables[LIBRARY_PATH]?.split(':') ?? [];
+  const folders = variables[LIBRARY_PATH]?.split(':') ?? [];
+  return folders.filter((folder) => !LIBRARY_FOLDERS.some((shown) => normalize(`${folder}/`).startsWith(`${shown}/`)));
 }
 
 /** @returns how to start the real program, or why the wrapper cannot be bypassed, as the end of a sentence about it */
@@ -68,7 +75,7 @@ export async function unwrap(
   env: Readonly<Record<string, string>>,
   marker: string,
 ): Promise<Launch | string> {
-  if (isScript(wrapper) && !onlyStartsProgram(wrapper)) return `does more than start ${tool}`;
+  if (isScript(wrapper) && !onlyStartsProgram(tool, wrapper)) return `does more than start ${tool}`;
   const seen = await trace(wrapper, ENDLESS[tool], env, marker);
   if (seen === undefined || !(basename(seen.program).includes(tool) || isSameInode(seen.program, wrapper)))
     return `does not show which ${tool} it starts`;
@@ -93,16 +100,23 @@ export async function unwrap(
   return { program, argv, variables };
 }
 
-/** Whether a shell script only sets variables, and then passes all its arguments to one command. */
-function onlyStartsProgram(path: string): boolean {
+/** Whether a shell script only sets variables, and then passes all its arguments to the tool. */
+function onlyStartsProgram(tool: Tool, path: string): boolean {
   if (statSync(path).size > MAX_SCRIPT_BYTES) return false;
   const [first = '', ...rest] = readFileSync(path, 'utf8').replaceAll('\\\n', ' ').split('\n');
   const lines = rest.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('#'));
   const command = /^(.*) "\$(?:@|\{@\})"$/.exec(lines.pop() ?? '')?.[1];
-  if (!/\b(?:ba|da|z|k)?sh\b/.test(first) || command === undefined) return false;
+  if (!/\b(?:ba|da|z|k)?sh\b/.test(first) || command === undefined || !startsTool(tool, command)) return false;
   const isSetting = (line: string): boolean => /^(?:export |set -[a-z]|\w+=\S*$|\w+=["'$])/.test(line);
   const readsArguments = (line: string): boolean => /\$\{?[@*#1-9]/.test(line);
   return lines.every(isSetting) && ![...lines, command].some((line) => /[;&|<>]/.test(line) || readsArguments(line));
+}
+
+/** Another program in front of the tool may hold a lock or set a limit, as `flock` and `systemd-run` do. */
+function startsTool(tool: Tool, command: string): boolean {
+  const words = (command.match(WORD) ?? []).map((word) => word.replace(/["']/g, ''));
+  const name = basename(words.find((word) => !PREFIX.test(word)) ?? '');
+  return name.includes(tool) || name.includes('$') || MANAGERS.includes(name);
 }
 
 async function trace(
