@@ -93,6 +93,17 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     expect((await encode()).report).toMatchObject({ state: 'done', sandbox: 'bubblewrap' });
   });
 
+  it('leaves ffmpeg in the sandbox if only ffprobe cannot start there, and names the cause', async () => {
+    user.write('bin/ffprobe', `#!/bin/sh\ntrue; exec '${REAL.ffprobe}' "$@"\n`, 0o700);
+    Object.assign(user.env, { REELHOST_FFMPEG: REAL.ffmpeg, REELHOST_FFPROBE: 'ffprobe' });
+    const cause = 'ffprobe is a script that does more than start ffprobe';
+    expect((await encode()).report).toMatchObject({ state: 'done', sandbox: 'bubblewrap' });
+    expect((await user.run('run', '--preset', 'web-1080p', 'out.wav')).err).toContain(cause);
+    expect(JSON.parse((await user.run('doctor', '--json')).out).checks).toContainEqual(
+      expect.objectContaining({ code: 'sandbox', state: 'warn', message: expect.stringContaining(cause) }),
+    );
+  });
+
   describe.runIf(requires('program:cc'))('that is a link to a package manager', () => {
     beforeEach(() => {
       execFileSync('cc', ['-x', 'c', '-o', join(user.dir, 'manager'), '-'], { input: MANAGER });

@@ -67,9 +67,10 @@ function listCheck(kind: keyof typeof NEEDED, listed: readonly string[]): CheckR
   return warn(kind, `this ffmpeg lacks ${names}`, `use a full build: ${installHint()}`);
 }
 
-function sandboxCheck({ name, network, notTaken, fix: install }: SandboxReport, mode: string): CheckResult {
+function sandboxCheck(report: SandboxReport, mode: string): CheckResult {
+  const { name, network, notTaken, wrapperObstacle, fix: install } = report;
   const why = notTaken.length === 0 ? '' : ` (${notTaken.join('; ')})`;
-  if (name === 'none' && mode === 'required')
+  if ((name === 'none' || wrapperObstacle !== undefined) && mode === 'required')
     return fail(
       'sandbox',
       `none is usable, so the executor refuses to start${why}`,
@@ -77,6 +78,7 @@ function sandboxCheck({ name, network, notTaken, fix: install }: SandboxReport, 
     );
   if (name === 'none')
     return warn('sandbox', `none: ffmpeg would run unconfined, and not at all for a remote gateway${why}`, install);
+  if (wrapperObstacle !== undefined) return warn('sandbox', `${name}, but ${wrapperObstacle}`, install);
   if (network === 'open') return warn('sandbox', `${name}, which leaves the network open${why}`, install);
   return pass('sandbox', `${name}, network closed${why}`);
 }
@@ -94,6 +96,7 @@ export interface SandboxReport {
   name: SandboxName;
   network: Sandbox['network'];
   notTaken: readonly string[];
+  wrapperObstacle: string | undefined;
   /** How to get a better sandbox. */
   fix: string;
   programs: Programs;
@@ -114,6 +117,7 @@ function reportOf(toolchain: Toolchain): SandboxReport {
     name: sandbox.name,
     network: sandbox.network,
     notTaken: sandboxReasons(toolchain),
+    wrapperObstacle: toolchain.wrapperObstacle,
     fix: sandboxFix(toolchain),
     programs,
     capabilities,

@@ -18,7 +18,7 @@ export interface Toolchain {
   readonly home: string;
   /** The mechanisms that come before `sandbox`, and why each failed. */
   readonly unusableSandboxes: readonly { mechanism: string; reason: string }[];
-  /** Set if a wrapper script or a shim is the reason that there is no sandbox. */
+  /** Set if a wrapper script or a shim cannot start in the sandbox. */
   readonly wrapperObstacle?: string | undefined;
   readonly unusableEncoders: readonly { encoder: string; reason: string }[];
 }

@@ -210,7 +210,8 @@ export async function execute(
   if (fault !== undefined) throw faultError(fault);
   const [firstLine = ''] = Buffer.from(logStart.bytes()).toString('utf8').split('\n');
   if (!WRAPPER_ERROR.test(firstLine) || argv.some((word) => WRAPPER_ERROR.test(`${word}: `))) return end;
-  throw faultError({ code: 'sandbox_unavailable', message: `the sandbox cannot start: ${firstLine}`, fix: null });
+  const cause = op.services.wrapperObstacle ?? `the sandbox cannot start: ${firstLine}`;
+  throw faultError({ code: 'sandbox_unavailable', message: cause, fix: null });
 }
 
 /** The error of a job that met a fault of the host. It may go to a gateway, so it names none of the owner's folders. */

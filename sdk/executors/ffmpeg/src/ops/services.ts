@@ -13,6 +13,8 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   /** A list is empty if ffmpeg did not answer. */
   capabilities: Capabilities;
   sandbox: Sandbox;
+  /** Set if a wrapper script or a shim cannot start in the sandbox. */
+  wrapperObstacle?: string | undefined;
   /** The whole environment of a child. */
   environment: Readonly<Record<string, string>>;
   /** Who may use the graphics processor, and its render node. */

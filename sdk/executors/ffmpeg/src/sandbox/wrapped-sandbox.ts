@@ -10,7 +10,7 @@ export const WRAPPER_ADVICE = 'set REELHOST_FFMPEG and REELHOST_FFPROBE to the r
 
 export interface SandboxChoice {
   readonly sandbox: Sandbox;
-  /** Set if a wrapper is the reason that there is no sandbox. */
+  /** Set if a wrapper cannot start in the sandbox. */
   readonly obstacle?: string;
 }
 
@@ -36,12 +36,14 @@ export async function chooseSandbox(
     if (sandbox.name !== 'none' && (await startsIn(sandbox, program, parts))) continue;
     const reason = `${obstacle}, and cannot run in a sandbox`;
     if (mode === 'required') throw new SandboxMissing(`a sandbox is required, but ${reason}: ${WRAPPER_ADVICE}`);
-    return { sandbox: withAdditions(noSandbox, wrappers), obstacle: reason };
+    // A wrapper of ffprobe alone does not take ffmpeg out of the sandbox.
+    const isFfmpegWrapped = programs.wrappers?.ffmpeg !== undefined;
+    return { sandbox: isFfmpegWrapped ? withAdditions(noSandbox, wrappers) : sandbox, obstacle: reason };
   }
   return { sandbox };
 }
 
-function withAdditions(sandbox: Sandbox, wrappers: readonly Wrapper[]): Sandbox {
+export function withAdditions(sandbox: Sandbox, wrappers: readonly Wrapper[]): Sandbox {
   return {
     ...sandbox,
     wrap(command) {
