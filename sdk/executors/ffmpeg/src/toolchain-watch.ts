@@ -121,7 +121,7 @@ export class ToolchainWatch {
     };
     const inside = await problemIn(sandbox);
     if (inside === undefined) return;
-    const outside = sandbox.name === 'none' ? inside : await problemIn(noSandbox);
+    const outside = sandbox.name === 'none' ? inside : await problemIn(sandbox.outside ?? noSandbox);
     this.report(outside === undefined ? sandboxFault(inside) : programFault('ffmpeg', outside));
   }
 

@@ -94,7 +94,7 @@ async function tryEncoders(question: CapabilityQuestion, names: readonly string[
   const nvidia = gpuDevices('nvenc');
   const nvenc = names.find((name) => gpuKindOf(name) === 'nvenc');
   // CUDA creates the missing node, but only outside a sandbox.
-  if (nvenc && nvidia && lacksUvmNode(nvidia)) await tryEncoder({ ...question, sandbox: noSandbox }, nvenc);
+  if (nvenc && nvidia && lacksUvmNode(nvidia)) await tryEncoder(unconfined(question), nvenc);
   for (const name of names) {
     const kind = gpuKindOf(name);
     if (kind === undefined || gpuDevices(kind, question.gpu.device) === undefined) continue;
@@ -107,6 +107,11 @@ async function tryEncoders(question: CapabilityQuestion, names: readonly string[
     else if (answer !== undefined) question.note?.(name, answer.reason);
   }
   return working;
+}
+
+/** The same question without the sandbox. */
+export function unconfined(question: CapabilityQuestion): CapabilityQuestion {
+  return { ...question, sandbox: question.sandbox.outside ?? noSandbox };
 }
 
 /** Encodes one generated frame. Undefined if this host has no device for the encoder. Never rejects. */

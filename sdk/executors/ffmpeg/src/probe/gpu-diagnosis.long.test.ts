@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { checkGpu } from '../gpu-checks.js';
 import { openMediaKit } from '../media-session.test-kit.js';
 import { noSandbox, type Sandbox } from '../sandbox/sandbox.js';
+import { withAdditions } from '../sandbox/wrapped-sandbox.js';
 
 // VideoToolbox needs no node, so the real choice of devices only has to believe in a Mac.
 vi.mock('./gpu-devices.js', async (original) => {
@@ -65,6 +66,15 @@ it("a gateway's op keeps its exit code and names the sandbox, and none of its wo
   );
   expect(readFileSync(bareRuns, 'utf8')).toMatch(/^[^\n]* -i color=[^\n]* -f null -\n$/);
   expect(readFileSync(bareRuns, 'utf8')).not.toMatch(/private|testsrc/);
+});
+
+it('the trial without the sandbox gets what a bypassed wrapper adds', async () => {
+  const host = hostWith(`[ "$DRIVER" ] && [ -z "$INSIDE" ] || ${FAIL}`);
+  const wrapper = { path: '/bin/wrapper', program: ffmpeg, argv: [], variables: { DRIVER: 'iHD' } };
+  const services = { ...host, sandbox: withAdditions(sandbox, [wrapper]) };
+  const session = await kit.session();
+  const result = await session.ffmpeg(`-f lavfi -i testsrc=d=1 -c:v ${ENCODER} out.mp4`, { services });
+  expect(result['stderrTail']).toContain('the sandbox (sandbox-exec) blocks');
 });
 
 it.each([

@@ -4,8 +4,8 @@
  *
  * ffmpeg also runs without the sandbox here. It gets only the fixed trial of capabilities.ts, never a job's arguments or media.
  */
-import { noSandbox, type SandboxName } from '../sandbox/sandbox.js';
-import { type CapabilityQuestion, tryEncoder } from './capabilities.js';
+import type { SandboxName } from '../sandbox/sandbox.js';
+import { type CapabilityQuestion, tryEncoder, unconfined } from './capabilities.js';
 
 /** `blocked`: it works only without the sandbox. `broken`: it fails there too. The reasons are ffmpeg's. */
 export type EncoderState = { kind: 'works' | 'no_device' } | { kind: 'blocked' | 'broken'; reason: string };
@@ -16,7 +16,7 @@ export async function diagnoseEncoder(question: CapabilityQuestion, encoder: str
   if (inside === undefined) return { kind: 'no_device' };
   if (inside.kind === 'printed') return { kind: 'works' };
   const isConfined = question.sandbox.name !== 'none';
-  const outside = isConfined ? await tryEncoder({ ...question, sandbox: noSandbox }, encoder) : inside;
+  const outside = isConfined ? await tryEncoder(unconfined(question), encoder) : inside;
   if (outside?.kind !== 'printed') return { kind: 'broken', reason: firstError((outside ?? inside).reason) };
   // The first failure may have been a GPU that was asleep or busy.
   const again = (await tryEncoder(question, encoder)) ?? inside;

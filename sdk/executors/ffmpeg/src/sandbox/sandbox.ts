@@ -74,6 +74,8 @@ export interface Sandbox {
   readonly showsFiles: boolean;
   /** A program can change neither the content nor the mode of a file in `pinFolder`. Otherwise it is not shown. */
   readonly protectsPins?: boolean;
+  /** Starts the same commands unconfined, for a comparison. Default: {@link noSandbox}. */
+  readonly outside?: Sandbox;
   wrap(command: SandboxCommand): WrappedCommand;
   /** How the session directory may be called in the child's output: all of these become relative paths. */
   roots(sessionDir: string): string[];

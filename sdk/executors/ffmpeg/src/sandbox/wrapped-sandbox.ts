@@ -46,6 +46,7 @@ export async function chooseSandbox(
 export function withAdditions(sandbox: Sandbox, wrappers: readonly Wrapper[]): Sandbox {
   return {
     ...sandbox,
+    ...(sandbox !== noSandbox && { outside: withAdditions(noSandbox, wrappers) }),
     wrap(command) {
       const wrapper = wrappers.find(({ program }) => program === command.program);
       const argv = [...(wrapper?.argv ?? []), ...command.argv];
