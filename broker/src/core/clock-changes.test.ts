@@ -113,3 +113,26 @@ test('a job that died with the host does not cost its schedule the missed time',
   expect(view().last_at).toBe(started + DAY);
   expect(runs()).toBe(1);
 });
+
+test('a clock that is set back by whole intervals costs no firing', () => {
+  const { bench, runs, jump } = host({ every: { minutes: 10 } });
+  const runsInAnHour = (): number[] =>
+    Array.from({ length: 6 }, () => {
+      bench.pass(HOUR / 6);
+      return runs();
+    });
+  runs();
+  expect(runsInAnHour()).toEqual([1, 1, 1, 1, 1, 1]);
+  jump(-HOUR);
+  expect(runsInAnHour()).toEqual([1, 1, 1, 1, 1, 1]);
+});
+
+test('a clock that goes forward and back again does not shorten an interval', () => {
+  const { view, jump } = host({ every: { hours: 24 } });
+  const { next_at: next } = view();
+  for (let round = 0; round < 5; round++) {
+    jump(HOUR);
+    jump(-HOUR);
+  }
+  expect(view().next_at).toBe(next);
+});

@@ -160,13 +160,24 @@ export function clockSetBack(core: Core, backMs: number): void {
   for (const schedule of core.schedules.values()) {
     const { nextAt, cancelledAt, definition } = schedule;
     if (nextAt === null || cancelledAt !== null) continue;
-    const next = definition.kind === 'every' ? nextAt - backMs : correctedNext(core, schedule);
+    const next =
+      definition.kind === 'every' ? intervalEnd(core, schedule, nextAt, backMs) : correctedNext(core, schedule);
     if (next === nextAt) continue;
     schedule.nextAt = next;
     core.records.schedules.add(schedule);
     cancelFiring(core, schedule);
     planSchedule(core, schedule);
   }
+}
+
+/** The end of an interval by the earlier clock, so that a step forward and back again does not shorten it. */
+function intervalEnd({ now }: Core, { definition, lastAt, timer }: Schedule, nextAt: number, backMs: number): number {
+  const isOverdue = nextAt - backMs <= now.wall;
+  const end =
+    isOverdue || timer === null ? nextAt - backMs : Math.min(nextAt, Math.round(now.wall + timer.at - now.mono));
+  // A job's id comes from its due time, so a time that has had its job would get none.
+  const repeatsTimes = lastAt !== null && end <= lastAt && (lastAt - end) % definition.everyMs === 0;
+  return repeatsTimes ? end + 1 : end;
 }
 
 /** The next firing, but no later than the present time allows. A chosen start stays. */
