@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope, shareOf } from '@reelhost/fixtures/harness';
-import { embeddedPrograms, preloadFfmpeg } from '@reelhost/fixtures/media';
+import { embeddedPrograms, fieldCodedVideo, preloadFfmpeg } from '@reelhost/fixtures/media';
 import { PRESETS, planPreset, probeMedia, probeOutput, verifyOutput } from '@reelhost/media';
 import { afterAll, describe, expect, test } from 'vitest';
 import { encodeArgv } from '../steps.js';
@@ -40,6 +40,10 @@ const SOURCES = {
   '59.94.mkv': `${video('60000/1001')} ${H264}`,
   '119.88.mkv': `${video('120000/1001')} -r 120000/1001 ${H264}`,
   '18.mkv': `${video('18')} ${H264}`,
+  '95.9.mp4': `${video('96000/1001', 'd=2.5')} ${H264}`,
+  '60.1.mp4': `${video('601/10')} ${H264}`,
+  'fields.mts': '-i fields.h264 -c copy -bsf:v setts=ts=N*1800',
+  'fields.mkv': '-i fields.mts -c copy',
   'late-3ms.mkv': late('24', 72, 0.003),
   'late-half-frame.mkv': late('24', 72, 0.021),
   'late-frames.mkv': late('60', 180, 0.046),
@@ -175,6 +179,8 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each(Object.keys(BUI
       ['59.94.mkv', '60000/1001'],
       ['119.88.mkv', '120000/1001'],
       ['18.mkv', '18/1'],
+      ['95.9.mp4', '96000/1001'],
+      ['60.1.mp4', '601/10'],
     ])('of %s has the rate %s and every frame once', async (input, rate) => {
       const { output, notices } = await encode('edit-proxy', source(input), how);
       const [{ nb_read_packets }] = streamsOf(input);
@@ -203,6 +209,13 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each(Object.keys(BUI
       const [[wanted], [found]] = [streamsOf(input), streamsOf(output)];
       expect(Number(wanted.start_time)).toBeGreaterThan(0);
       expect(Math.abs(found.start_time - wanted.start_time)).toBeLessThan((0.6 * 3) / frames);
+    });
+
+    test('of field-coded video has the rate of its frames', async () => {
+      writeFileSync(join(dir, 'fields.h264'), fieldCodedVideo(75));
+      const { output, notices } = await encode('edit-proxy', source('fields.mkv'), how);
+      expect(streamsOf(output)[0]).toMatchObject({ r_frame_rate: '25/1', nb_read_packets: '75' });
+      expect(notices).toEqual([]);
     });
 
     test('has the reel name beside the timecode', async () => {

@@ -6,10 +6,12 @@ import { type FrameRate, frameRateOf, JITTER_SEC, sampledGaps } from './frame-ra
 /** The rates of cameras and timelines. */
 const STANDARD_RATES: readonly string[] = [
   ...[12, 15, 24, 25, 30, 48, 50, 60, 72, 90, 96, 100, 120, 144, 200, 240].map((rate) => `${rate}/1`),
-  ...[15, 24, 30, 48, 60, 120, 240].map((rate) => `${rate}000/1001`),
+  ...[12, 15, 24, 30, 48, 60, 72, 96, 120, 240].map((rate) => `${rate}000/1001`),
 ];
 /** ffprobe guesses in steps of 1/12 fps, which is 0.35 % of 24. */
 const MAX_DEVIATION = 0.005;
+/** An even rate is no guess, but it may have been rounded, as 23.98 is. */
+const MAX_ROUNDING = 0.0005;
 /** A smaller deviation is a rounded fraction, such as Matroska's 19001/317 for 60000/1001. */
 const SAME_RATE = 1e-5;
 /** This share of the sampled frames must follow each other evenly to prove a rate. */
@@ -22,8 +24,10 @@ export function standardRateOf(probe: Probe, stream: Stream): FrameRate {
   const found = frameRateOf(probe, stream);
   const nominal = numberOf(found.rate);
   const near = nearest(STANDARD_RATES, nominal);
-  const guess = deviation(near, nominal) <= MAX_DEVIATION ? near : found.rate;
-  const proven = provenRates(sampledGaps(probe), numberOf(stream.avg_frame_rate));
+  const guess = deviation(near, nominal) <= (found.isVariable ? MAX_DEVIATION : MAX_ROUNDING) ? near : found.rate;
+  const fitting = provenRates(sampledGaps(probe), numberOf(stream.avg_frame_rate));
+  // Field-coded H.264 has two packets for each frame.
+  const proven = fitting.filter((rate) => deviation(rate, 2 * nominal) > MAX_DEVIATION);
   const rate = proven.length === 0 ? guess : nearest(proven, nominal);
   return { ...found, rate, isVariable: found.isVariable || deviation(rate, nominal) > SAME_RATE };
 }
