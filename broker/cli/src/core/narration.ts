@@ -57,7 +57,10 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'guest.pauses': ({ reason }) => `not taking work: ${reason}`,
   'guest.works': () => 'work may run again',
   'job.accepted': ({ jobId, jobType }) => `job ${short(jobId)} began: ${jobType}`,
-  'job.ending': ({ jobId, how }) => `job ${short(jobId)} ended: ${how}`,
+  'job.ending': ({ jobId, how, why }) => {
+    const outcome = typeof why === 'string' ? `${how === 'handed_back' ? 'handed back' : 'failed'}: ${why}` : how;
+    return `job ${short(jobId)} ended: ${outcome}`;
+  },
   'op.settled': ({ jobId, op, reason, code, ms, level }) => {
     const what = op === undefined ? `job ${short(jobId)}` : `job ${short(jobId)}: ${op}`;
     if (level >= WARN) return `${what} failed: ${reason ?? code}`;

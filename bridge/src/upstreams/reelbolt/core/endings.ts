@@ -72,7 +72,8 @@ export function endJob(
   for (const op of open) opCutOff(turn, job, op);
   keepJob(turn, job);
   const how = terminal.type === 'complete' ? terminal.outcome : terminal.code;
-  log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how });
+  const why = terminal.type === 'fail' ? terminal.message : null;
+  log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how, why });
   if (job.session !== null && isActive)
     tearDown(turn, job.jobId, job.session.localId, limits.killMs, limits.closeReason);
 }
