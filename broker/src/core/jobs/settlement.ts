@@ -239,7 +239,9 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
 /** The fate of a job whose time limit is over, whatever its executor reported except success. */
 export function afterTimeout(core: Core, job: Job, details?: string): Fate {
   core.counters.timeouts++;
-  const text = `timed out after ${Number(job.definition.timeoutMs) / 1_000} s; submit it with a longer timeout`;
+  // A gateway sets the timeouts of a session's ops, not whoever reads this on the host.
+  const advice = job.definition.sessionId === null ? '; submit it with a longer timeout' : '';
+  const text = `timed out after ${Number(job.definition.timeoutMs) / 1_000} s${advice}`;
   const error = { ...brokerError('timeout', text), details };
   return job.attempt < lastAttempt(job) ? { to: 'retryable', error, uncounted: false } : { to: 'discarded', error };
 }
