@@ -13,7 +13,7 @@ import type { JobView, StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
-import { HANDED_BACK_REASON, OWNER_ENDINGS } from './owner-endings.js';
+import { HANDED_BACK_REASON, OWNER_ENDINGS, OWNER_STOPPED_REASON, PAUSE_TOO_LONG_REASON } from './owner-endings.js';
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
@@ -215,6 +215,15 @@ export async function closedSessions(client: Broker, reason: string, since: numb
     cursor = page.nextCursor;
   }
   return found;
+}
+
+/** The gateway's jobs that the host's owner ended at the cost of their workflow run. Their state is `cancelled`. */
+export async function readFailedRuns(client: Broker, since: number, limitEach: number): Promise<JobEntry[]> {
+  const reasons = [OWNER_STOPPED_REASON, PAUSE_TOO_LONG_REASON];
+  const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
+  const ids = lists.flatMap((sessions) => sessions.slice(0, limitEach)).map((session) => String(session['session_id']));
+  const entries = await inBatches(ids, (id) => readSession(client, id));
+  return entries.filter(({ failedRun }) => failedRun);
 }
 
 export function hasFailedWithDependency({ ops }: JobEntry): boolean {

@@ -9,6 +9,7 @@ import {
   type JobEntry,
   type JobState,
   type Progress,
+  readFailedRuns,
   readHistory,
   wholeOf,
 } from '../client/history.js';
@@ -133,8 +134,11 @@ export class SnapshotReader {
     if (version !== this.#failures.version) {
       const since = Date.now() - FAILURES_WITHIN_MS;
       const { jobs } = await readHistory(client, { limit: MAX_FAILURES, since, failed: true });
-      const rows = jobs.filter(({ state }) => state === 'failed').map((job) => rowOf(job, host));
-      this.#failures = { version, jobs: rows.sort((a, b) => (b.endedAt ?? 0) - (a.endedAt ?? 0)) };
+      const failed = jobs.filter(({ state }) => state === 'failed');
+      const runs = await readFailedRuns(client, since, MAX_FAILURES);
+      const rows = [...failed, ...runs].map((job) => rowOf(job, host));
+      rows.sort((a, b) => (b.endedAt ?? 0) - (a.endedAt ?? 0));
+      this.#failures = { version, jobs: rows.slice(0, MAX_FAILURES) };
     }
     return this.#failures.jobs;
   }
@@ -196,6 +200,8 @@ function rowOf(job: JobEntry, host: HostStatus): JobRow {
 function statusOf(job: JobEntry): string {
   const { op, waiting } = job.ops.at(-1) ?? {};
   if (job.state === 'running') return op ? `running ${op}` : 'running';
+  // The column is too narrow for the state before the reason.
+  if (job.failedRun) return job.reason ?? '';
   return waiting?.reason === 'paused' ? 'waiting for the pause to end' : resultText(job);
 }
 
