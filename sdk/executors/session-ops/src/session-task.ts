@@ -8,7 +8,7 @@ import { basename } from 'node:path';
 import { flushTree, listPins, releaseUnusedPins, watchChanges } from '@reelhost/daemon/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
-import type { OpRun, OpTable, Services } from './ops/op.js';
+import { abortReason, type OpRun, type OpTable, type Services } from './ops/op.js';
 import { publish, stage } from './ops/transfer-ops.js';
 import { holdAware } from './process/work-hold.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
@@ -98,6 +98,8 @@ export async function runSessionOp<S extends Services>(
     }
     if (error instanceof TaskError) throw error;
     const { code } = error as NodeJS.ErrnoException;
+    // The broker removes a closed session's folder after the grace period, even if its op still runs.
+    if (code === 'ENOENT' && context.signal.aborted) throw abortReason(context.signal);
     if (code === 'ENOSPC' || code === 'EDQUOT')
       throw new TaskError('disk_full', `no space left on the disk (${code})`, { retryable: true, cause: error });
     throw new TaskError('internal_error', `the op failed unexpectedly (${code ?? (error as Error).name})`, {

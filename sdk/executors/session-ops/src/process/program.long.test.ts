@@ -225,6 +225,20 @@ describe('the session directory of an order', () => {
       expect(await stat(dir, base), dir).toBe('invalid_path');
   });
 
+  it.each([
+    [true, 'cancelled'],
+    [false, 'internal_error'],
+  ])('vanishes under an op; aborted: %s, error: %s', async (isAborted, code) => {
+    const controller = new AbortController();
+    const vanish = async () => {
+      if (isAborted) controller.abort();
+      return { names: readdirSync(join(sessionDir, 'gone')) };
+    };
+    const context = { signal: controller.signal, timeoutMs: 60_000, progress: () => undefined };
+    const order = { op: 'vanish', args: {}, session: { dir: sessionDir } };
+    await expect(runSessionOp({ vanish }, order, context, services())).rejects.toMatchObject({ code });
+  });
+
   it('belongs to this user alone', async () => {
     chmodSync(sessionDir, 0o777);
     expect(await stat(sessionDir, base)).toBe('invalid_path');
