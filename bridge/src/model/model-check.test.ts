@@ -27,3 +27,7 @@ test.each([
 ])('the key %s and the unload command %j: %s', async (key, unload, state, message) => {
   expect(await check(key, unload)).toMatchObject({ state, message: expect.stringContaining(message) });
 });
+
+test('a server that rejects the key is running, so the fix names only the key', async () => {
+  expect(await check('B')).toMatchObject({ fix: expect.stringMatching(/^api_key_file/) });
+});

@@ -2,7 +2,7 @@
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
 import { programProblem } from '@reelhost/daemon/internal';
 import { listModels } from './model-list.js';
-import { reasonOf, refuseKey, requestModel } from './model-request.js';
+import { KeyError, reasonOf, refuseKey, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
 
 const KEY_CHECK_MS = 5_000;
@@ -17,7 +17,11 @@ export async function checkModelServer(target: ModelTarget): Promise<CheckResult
     if (models.length === 0) return warn('model', `${base} lists no model`, 'load or download one on the server');
     return pass('model', `${base} (${serverKind}) lists ${models.length} ${models.length === 1 ? 'model' : 'models'}`);
   } catch (error) {
-    return fail('model', `${base}: ${reasonOf(error)}`, 'start the server, or correct url and api_key_file in [model]');
+    const fix =
+      error instanceof KeyError
+        ? "api_key_file in [model] must name a file with the server's key"
+        : 'start the server, or correct url and api_key_file in [model]';
+    return fail('model', `${base}: ${reasonOf(error)}`, fix);
   }
 }
 
