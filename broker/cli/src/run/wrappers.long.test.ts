@@ -93,9 +93,9 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     expect((await encode()).report).toMatchObject({ state: 'done', sandbox: 'bubblewrap' });
   });
 
-  it('leaves ffmpeg in the sandbox if only ffprobe cannot start there, and names the cause', async () => {
+  it.each(['auto', 'required'])('leaves ffmpeg in the %s sandbox if only ffprobe cannot start there', async (mode) => {
     user.write('bin/ffprobe', `#!/bin/sh\ntrue; exec '${REAL.ffprobe}' "$@"\n`, 0o700);
-    Object.assign(user.env, { REELHOST_FFMPEG: REAL.ffmpeg, REELHOST_FFPROBE: 'ffprobe' });
+    Object.assign(user.env, { REELHOST_FFMPEG: REAL.ffmpeg, REELHOST_FFPROBE: 'ffprobe', REELHOST_SANDBOX: mode });
     const cause = 'ffprobe is a script that does more than start ffprobe';
     expect((await encode()).report).toMatchObject({ state: 'done', sandbox: 'bubblewrap' });
     expect((await user.run('run', '--preset', 'web-1080p', 'out.wav')).err).toContain(cause);

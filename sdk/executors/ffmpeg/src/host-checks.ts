@@ -70,7 +70,7 @@ function listCheck(kind: keyof typeof NEEDED, listed: readonly string[]): CheckR
 function sandboxCheck(report: SandboxReport, mode: string): CheckResult {
   const { name, network, notTaken, wrapperObstacle, fix: install } = report;
   const why = notTaken.length === 0 ? '' : ` (${notTaken.join('; ')})`;
-  if ((name === 'none' || wrapperObstacle !== undefined) && mode === 'required')
+  if (name === 'none' && mode === 'required')
     return fail(
       'sandbox',
       `none is usable, so the executor refuses to start${why}`,

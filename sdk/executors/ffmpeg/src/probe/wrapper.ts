@@ -3,7 +3,7 @@
  * shell and no package manager, so only the real program can start there.
  *
  * The wrapper runs once, and /proc shows what it has started, with which arguments and variables. Jobs then start that
- * program with the same additions. A wrapper is bypassed only if nothing but its priority would be lost.
+ * program with the same additions. A wrapper is bypassed only if nothing would be lost.
  */
 import { closeSync, openSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { basename, isAbsolute, normalize } from 'node:path';
@@ -39,8 +39,8 @@ const LIBRARY_PATH = 'LD_LIBRARY_PATH';
 const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/lib\/snapd)\/[^/]/;
 /** A word of a shell command, with its quotes. */
 const WORD = /(?:"[^"]*"|'[^']*'|\S)+/g;
-/** What may precede the program: variables, and commands that only set a priority, with their options. */
-const PREFIX = /^(?:\w+=.*|-.*|\d[\da-fx,-]*|\$0|(?:.*\/)?(?:exec|command|env|nice|ionice|taskset|chrt))$/;
+/** What may precede the program: variables, and commands that only start it, with their options. */
+const PREFIX = /^(?:\w+=.*|-.*|\$0|(?:.*\/)?(?:exec|command|env))$/;
 const MANAGERS = ['asdf', 'mise', 'snap'];
 
 /** Whether the file begins with `#!`. */
@@ -112,7 +112,7 @@ function onlyStartsProgram(tool: Tool, path: string): boolean {
   return lines.every(isSetting) && ![...lines, command].some((line) => /[;&|<>]/.test(line) || readsArguments(line));
 }
 
-/** Another program in front of the tool may hold a lock or set a limit, as `flock` and `systemd-run` do. */
+/** Another program in front of the tool may hold a lock or set a limit, as `flock` and `taskset` do. */
 function startsTool(tool: Tool, command: string): boolean {
   const words = (command.match(WORD) ?? []).map((word) => word.replace(/["']/g, ''));
   const name = basename(words.find((word) => !PREFIX.test(word)) ?? '');

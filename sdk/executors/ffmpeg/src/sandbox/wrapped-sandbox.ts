@@ -35,10 +35,11 @@ export async function chooseSandbox(
   for (const { program, obstacle } of kept) {
     if (sandbox.name !== 'none' && (await startsIn(sandbox, program, parts))) continue;
     const reason = `${obstacle}, and cannot run in a sandbox`;
-    if (mode === 'required') throw new SandboxMissing(`a sandbox is required, but ${reason}: ${WRAPPER_ADVICE}`);
     // A wrapper of ffprobe alone does not take ffmpeg out of the sandbox.
-    const isFfmpegWrapped = programs.wrappers?.ffmpeg !== undefined;
-    return { sandbox: isFfmpegWrapped ? withAdditions(noSandbox, wrappers) : sandbox, obstacle: reason };
+    const chosen = programs.wrappers?.ffmpeg === undefined ? sandbox : withAdditions(noSandbox, wrappers);
+    if (mode === 'required' && chosen.name === 'none')
+      throw new SandboxMissing(`a sandbox is required, but ${reason}: ${WRAPPER_ADVICE}`);
+    return { sandbox: chosen, obstacle: reason };
   }
   return { sandbox };
 }
