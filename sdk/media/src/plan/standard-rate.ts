@@ -20,14 +20,14 @@ const MIN_EVEN_SHARE = 0.8;
 const PRINTED_SEC = 2e-6;
 
 /** The stream's rate, or the standard one that its timestamps prove or that lies very near. */
-export function standardRateOf(probe: Probe, stream: Stream): FrameRate {
+export function standardRateOf(probe: Probe, stream: Stream, isInterlaced: boolean): FrameRate {
   const found = frameRateOf(probe, stream);
   const nominal = numberOf(found.rate);
   const near = nearest(STANDARD_RATES, nominal);
   const guess = deviation(near, nominal) <= (found.isVariable ? MAX_DEVIATION : MAX_ROUNDING) ? near : found.rate;
   const fitting = provenRates(sampledGaps(probe), numberOf(stream.avg_frame_rate));
   // Field-coded H.264 has two packets for each frame.
-  const proven = fitting.filter((rate) => deviation(rate, 2 * nominal) > MAX_DEVIATION);
+  const proven = fitting.filter((rate) => !isInterlaced || deviation(rate, 2 * nominal) > MAX_DEVIATION);
   const rate = proven.length === 0 ? guess : nearest(proven, nominal);
   return { ...found, rate, isVariable: found.isVariable || deviation(rate, nominal) > SAME_RATE };
 }

@@ -50,7 +50,8 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
   const stream = videoOf(probe, capabilities);
   const order = fieldOrderOf(probe, stream);
   const deinterlacer = target.deinterlace && ['bwdif', 'yadif'].find((name) => offers(capabilities.filters, name));
-  const source = target.timing === 'constant' ? standardRateOf(probe, stream) : frameRateOf(probe, stream);
+  const source =
+    target.timing === 'constant' ? standardRateOf(probe, stream, order !== undefined) : frameRateOf(probe, stream);
   const doubles = order !== undefined && deinterlacer && target.deinterlace === 'fields';
   const rate = doubles ? source.rate.replace(/^\d+/, (top) => `${2 * Number(top)}`) : source.rate;
   const lateSec = numberOf(stream.start_time) - numberOf(probe.format.start_time);
