@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
 )
 
-const psNameWidth = 16
-
-// psRow matches the pid, the group and the rest of a process that is no zombie.
+// psRow matches the pid, the group and the command of a process that is no zombie.
 var psRow = regexp.MustCompile(`(?m)^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$`)
 
 type member struct {
@@ -21,13 +20,19 @@ type member struct {
 	listed []byte
 }
 
-// environment is empty for another user's process. macOS also hides that of Apple's own programs.
-func (m member) environment() []byte {
-	if m.listed != nil {
-		return m.listed
+// hasVariable is false for another user's process. macOS also hides the environment of Apple's own programs.
+func (m member) hasVariable(beginning string) bool {
+	if m.listed == nil {
+		environment, _ := os.ReadFile("/proc/" + strconv.Itoa(m.pid) + "/environ")
+		return bytes.Contains(environment, []byte(beginning))
 	}
-	environment, _ := os.ReadFile("/proc/" + strconv.Itoa(m.pid) + "/environ")
-	return environment
+	if !bytes.Contains(m.listed, []byte(beginning)) {
+		return false
+	}
+	// An argument may look like a variable, so the arguments are cut off.
+	words, err := ps("-p", strconv.Itoa(m.pid), "-o", "command=")
+	environment, isSameProgram := bytes.CutPrefix(m.listed, bytes.TrimSuffix(words, []byte("\n")))
+	return err == nil && isSameProgram && bytes.Contains(environment, []byte(" "+beginning))
 }
 
 // listProcesses lists the living processes. It cannot if /proc has the pids of another namespace, or if ps fails.
@@ -52,16 +57,21 @@ func listProcesses() (found []member, isListed bool) {
 
 // listedByPs asks the ps of macOS, where -E appends the environment to the command. Linux's rejects it.
 func listedByPs() (found []member, isListed bool) {
-	ps := exec.Command("/bin/ps", "-A", "-E", "-o", "pid=,pgid=,state=,ucomm=,command=")
-	ps.Env = []string{}
-	text, err := ps.Output()
+	// The column ucomm would not escape a newline.
+	text, err := ps("-A", "-E", "-o", "pid=,pgid=,state=,command=")
 	for _, row := range psRow.FindAllSubmatch(text, -1) {
 		pid, _ := strconv.Atoi(string(row[1]))
 		group, _ := strconv.Atoi(string(row[2]))
-		name := bytes.TrimSpace(row[3][:min(len(row[3]), psNameWidth)])
-		found = append(found, member{pid, group, string(name), row[3]})
+		program, _, _ := bytes.Cut(row[3], []byte(" "))
+		found = append(found, member{pid, group, path.Base(string(program)), row[3]})
 	}
 	return found, err == nil
+}
+
+func ps(arguments ...string) ([]byte, error) {
+	command := exec.Command("/bin/ps", arguments...)
+	command.Env = []string{}
+	return command.Output()
 }
 
 func readMember(pid int) (process member, isAlive bool) {

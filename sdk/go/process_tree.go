@@ -1,7 +1,6 @@
 package reelhost
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 	"syscall"
@@ -52,7 +51,7 @@ func (t processTree) wholeGroup() []member {
 func (t processTree) inGroup(process member) bool { return t.group != 0 && process.group == t.group }
 
 func (t processTree) hasMarker(process member) bool {
-	return t.marker != "" && bytes.Contains(process.environment(), []byte("REELHOST_OWNER="+t.marker))
+	return t.marker != "" && process.hasVariable("REELHOST_OWNER="+t.marker)
 }
 
 // terminate sends each process one SIGTERM.

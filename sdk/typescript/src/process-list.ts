@@ -1,6 +1,7 @@
 /** Lists the living processes: from /proc, or else with the ps(1) of macOS. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { basename } from 'node:path';
 
 export interface ListedProcess {
   readonly pid: number;
@@ -10,10 +11,6 @@ export interface ListedProcess {
   hasVariable(beginning: string): boolean;
 }
 
-/** `-E` appends the environment to the command. Linux's ps rejects it. */
-const PS_ARGUMENTS = ['-A', '-E', '-o', 'pid=,pgid=,state=,ucomm=,command='];
-const PS_NAME_WIDTH = 16;
-
 /** Undefined if that is unknown: /proc has the pids of another namespace, or ps has failed. */
 export function listProcesses(): ListedProcess[] | undefined {
   const self = orElse(() => readlinkSync('/proc/self'), undefined);
@@ -22,19 +19,34 @@ export function listProcesses(): ListedProcess[] | undefined {
   return orElse(() => readdirSync('/proc').flatMap((name) => (Number(name) > 1 && living(+name)) || []), undefined);
 }
 
+/** `-E` appends the environment to the command. Linux's ps rejects it. The column `ucomm` would not escape a newline. */
 function listedByPs(): ListedProcess[] {
-  const text = execFileSync('/bin/ps', PS_ARGUMENTS, {
+  const lines = ps('-A', '-E', '-o', 'pid=,pgid=,state=,command=').split('\n');
+  return lines.flatMap((line) => {
+    const [, pid, group, command] = /^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$/s.exec(line) ?? [];
+    if (pid === undefined || command === undefined) return [];
+    return {
+      pid: Number(pid),
+      group: Number(group),
+      name: basename(command.split(' ', 1)[0] ?? ''),
+      hasVariable: (beginning) => command.includes(beginning) && afterArguments(pid, command).includes(` ${beginning}`),
+    };
+  });
+}
+
+/** An argument may look like a variable. Empty if the process has ended or started another program meanwhile. */
+function afterArguments(pid: string, command: string): string {
+  const words = orElse(() => ps('-p', pid, '-o', 'command=').slice(0, -1), undefined);
+  return words !== undefined && command.startsWith(words) ? command.slice(words.length) : '';
+}
+
+function ps(...args: string[]): string {
+  return execFileSync('/bin/ps', args, {
     encoding: 'utf8',
     env: {},
     stdio: ['ignore', 'pipe', 'ignore'],
     maxBuffer: Number.POSITIVE_INFINITY,
   });
-  return [...text.matchAll(/^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$/gm)].map(([, pid, group, rest = '']) => ({
-    pid: Number(pid),
-    group: Number(group),
-    name: rest.slice(0, PS_NAME_WIDTH).trimEnd(),
-    hasVariable: (beginning) => rest.includes(` ${beginning}`),
-  }));
 }
 
 function living(pid: number): ListedProcess | undefined {

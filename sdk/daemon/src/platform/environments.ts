@@ -43,9 +43,10 @@ function foundByPs(name: string, prefix: string, among?: readonly number[]): Pro
   const candidates = [...commandLines(among, ['-E'])].filter(([, line]) => line.includes(` ${name}=${prefix}`));
   const withoutEnvironment = commandLines(candidates.map(([pid]) => pid));
   return candidates.flatMap(([pid, line]) => {
-    const words = withoutEnvironment.get(pid) ?? '';
-    // The two differ if the process has just started another program.
-    const value = valueIn(line.startsWith(words) ? line.slice(words.length) : line, ' ', name, prefix);
+    const words = withoutEnvironment.get(pid);
+    // The process has ended or started another program meanwhile, or ps has failed.
+    if (words === undefined || !line.startsWith(words)) return [];
+    const value = valueIn(line.slice(words.length), ' ', name, prefix);
     return value === undefined ? [] : { pid, value };
   });
 }

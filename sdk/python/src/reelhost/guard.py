@@ -28,7 +28,10 @@ fi
 marked() {
   if [ ! -e /proc/self ]; then
     list=$(/bin/ps -A -E -o pid= -o command=) # It ends before grep starts, whose argument would match.
-    printf '%s' "$list" | grep -F " $1" | while read -r pid _; do echo "$pid"; done
+    printf '%s' "$list" | grep -F " $1" | while read -r pid line; do
+      words=$(/bin/ps -p "$pid" -o command=) || continue # Only what follows the arguments counts.
+      case $line in "$words"*" $1"*) echo "$pid" ;; esac
+    done
   elif printf 'a\000b' | grep -qF b; then
     grep -lsF "$1" /proc/[0-9]*/environ
   else # The grep of BusyBox stops at a NUL.

@@ -17,9 +17,6 @@ from dataclasses import dataclass
 _POLL_INTERVAL = 0.05
 _KILL_WITHIN = 4.0
 _MAX_NAMES_SHOWN = 10
-_PS = ("/bin/ps", "-A", "-E", "-o", "pid=,pgid=,state=,ucomm=,command=")
-"""The ps of macOS, where `-E` appends the environment to the command. Linux's rejects it."""
-_PS_NAME_WIDTH = 16
 
 
 @dataclass(frozen=True)
@@ -27,8 +24,8 @@ class _Process:
     pid: int
     group: int
     name: str
-    environment: bytes | None = None
-    """None if it is in /proc. macOS hides that of Apple's own programs."""
+    command: bytes | None = None
+    """With the environment, if ps has listed the process. macOS hides that of Apple's own programs."""
 
 
 @dataclass(frozen=True)
@@ -85,8 +82,10 @@ class ProcessTree:
     def _has_marker(self, process: _Process) -> bool:
         if self.marker is None:
             return False
-        environment = _read(process.pid, "environ") if process.environment is None else process.environment
-        return f"REELHOST_OWNER={self.marker}".encode() in environment
+        variable = f"REELHOST_OWNER={self.marker}".encode()
+        if process.command is None:
+            return variable in _read(process.pid, "environ")
+        return variable in process.command and b" " + variable in _after_arguments(process.pid, process.command)
 
 
 def _list_processes() -> list[_Process] | None:
@@ -99,15 +98,31 @@ def _list_processes() -> list[_Process] | None:
 
 
 def _listed_by_ps() -> list[_Process] | None:
-    try:
-        text = subprocess.check_output(_PS, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={})
-    except (OSError, subprocess.CalledProcessError):
+    """Asks the ps of macOS, where `-E` appends the environment to the command. Linux's rejects it."""
+    text = _ps("-A", "-E", "-o", "pid=,pgid=,state=,command=")  # The column `ucomm` would not escape a newline.
+    if text is None:
         return None
     rows = re.findall(rb"^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$", text, re.MULTILINE)
     return [
-        _Process(int(pid), int(group), rest[:_PS_NAME_WIDTH].rstrip().decode(errors="replace"), rest)
-        for pid, group, rest in rows
+        _Process(int(pid), int(group), os.path.basename(command.split(b" ")[0]).decode(errors="replace"), command)
+        for pid, group, command in rows
     ]
+
+
+def _after_arguments(pid: int, command: bytes) -> bytes:
+    """An argument may look like a variable. Empty if the process has ended or started another program meanwhile."""
+    words = _ps("-p", str(pid), "-o", "command=")
+    return command[len(words) :] if words is not None and command.startswith(words) else b""
+
+
+def _ps(*arguments: str) -> bytes | None:
+    try:
+        text = subprocess.check_output(
+            ("/bin/ps", *arguments), stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={}
+        )
+    except (OSError, subprocess.CalledProcessError):
+        return None
+    return text.removesuffix(b"\n")
 
 
 def _living(pid: int) -> _Process | None:

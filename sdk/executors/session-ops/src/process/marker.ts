@@ -14,9 +14,12 @@ import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 /** The environment variable that carries the marker. */
 export const MARKER_VARIABLE = 'REELHOST_CHILD';
 
+/** The start time of an owner whose `ps` has failed. */
+const UNKNOWN_START = '0';
+
 /** The part that all markers of this process share. */
 export function ownerMarker(pid: number = process.pid): string {
-  return `${pid}:${processMark(pid) ?? '0'}:${pidNamespace()}:${randomBytes(8).toString('hex')}:`;
+  return `${pid}:${processMark(pid) ?? UNKNOWN_START}:${pidNamespace()}:${randomBytes(8).toString('hex')}:`;
 }
 
 /** False under `unshare -p` without a /proc of its own: a signal to a pid from there would hit another process. */
@@ -74,7 +77,8 @@ export function sweepOrphans(): number {
     const [owner, started, namespace] = marker.split(':');
     if (namespace !== here) continue;
     const ownerPid = Number(owner);
-    if (!Number.isInteger(ownerPid) || ownerPid <= 1 || !hasProcessEnded(ownerPid, started ?? null)) continue;
+    const mark = started === UNKNOWN_START ? null : (started ?? null);
+    if (!Number.isInteger(ownerPid) || ownerPid <= 1 || !hasProcessEnded(ownerPid, mark)) continue;
     if (kill(pid, 'SIGKILL')) killed += 1;
   }
   return killed;
