@@ -124,6 +124,18 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
       expect(readFileSync(user.at('exfat/dcim/É0.ts'))).toEqual(readFileSync(user.at('Clip.MP4')));
     });
 
+    it('lets no segment replace an input, but rewrites an image sequence in place', async () => {
+      shell(user.dir, 'cat Clip.MP4 >s0.ts; ln -s s0.ts link.ts; ffmpeg -i Clip.MP4 -frames:v 2 f%d.png');
+      for (const input of ['"$PWD/s0.ts"', 'link.ts']) {
+        const { code, err } = await user.sh('.', `reelhost run -- -i ${input} -c copy -f segment s%d.ts`);
+        expect({ code, err }).toEqual({ code: 1, err: expect.stringContaining('would overwrite the input') });
+      }
+      expect(readFileSync(user.at('s0.ts'))).toEqual(readFileSync(user.at('Clip.MP4')));
+      const before = readFileSync(user.at('f1.png'));
+      await user.succeeds('.', 'reelhost run -- -y -i f%d.png -vf negate "$PWD/f%d.png"');
+      expect(readFileSync(user.at('f1.png'))).not.toEqual(before);
+    });
+
     if (sandbox !== 'landlock') return;
 
     it.each(['exfat', 'drive'])('encodes in several passes on %s', async (disk) => {

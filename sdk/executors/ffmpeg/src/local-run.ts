@@ -52,7 +52,7 @@ import {
   guardedOutputs,
   otherProgram,
   refusal,
-  refuseRespelledInputs,
+  refuseReplacedInputs,
   refuseTakenOutputs,
 } from './local/refusals.js';
 import { existing, madeFiles, placeInputs, prepareFolder } from './local/work-folder.js';
@@ -142,7 +142,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
-  refuseRespelledInputs(verdict.outputs, verdict.inputs, names);
+  refuseReplacedInputs(verdict.outputs, verdict, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
@@ -221,7 +221,7 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
   };
   const made = await madeFiles(run.sessionDir, shown);
   // Only now are the names of segments and pictures known.
-  refuseRespelledInputs(made, verdict.inputs, renamed.names);
+  refuseReplacedInputs(made, verdict, renamed.names);
   const finished: FinishedFile[] = [];
   try {
     for (const [at, name] of made.entries()) {

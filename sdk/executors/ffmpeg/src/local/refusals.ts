@@ -1,13 +1,14 @@
 /** Says why a local job does not run or has failed, in the user's terms. */
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { basename, dirname, isAbsolute } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
+import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import type { CommandModel } from '../core/argv/model.js';
-import { foldedPath } from '../core/argv/path-rules.js';
+import { foldedPath, parentOf } from '../core/argv/path-rules.js';
 import type { Denial } from '../core/argv/verdict.js';
 import type { Programs } from '../probe/programs.js';
 import { type LocalNames, realPath } from './local-names.js';
@@ -88,10 +89,11 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
 }
 
 /**
- * The validator compares inodes, and misses another spelling of an input on some disks that ignore case.
+ * The validator misses an input under another name: a spelling on some disks that ignore case, or, for an output with
+ * a pattern, any other path. An image sequence may be rewritten in place.
  * @throws TaskError argv_not_allowed
  */
-export function refuseRespelledInputs(outputs: readonly string[], inputs: readonly string[], names: LocalNames): void {
+export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAllowance, names: LocalNames): void {
   const existing = (list: readonly string[]): string[] =>
     list
       .map((name) => realPath(names, name))
@@ -103,12 +105,30 @@ export function refuseRespelledInputs(outputs: readonly string[], inputs: readon
     replaced.set(key, [...(replaced.get(key) ?? []), path]);
   }
   if (replaced.size === 0) return;
-  for (const input of existing(inputs)) {
-    const output = replaced.get(foldedPath(basename(input)))?.find((path) => path !== input && isSameFile(path, input));
+  const inPlace = rewrittenFolders(verdict.model, names);
+  for (const input of existing(verdict.inputs.filter((name) => !inPlace.includes(parentOf(name))))) {
+    const output = replaced.get(foldedPath(basename(input)))?.find((path) => isSameFile(path, input));
     if (output === undefined) continue;
-    const message = `${output} would overwrite the input ${input}, because this disk takes both names for one file; write to another name`;
-    throw new TaskError('argv_not_allowed', message, { details: { rule: 'output.is-input' } });
+    const clash =
+      output === input
+        ? `an output would overwrite the input ${input}`
+        : `${output} would overwrite the input ${input}, because this disk takes both names for one file`;
+    throw new TaskError('argv_not_allowed', `${clash}; write to another name`, {
+      details: { rule: 'output.is-input' },
+    });
   }
+}
+
+/** The names of the folders from which a sequence is read that an output names too. */
+function rewrittenFolders({ files }: CommandModel, names: LocalNames): string[] {
+  const placeOf = (name: string): string => {
+    const path = realPath(names, name);
+    return existsSync(dirname(path)) ? join(realpathSync(dirname(path)), basename(path)) : path;
+  };
+  const written = files.filter(({ role }) => role === 'output').map(({ name }) => placeOf(name));
+  return files
+    .filter(({ role, name }) => role === 'input' && name.includes('%') && written.includes(placeOf(name)))
+    .map(({ name }) => parentOf(name));
 }
 
 /** A notice if the user's shell would run another ffmpeg than this host does. */
