@@ -2,7 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
-import { readRemoteJobs } from '../client/bridge-status.js';
+import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -49,7 +49,7 @@ export async function stop(options: StopOptions): Promise<number> {
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited));
     if (continues) print(CONTINUES);
-    print(...priceLines(remote, patience));
+    print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
   if (options.json === true)
@@ -79,11 +79,26 @@ async function localJobs(
   return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
 }
 
-function priceLines(remote: readonly BridgeJob[], patience: Patience): string[] {
+/** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */
+async function deadlineLines(stateDir: string, heardBy: number): Promise<string[]> {
+  for (;;) {
+    const { alive, state, jobs } = await readBridgeStatus(stateDir);
+    const last = Math.max(...withPauseLimits(jobs).map(({ finishBy }) => Date.parse(finishBy)));
+    const runs = endedNow(jobs).failedRuns.length;
+    if (!alive || runs === 0) return [];
+    if (state === 'draining' || Date.now() >= heardBy) {
+      const limit = state === 'draining' ? formatDuration(last - Date.now()) : 'drain_limit_sec';
+      return [
+        `it waits up to ${limit} for ${count(runs, 'job')} that the gateway cannot move`,
+        `that limit, or "reelhost stop --now", would fail ${count(runs, 'workflow run')}`,
+      ];
+    }
+    await wait(LOOK_EVERY_MS);
+  }
+}
+
+function priceLines(remote: readonly BridgeJob[]): string[] {
   const { handedBack, failedRuns } = endedNow(remote);
-  const runs = count(failedRuns.length, 'workflow run');
-  if (patience !== 'none')
-    return failedRuns.length === 0 ? [] : [`"reelhost stop --now", or the bridge's drain limit, would fail ${runs}`];
   return [
     ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),
     ...(failedRuns.length === 0 ? [] : [describeFailedRuns(failedRuns.length)]),
