@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { inspect } from './connection.js';
-import { findEntries, readActivity, readHistory } from './history.js';
+import { findEntries, readActivity, readFailedRuns, readHistory } from './history.js';
 import { readSchedules } from './schedule-list.js';
 
 const answering = (data) => ({ inspect: async () => ({ data, nextCursor: null }) });
@@ -29,4 +29,14 @@ it('reads any reply without throwing', async () => {
     expect((await inspect(broker, 'resources')).data.host.holders).toEqual([]);
   });
   await fc.assert(property, { seed: 1, numRuns: 300 });
+});
+
+it('finds the newest failed runs, although sessions are listed by id', async () => {
+  const labels = (id) => ({ jobId: id, closeReason: 'owner_stopped' });
+  const sessions = ['a', 'b', 'c'].map((id, at) => ({ session_id: id, closed_at: at + 1, labels: labels(id) }));
+  const jobsOf = (id) => [{ id: `${id}1`, session_id: id, session: { labels: labels(id) } }];
+  const broker = {
+    inspect: async (what, { id }) => ({ data: what === 'sessions' ? sessions : jobsOf(id), nextCursor: null }),
+  };
+  expect((await readFailedRuns(broker, 0, 2)).map(({ id }) => id)).toEqual(['c', 'b']);
 });

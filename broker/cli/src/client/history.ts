@@ -218,10 +218,13 @@ export async function closedSessions(client: Broker, reason: string, since: numb
 }
 
 /** The gateway's jobs that the host's owner ended at the cost of their workflow run. Their state is `cancelled`. */
-export async function readFailedRuns(client: Broker, since: number, limitEach: number): Promise<JobEntry[]> {
+export async function readFailedRuns(client: Broker, since: number, limit: number): Promise<JobEntry[]> {
   const reasons = [OWNER_STOPPED_REASON, PAUSE_TOO_LONG_REASON];
   const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
-  const ids = lists.flatMap((sessions) => sessions.slice(0, limitEach)).map((session) => String(session['session_id']));
+  // The broker lists sessions by their id.
+  const endOf = (session: Fields): number => numberOf(session['closed_at']) ?? Number.MAX_SAFE_INTEGER;
+  const newest = lists.flat().sort((a, b) => endOf(b) - endOf(a));
+  const ids = newest.slice(0, limit).map((session) => String(session['session_id']));
   const entries = await inBatches(ids, (id) => readSession(client, id));
   return entries.filter(({ failedRun }) => failedRun);
 }
