@@ -55,6 +55,17 @@ test.each([false, true])('a delay counts a sleep (restart before it: %s)', (rest
   expect([state(), bench.has(worker, 'execute')]).toEqual(['completed', false]);
 });
 
+test('a delayed job says when it really starts after the clock is set back', () => {
+  const bench = new CoreBench();
+  const id = bench.enqueue(bench.client(), 't', { delay_ms: 2 * HOUR });
+  bench.pass(HOUR);
+  bench.pass(0, -5 * HOUR);
+  const jobs = bench.request(bench.client(), 'inspect', { what: 'jobs' })['data'];
+  expect(jobs).toMatchObject([{ waiting: { reason: 'time', until: bench.wall + HOUR } }]);
+  bench.pass(HOUR + 20);
+  expect(bench.status(bench.client(), id)['state']).toBe('available');
+});
+
 test('after any changes of the clock and restarts, a daily schedule is due within a day', () => {
   const timing = fc.constantFrom(
     { cron: '30 3 * * *' },
