@@ -56,6 +56,7 @@ export async function doctor(
     ...bencher,
     checkService(places.mode),
     ...checkHost(host),
+    ...checkHostSandbox(host, executors),
     ...checkWatches(config),
   ];
   const bad = results.filter(({ state }) => state === 'fail' || (options.strict === true && state === 'warn'));
@@ -111,6 +112,15 @@ function checkHost({ state, troubles, broker, up }: HostStatus): CheckResult[] {
   const outdated = versionWarnings(broker.stats?.version, up).map(({ message, fix }) => warn('version', message, fix));
   if (state === 'healthy') return [pass('host', `running and healthy, version ${broker.stats?.version}`), ...outdated];
   return [...troubles.map(({ code, message, fix }) => fail(code, message, fix)), ...outdated];
+}
+
+/** A host chooses its sandbox when it starts, so it does not use one that was installed or repaired since. */
+function checkHostSandbox({ warnings }: HostStatus, checks: readonly CheckResult[]): CheckResult[] {
+  const isUnconfined = warnings.some(({ code }) => code === 'sandbox_none');
+  const worksHere = checks.some(({ code, state }) => code === 'sandbox' && state === 'pass');
+  if (!isUnconfined || !worksHere) return [];
+  const message = 'the running host found no sandbox when it started, so its ffmpeg still runs unconfined';
+  return [warn('restart', message, 'restart its service, or run "reelhost stop --wait" and start it again')];
 }
 
 function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus, isRunner: boolean): string | null {

@@ -82,6 +82,20 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     expect((await user.run('doctor')).out.replace(/\s+/g, ' ')).toContain('REELHOST_FFPROBE to the real programs');
   });
 
+  it('needs a restart after the repair, and doctor says so', async () => {
+    const restarts = async (): Promise<unknown[]> => {
+      const { checks } = JSON.parse((await user.run('doctor', '--json')).out);
+      return checks.filter(({ code }: { code: string }) => code === 'restart');
+    };
+    wrap(`true; exec '${REAL.ffmpeg}' "$@"`);
+    expect((await encode()).report).toMatchObject({ sandbox: 'none' });
+    wrap(`exec '${REAL.ffmpeg}' "$@"`);
+    expect(await restarts()).toMatchObject([{ state: 'warn', fix: expect.stringContaining('reelhost stop --wait') }]);
+    await user.ok('stop', '--wait');
+    expect((await encode()).report).toMatchObject({ sandbox: 'bubblewrap' });
+    expect(await restarts()).toEqual([]);
+  });
+
   it('keeps a variable that names a file, at the price of the sandbox', async () => {
     wrap(`FFREPORT=file='${user.dir}/report' exec '${REAL.ffmpeg}' "$@"`);
     expect((await encode()).report['unconfined']).toContain('is a script that sets FFREPORT to a path');
