@@ -20,6 +20,15 @@ it.each([
   if (verdict.verdict === 'allow') expect(gpuKindsOf(verdict.model)).toEqual(kinds);
 });
 
+it.each([
+  ['-i in.mp4 -c:v h264_v4l2m2m out.mp4', 'needs a device that the sandbox lacks; use libx264'],
+  ['-i in.mp4 -c:v hevc_v4l2m2m out.mp4', 'needs a device that the sandbox lacks; use libx265'],
+  ['-c:v h264_v4l2m2m -i in.mp4 out.mp4', 'needs a device that the sandbox lacks; leave the option out'],
+  [`-vaapi_device ${NODE} -i in.mp4 -c:v h264_vaapi out.mp4`, 'leave out this option and the filter hwupload'],
+])('the refusal of %s says what to do', (line, advice) => {
+  expect(judge(line)).toMatchObject({ verdict: 'deny', message: expect.stringContaining(advice) });
+});
+
 describe('VAAPI', () => {
   it.each([
     ['-i in.mp4 -c:v h264_vaapi -qp 24 out.mp4', '-c:v h264_vaapi -qp 24 -vf format=nv12|vaapi,hwupload out.mp4'],

@@ -26,6 +26,13 @@ export const UPLOAD = 'format=nv12|vaapi,hwupload';
 const DEEP_UPLOAD = 'format=p010le|vaapi,hwupload';
 
 const ENCODER = /_(nvenc|vaapi|qsv|amf|videotoolbox)$/;
+const SOFTWARE_ENCODERS: ReadonlyMap<string, string> = new Map([
+  ['hevc', 'libx265'],
+  ['av1', 'libsvtav1'],
+  ['vp8', 'libvpx'],
+  ['vp9', 'libvpx-vp9'],
+  ['prores', 'prores_ks'],
+]);
 const CODER_OPTIONS: ReadonlySet<string> = new Set(['c', 'codec', 'vcodec']);
 const COMPLEX: ReadonlySet<string> = new Set(
   'filter_complex lavfi filter_complex_script /filter_complex /lavfi'.split(' '),
@@ -36,6 +43,11 @@ const VIDEO_FILTERS = /^-(?:vf|filter:v(?::\d+)?)$/;
 /** What an encoder needs; undefined for one that runs on the processor. */
 export function gpuKindOf(encoder: string): GpuKind | undefined {
   return ENCODER.exec(encoder)?.[1] as GpuKind | undefined;
+}
+
+/** The usual encoder on the processor for the format of a hardware encoder. */
+export function softwareEncoderFor(encoder: string): string {
+  return SOFTWARE_ENCODERS.get(encoder.split('_')[0] ?? '') ?? 'libx264';
 }
 
 /** What the encoders of an argv need. */

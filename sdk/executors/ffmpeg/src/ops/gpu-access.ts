@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os';
 import { TaskError } from '@reelhost/sdk';
 import type { CommandModel } from '../core/argv/model.js';
-import { type GpuSettings, gpuEncodersOf, gpuKindOf, gpuKindsOf } from '../core/gpu.js';
+import { type GpuSettings, gpuEncodersOf, gpuKindOf, gpuKindsOf, softwareEncoderFor } from '../core/gpu.js';
 import { nodeAdvice } from '../probe/gpu-advice.js';
 import { gpuDevices } from '../probe/gpu-devices.js';
 import { blockedAdvice, blockedText, diagnoseEncoder } from '../probe/gpu-diagnosis.js';
@@ -19,15 +19,16 @@ export type GpuAccess = ShownDevices & Readonly<Record<'vaapiDevice' | 'qsvDevic
 export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boolean): GpuAccess | undefined {
   const kinds = gpuKindsOf(model);
   if (kinds.length === 0) return undefined;
+  const instead = `use ${softwareEncoderFor(gpuEncodersOf(model)[0] ?? '')}`;
   if (gpu.for === 'off' || (gpu.for === 'local' && !isLocal)) {
-    const cure = isLocal ? 'set gpu = "local" in [[executor]], or use an encoder such as libx264' : 'use libx264';
+    const cure = isLocal ? `set gpu = "local" in [[executor]], or ${instead}` : instead;
     throw refusal('gpu.off', `this host does not encode on its GPU for this job; ${cure}`);
   }
   const shown = kinds.map((kind) => {
     const devices = gpuDevices(kind, gpu.device);
     if (devices !== undefined) return devices;
     const advice = isLocal ? nodeAdvice(kind, devices) : undefined;
-    throw refusal('gpu.missing', `this host has no device for ${kind}; ${advice ?? 'use libx264'}`);
+    throw refusal('gpu.missing', `this host has no device for ${kind}; ${advice ?? instead}`);
   });
   const links = new Map(shown.flatMap((each) => each.links).map((link) => [link.path, link]));
   return {

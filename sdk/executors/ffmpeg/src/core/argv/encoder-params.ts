@@ -109,7 +109,10 @@ export function encoderParamsProblem(option: string, value: string): Problem | u
     const key = (equals < 0 ? piece : piece.slice(0, equals)).trim();
     const name = listedName(keys, key);
     if (name === undefined)
-      return { rule: 'params.key', message: `"${key}" is not an allowed parameter of -${option}; leave it out` };
+      return {
+        rule: 'params.key',
+        message: `"${key}" is not an allowed parameter of -${option}; check its spelling, or leave it out`,
+      };
     if (equals >= 0 && !/^[\w.,+\-()*| =@%][\w.,+\-()*| =@%/]*$|^$/.test(piece.slice(equals + 1)))
       return {
         rule: 'params.value',

@@ -4,6 +4,7 @@
  */
 
 import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
+import { softwareEncoderFor } from '../gpu.js';
 import { checkAvOption } from './av-options.js';
 import { bsfProblem } from './bsf-check.js';
 import type { GivenOption } from './command-line.js';
@@ -40,7 +41,9 @@ const CODEC_NAMES = new Set(
     ' ',
   ),
 );
-const REFUSED_CODERS = /_(omx|v4l2m2m)$|^(libgme|vapoursynth|librsvg)$/;
+/** These open a device of their own, as on a Raspberry Pi. */
+const DEVICE_CODERS = /_(omx|v4l2m2m)$/;
+const REFUSED_CODERS = /^(libgme|vapoursynth|librsvg)$/;
 
 /** Returns the words to run for an option, or a denial. */
 export function checkOption(option: GivenOption, place: OptionPlace, context: OptionContext): ModelOption | Denial {
@@ -108,6 +111,10 @@ function checkSpecial(
       return problem === undefined ? { name, words: [word, value] } : refused(problem);
     }
     case 'codec': {
+      if (DEVICE_CODERS.test(value)) {
+        const cure = place === 'output' ? `use ${softwareEncoderFor(value)}` : 'leave the option out';
+        return refused({ rule: 'codec.unknown', message: `"${value}" needs a device that the sandbox lacks; ${cure}` });
+      }
       const known = place === 'output' ? KNOWN_ENCODERS : KNOWN_DECODERS;
       const good =
         (value === 'copy' && place === 'output') ||

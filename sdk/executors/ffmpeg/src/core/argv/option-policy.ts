@@ -108,6 +108,8 @@ const PROBE_VALUES: Partial<Record<ValueType | SpecialValue, string>> = {
   flags: 'cpuflags',
 };
 
+const NAMES_DEVICE = 'the host chooses the GPU and uploads the frames; leave out this option and the filter hwupload';
+
 /** Refused options, with the reason or an alternative. Options on no list are refused as unknown. */
 export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   report: 'it writes a log file; the end of standard error is part of the result',
@@ -126,10 +128,10 @@ export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   stats_mux_pre: 'it writes a file',
   print_graphs: 'it is a debugging aid that can write files',
   print_graphs_file: 'it writes a file',
-  init_hw_device: 'it opens devices; use -hwaccel',
-  filter_hw_device: 'it opens devices; use -hwaccel',
-  vaapi_device: 'it opens devices; use -hwaccel',
-  qsv_device: 'it opens devices; use -hwaccel',
+  init_hw_device: NAMES_DEVICE,
+  filter_hw_device: NAMES_DEVICE,
+  vaapi_device: NAMES_DEVICE,
+  qsv_device: NAMES_DEVICE,
   target: 'it sets other options unseen; write them out',
   dec: 'loopback decoders are not supported',
   stdin: 'the program never reads standard input',
