@@ -7,8 +7,7 @@ import { hostSettings } from './host-settings.js';
 /** Exits with 0 at the end of its input. A signal to the whole group is for the executor. */
 const READ_TO_END = "trap '' HUP INT TERM; while read -r _; do :; done";
 
-/** Resolves when `up` is gone. Set once standard input has been replaced. */
-let supervisorGone: Promise<void> | undefined;
+let isHandedOver = false;
 
 /**
  * Starts the executor, and resolves when it has stopped.
@@ -23,10 +22,9 @@ export async function runWithProcess(executor: Executor): Promise<void> {
   const parentGone = (): void => {
     if (!isStopping) stop();
   };
-  // Outside `up` the program may read data from its standard input.
-  if (hostSettings().name !== undefined && isPipe(0)) supervisorGone ??= handOverStdin();
-  void supervisorGone?.then(parentGone);
-  const isWatched = isPipe(0);
+  const isWatched = isHandedOver || isPipe(0);
+  // Outside `up` the program may read data from its standard input. A read that has begun needs its descriptor too.
+  if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
   if (isWatched) {
     process.stdin.on('end', parentGone).on('error', parentGone).resume();
@@ -44,20 +42,23 @@ export async function runWithProcess(executor: Executor): Promise<void> {
 
 /**
  * Puts /dev/null on standard input, so that no child blocks on the supervisor's pipe. Node cannot duplicate a
- * descriptor, so a shell watches the pipe from now on. Undefined if there is no shell.
+ * descriptor, so a shell watches the pipe from now on, and `process.stdin` ends with it. Without a shell nothing changes.
  */
-function handOverStdin(): Promise<void> | undefined {
+function handOverStdin(): void {
   const shell = spawn('/bin/sh', ['-c', READ_TO_END, 'reelhost-stdin'], {
     cwd: '/',
     env: {},
     stdio: [0, 'ignore', 'ignore'],
   });
   shell.on('error', () => undefined).unref();
-  if (shell.pid === undefined) return undefined;
+  if (shell.pid === undefined) return;
   closeSync(0);
   // It gets the lowest free number.
   openSync('/dev/null', 'r');
-  return new Promise((resolve) => shell.once('exit', (code) => code === 0 && resolve()));
+  isHandedOver = true;
+  // The stream still takes its descriptor for a pipe, and libuv aborts the process if it must poll /dev/null.
+  process.stdin._read = () => undefined;
+  shell.once('exit', (code) => code === 0 && process.stdin.push(null));
 }
 
 /** Whether a parent can hold the other end. That is not so for a file, a terminal or /dev/null. */
