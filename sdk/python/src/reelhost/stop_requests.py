@@ -97,4 +97,6 @@ def wait_for_end(pipe: int) -> bool:
 
 def is_imported_by_worker() -> bool:
     """Whether multiprocessing is importing the main module in a new process, as `spawn` and `forkserver` do."""
-    return sys.modules.get("__mp_main__", sys.modules["__main__"]) is not sys.modules["__main__"]
+    module = sys.modules.get("multiprocessing.process")
+    # multiprocessing has no public name for this. It refuses to start a process by the same flag.
+    return module is not None and getattr(module.current_process(), "_inheriting", False)
