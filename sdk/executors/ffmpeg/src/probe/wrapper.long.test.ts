@@ -23,6 +23,8 @@ describe.runIf(requires('linux'))('a script', () => {
   it.each([
     'exec "$(dirname "$0")/ffmpeg"',
     'REAL=ffmpeg\nexec "$REAL"',
+    'REAL=ffmpeg\nexec $REAL -hide_banner',
+    'exec $(dirname $0)/ffmpeg',
     'A="b c" exec env D=e ffmpeg',
     'exec asdf env "ffmpeg"',
     'LD_LIBRARY_PATH=/opt/ffmpeg:/var/lib/snapd/void:/var/lib/ann/lib ffmpeg',
@@ -30,12 +32,16 @@ describe.runIf(requires('linux'))('a script', () => {
     expect(await unwrapped(script)).toMatchObject({ program: expect.stringContaining('ffmpeg') });
   });
 
-  it.each(['exec flock "$0" ffmpeg', 'env timeout 60 ffmpeg', 'nice ffmpeg', 'taskset 1 ffmpeg'])(
-    'is kept for its lock or limit: %j',
-    async (script) => {
-      expect(await unwrapped(script)).toBe('does more than start ffmpeg');
-    },
-  );
+  it.each([
+    'exec flock "$0" ffmpeg',
+    'env timeout 60 ffmpeg',
+    'nice ffmpeg',
+    'taskset 1 ffmpeg',
+    'LOW=nice\nREAL=ffmpeg\nexec $LOW "$REAL"',
+    'LOW=nice\nexec $LOW -n 5 ffmpeg',
+  ])('is kept for its lock or limit: %j', async (script) => {
+    expect(await unwrapped(script)).toBe('does more than start ffmpeg');
+  });
 
   it.each(['/var/lib', '/var/lib/reelhost', '/opt/', '/home/ann'])('does not open %s to every job', async (folder) => {
     expect(await unwrapped(`LD_LIBRARY_PATH=${folder} ffmpeg`)).toContain(`loads libraries from ${folder}`);

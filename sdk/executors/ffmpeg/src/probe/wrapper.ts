@@ -38,7 +38,7 @@ const LIBRARY_PATH = 'LD_LIBRARY_PATH';
 /** The sandbox shows these folders to every job, so none may hold private data, as a home and /var/lib do. */
 const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/lib\/snapd)\/[^/]/;
 /** A word of a shell command, with its quotes. */
-const WORD = /(?:"[^"]*"|'[^']*'|\S)+/g;
+const WORD = /(?:"[^"]*"|'[^']*'|\$\([^)]*\)|\S)+/g;
 /** What may precede the program: variables, and commands that only start it, with their options. */
 const PREFIX = /^(?:\w+=.*|-.*|\$0|(?:.*\/)?(?:exec|command|env))$/;
 const MANAGERS = ['asdf', 'mise', 'snap'];
@@ -115,8 +115,11 @@ function onlyStartsProgram(tool: Tool, path: string): boolean {
 /** Another program in front of the tool may hold a lock or set a limit, as `flock` and `taskset` do. */
 function startsTool(tool: Tool, command: string): boolean {
   const words = (command.match(WORD) ?? []).map((word) => word.replace(/["']/g, ''));
-  const name = basename(words.find((word) => !PREFIX.test(word)) ?? '');
-  return name.includes(tool) || name.includes('$') || MANAGERS.includes(name);
+  const [program = '', ...rest] = words.slice(words.findIndex((word) => !PREFIX.test(word)));
+  const name = basename(program);
+  if (name.includes(tool) || MANAGERS.includes(name)) return true;
+  // A variable stands for the tool only if no other program follows it.
+  return name.includes('$') && (rest[0] ?? '-').startsWith('-') && !rest.join(' ').toLowerCase().includes(tool);
 }
 
 async function trace(
