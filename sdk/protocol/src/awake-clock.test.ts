@@ -9,7 +9,11 @@ beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'Date'] });
   vi.spyOn(performance, 'now').mockImplementation(() => Date.now() + sleptMs);
 });
-afterEach(() => void vi.useRealTimers());
+afterEach(() => {
+  // In this order: a spy on a fake timer would put that timer back.
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
 
 it('leaves out a sleep that the system counts, and reports it', () => {
   const clock = new AwakeClock(true);
