@@ -134,6 +134,22 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
       const before = readFileSync(user.at('f1.png'));
       await user.succeeds('.', 'reelhost run -- -y -i f%d.png -vf negate "$PWD/f%d.png"');
       expect(readFileSync(user.at('f1.png'))).not.toEqual(before);
+      const negated = readFileSync(user.at('f1.png'));
+      await user.succeeds('.', `reelhost run -- -y -pattern_type glob -i 'f?.png' -vf negate f%d.png`);
+      expect(readFileSync(user.at('f1.png'))).not.toEqual(negated);
+    });
+
+    it('writes among links to its inputs, and names a pass log after its input', async () => {
+      shell(user.dir, 'mkdir pictures links; ffmpeg -i Clip.MP4 -frames:v 2 pictures/%d.png');
+      shell(user.dir, 'ln pictures/1.png links; ln -s ../pictures/2.png links');
+      const read = (folder: string): Buffer[] => ['1.png', '2.png'].map((name) => readFileSync(user.at(folder, name)));
+      const before = read('pictures');
+      await user.succeeds('.', 'reelhost run -- -y -i pictures/%d.png -vf negate links/%d.png');
+      expect(read('pictures')).toEqual(before);
+      expect(read('links')[0]).not.toEqual(before[0]);
+      const clip = '"$PWD/Clip.MP4"';
+      await user.succeeds('.', `reelhost run -- -i ${clip} -c:v libx264 -pass 1 -passlogfile ${clip} -f null -`);
+      expect(statSync(user.at('Clip.MP4-0.log')).size).toBeGreaterThan(0);
     });
 
     if (sandbox !== 'landlock') return;

@@ -142,7 +142,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
-  refuseReplacedInputs(verdict.outputs, verdict, names);
+  refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
@@ -221,7 +221,8 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
   };
   const made = await madeFiles(run.sessionDir, shown);
   // Only now are the names of segments and pictures known.
-  refuseReplacedInputs(made, verdict, renamed.names);
+  const targets = made.map((name) => realPath(renamed.names, name));
+  refuseReplacedInputs(targets, verdict, renamed.names);
   const finished: FinishedFile[] = [];
   try {
     for (const [at, name] of made.entries()) {

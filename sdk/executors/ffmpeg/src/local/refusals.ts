@@ -91,23 +91,29 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
 /**
  * The validator misses an input under another name: a spelling on some disks that ignore case, or, for an output with
  * a pattern, any other path. An image sequence may be rewritten in place.
+ * @param outputs absolute paths
  * @throws TaskError argv_not_allowed
  */
 export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAllowance, names: LocalNames): void {
-  const existing = (list: readonly string[]): string[] =>
-    list
-      .map((name) => realPath(names, name))
-      .filter((path) => existsSync(path))
-      .map((path) => realpathSync(path));
+  const guarded = guardedOutputs(verdict.model, names);
   const replaced = new Map<string, string[]>();
-  for (const path of existing(outputs)) {
+  for (const output of outputs.filter((path) => existsSync(path))) {
+    // Delivery follows only a link that the user named, and leaves other hard links as they are.
+    const path = guarded.includes(output) ? realpathSync(output) : join(folderOf(output), basename(output));
     const key = foldedPath(basename(path));
     replaced.set(key, [...(replaced.get(key) ?? []), path]);
   }
   if (replaced.size === 0) return;
   const inPlace = rewrittenFolders(verdict.model, names);
-  for (const input of existing(verdict.inputs.filter((name) => !inPlace.includes(parentOf(name))))) {
-    const output = replaced.get(foldedPath(basename(input)))?.find((path) => isSameFile(path, input));
+  const inputs = verdict.inputs
+    .filter((name) => !inPlace.includes(parentOf(name)))
+    .map((name) => realPath(names, name))
+    .filter((path) => existsSync(path))
+    .map((path) => realpathSync(path));
+  for (const input of inputs) {
+    const output = replaced
+      .get(foldedPath(basename(input)))
+      ?.find((path) => isSameFile(dirname(path), dirname(input)) && isSameFile(path, input));
     if (output === undefined) continue;
     const clash =
       output === input
@@ -119,16 +125,19 @@ export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAl
   }
 }
 
-/** The names of the folders from which a sequence is read that an output names too. */
+/** The names of the folders from which one sequence is read, and to which another is written. */
 function rewrittenFolders({ files }: CommandModel, names: LocalNames): string[] {
-  const placeOf = (name: string): string => {
-    const path = realPath(names, name);
-    return existsSync(dirname(path)) ? join(realpathSync(dirname(path)), basename(path)) : path;
-  };
-  const written = files.filter(({ role }) => role === 'output').map(({ name }) => placeOf(name));
+  const written = files
+    .filter(({ role, kind, name }) => role === 'output' && kind === 'image' && name.includes('%'))
+    .map(({ name }) => folderOf(realPath(names, name)));
   return files
-    .filter(({ role, name }) => role === 'input' && name.includes('%') && written.includes(placeOf(name)))
+    .filter(({ role, name }) => role === 'input' && /[%*?]/.test(name))
+    .filter(({ name }) => written.includes(folderOf(realPath(names, name))))
     .map(({ name }) => parentOf(name));
+}
+
+function folderOf(path: string): string {
+  return existsSync(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
 }
 
 /** A notice if the user's shell would run another ffmpeg than this host does. */
