@@ -66,6 +66,27 @@ test('a delayed job says when it really starts after the clock is set back', () 
   expect(bench.status(bench.client(), id)['state']).toBe('available');
 });
 
+test.each([false, true])('a delay counts a sleep after the clock was set back (restart between: %s)', (restarts) => {
+  const bench = new CoreBench();
+  const id = bench.enqueue(bench.client(), 't', { delay_ms: 2 * HOUR });
+  const state = () => bench.status(bench.client(), id)['state'];
+  bench.pass(HOUR);
+  bench.pass(20, -5 * HOUR);
+  if (restarts) bench.crash();
+  bench.pass(20, 0.9 * HOUR);
+  expect(state()).toBe('scheduled');
+  bench.pass(20, 0.1 * HOUR);
+  expect(state()).toBe('available');
+});
+
+test('a delayed job says when it really starts if the clock was set back while the host was down', () => {
+  const bench = new CoreBench();
+  bench.enqueue(bench.client(), 't', { delay_ms: 2 * HOUR });
+  bench.crash(10, -5 * HOUR);
+  const jobs = bench.request(bench.client(), 'inspect', { what: 'jobs' })['data'];
+  expect(jobs).toMatchObject([{ waiting: { reason: 'time', until: bench.wall + 2 * HOUR } }]);
+});
+
 test('after any changes of the clock and restarts, a daily schedule is due within a day', () => {
   const timing = fc.constantFrom(
     { cron: '30 3 * * *' },

@@ -152,7 +152,9 @@ function restoreWaiting(core: Core, job: Job): void {
     return;
   }
   const most = job.state === 'retryable' ? MAX_RETRY_WAIT_MS : (job.definition.delayMs ?? 0);
-  const wait = Math.min(most, Math.max(0, job.dueAt - core.now.wall));
+  // The wall clock may have been set back meanwhile.
+  job.dueAt = Math.min(job.dueAt, core.now.wall + most);
+  const wait = Math.max(0, job.dueAt - core.now.wall);
   job.timer = job.state === 'retryable' ? after(core, wait, due) : core.timers.afterWait(core.now, wait, due);
 }
 

@@ -6,8 +6,7 @@ const DAY_MS = 86_400_000;
 
 /** Restarts the broker, and checks that the job starts after exactly `waitMs`. */
 function expectStart(bench: CoreBench, downMs: number, setBackMs: number, waitMs: number): void {
-  bench.pass(0, -setBackMs);
-  bench.crash(downMs);
+  bench.crash(downMs, downMs - setBackMs);
   const worker = bench.worker(['t']);
   bench.pass(waitMs - 10);
   expect(bench.has(worker, 'execute')).toBe(false);

@@ -12,6 +12,7 @@ import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
 import { jobEnded } from './jobs/end-watch.js';
 import { sessionUnpinned } from './jobs/pinned-sources.js';
+import { moveDelays } from './jobs/submission.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
@@ -102,7 +103,10 @@ export class Engine {
     const core = this.#core;
     const backMs = Math.round(core.now.wall - core.now.mono - (now.wall - now.mono));
     core.now = now;
-    if (backMs > CLOCK_STEP_MS) clockSetBack(core, backMs);
+    if (backMs > CLOCK_STEP_MS) {
+      clockSetBack(core, backMs);
+      moveDelays(core);
+    }
     switch (input.kind) {
       case 'connected':
         return peerConnected(core, input.from, input.socket ?? null, input.isForeign);

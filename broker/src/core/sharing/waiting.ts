@@ -14,8 +14,6 @@ import { countedNeeds } from './units.js';
 
 const SHOWN_JOBS = 10;
 const NAMED_JOBS = 3;
-/** The two clocks drift apart a little, which must not make a start time flicker. */
-const DRIFT_MS = 1_000;
 const PAUSED: WaitingView = { reason: 'paused', message: 'the host to take work again: it is paused' };
 
 export function waitingView(core: Core, job: Job): WaitingView | undefined {
@@ -31,20 +29,12 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
   const probe = job.timer === null ? core.outages.probeBefore(job) : undefined;
   if (probe !== undefined)
     return { reason: 'dependency', message: `a service that job ${probe.id} has found down`, jobs: [probe.id] };
-  const until = startTime(core, job);
+  const until = job.dueAt ?? job.createdAt;
   if (job.state === 'scheduled') return { reason: 'time', message: 'its start time', until };
   if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };
   if (job.secrets === 'missing') return { reason: 'secrets', message: 'its secrets, which a restart has lost' };
   if (core.degraded !== null) return { reason: 'broker', message: `the broker to recover: ${core.degraded.message}` };
   return obstacleView(core, job);
-}
-
-/** A delay keeps its length when the wall clock is set back, so it then ends before the recorded time. */
-function startTime({ now }: Core, { dueAt, createdAt, timer }: Job): number {
-  const recorded = dueAt ?? createdAt;
-  if (timer === null || timer.twin === null) return recorded;
-  const end = Math.round(now.wall + timer.at - now.mono);
-  return recorded - end > DRIFT_MS ? end : recorded;
 }
 
 /** A busy coordinator waits for a whole-host job that had started before, unless that is one of its parts. */
