@@ -23,6 +23,7 @@ it.each([
 it.each([
   ['-i in.mp4 -c:v h264_v4l2m2m out.mp4', 'needs a device that the sandbox lacks; use libx264'],
   ['-i in.mp4 -c:v hevc_v4l2m2m out.mp4', 'needs a device that the sandbox lacks; use libx265'],
+  ['-i in.mp4 -c:v mpeg4_v4l2m2m out.mp4', 'needs a device that the sandbox lacks; use mpeg4'],
   ['-c:v h264_v4l2m2m -i in.mp4 out.mp4', 'needs a device that the sandbox lacks; leave the option out'],
   [`-vaapi_device ${NODE} -i in.mp4 -c:v h264_vaapi out.mp4`, 'leave out this option and the filter hwupload'],
 ])('the refusal of %s says what to do', (line, advice) => {

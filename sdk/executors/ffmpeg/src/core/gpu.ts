@@ -32,6 +32,10 @@ const SOFTWARE_ENCODERS: ReadonlyMap<string, string> = new Map([
   ['vp8', 'libvpx'],
   ['vp9', 'libvpx-vp9'],
   ['prores', 'prores_ks'],
+  ['mjpeg', 'mjpeg'],
+  ['mpeg2', 'mpeg2video'],
+  ['mpeg4', 'mpeg4'],
+  ['h263', 'h263'],
 ]);
 const CODER_OPTIONS: ReadonlySet<string> = new Set(['c', 'codec', 'vcodec']);
 const COMPLEX: ReadonlySet<string> = new Set(
