@@ -31,10 +31,10 @@ it.runIf(requires('bubblewrap'))('finds nice and the tools of a script where Nix
     ...kept.flatMap((name) => ['--ro-bind-try', `/${name}`, `/${name}`]),
     ...['--dev', '/dev', '--proc', '/proc', '--tmpfs', '/usr/bin', '--ro-bind', realpathSync('/bin/sh'), '/bin/sh'],
     ...['nice', 'sleep'].flatMap((name) => ['--ro-bind', systemProgram(name) ?? '', `${profile}/${name}`]),
-    ...['--ro-bind', process.execPath, '/run/node'],
+    ...['--ro-bind', process.execPath, process.execPath],
   ];
   const script = `const { NICE, runScript } = await import('@reelhost/daemon/internal');
     console.log(NICE, (await runScript('sleep 0', [])).exitCode);`;
-  const argv = [...mounts, '--unsetenv', 'PATH', '/run/node', '--input-type=module', '-e', script];
+  const argv = [...mounts, '--unsetenv', 'PATH', process.execPath, '--input-type=module', '-e', script];
   expect(execFileSync('bwrap', argv, { encoding: 'utf8' })).toBe(`${profile}/nice 0\n`);
 });
