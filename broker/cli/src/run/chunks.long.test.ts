@@ -130,7 +130,8 @@ describe.runIf(requires('system-ffmpeg')).each([
 withFfmpeg('a fleet job with -v error shows the time written', async () => {
   connectRunner();
   host.makeVideo('live.mp4', 20);
-  const { out: id } = await host.reelhost(`run ${flags} --detach -- -v error -re -i live.mp4 out/live.mp4`);
+  const run = `run ${flags} --token-file g/internal-token`;
+  const { out: id } = await host.reelhost(`${run} --detach -- -v error -re -i live.mp4 out/live.mp4`);
   const times = new Set();
   await until(async () => {
     const [time] = /[\d:.]+(?= written)/.exec((await host.reelhost('status')).out) ?? [];
