@@ -8,8 +8,6 @@
 const TICK_MS = 1_000;
 /** A shorter gap is a busy host. */
 const SLEEP_GAP_MS = 5_000;
-/** Node rounds timers to whole milliseconds. */
-const EARLY_MS = 1;
 /** Node fires a longer timer at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -39,12 +37,19 @@ export class AwakeClock {
   /** Like `setTimeout`, for any length of waking time. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const dueAt = this.now() + ms;
-    const check = (): void => {
-      const leftMs = dueAt - this.now();
-      if (leftMs <= EARLY_MS) run();
-      else timer = setTimeout(check, Math.min(leftMs, MAX_TIMER_MS));
+    let timer: NodeJS.Timeout;
+    const wait = (waitMs: number): void => {
+      const sleptBefore = this.#sleptMs;
+      const check = (): void => {
+        const leftMs = dueAt - this.now();
+        // Otherwise the timer alone decides, so that a test can fake it.
+        const isEarly = waitMs > MAX_TIMER_MS || this.#sleptMs > sleptBefore;
+        if (isEarly && leftMs > 0) wait(leftMs);
+        else run();
+      };
+      timer = setTimeout(check, Math.min(waitMs, MAX_TIMER_MS));
     };
-    let timer = setTimeout(check, Math.min(ms, MAX_TIMER_MS));
+    wait(ms);
     return () => clearTimeout(timer);
   }
 }
