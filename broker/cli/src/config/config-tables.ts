@@ -89,8 +89,8 @@ export const Config = z
     log_level: LogLevel.default('info'),
     /** Object stores without a public address, or with plain http: --allow-store of our executors. */
     allow_stores: z.array(z.string().superRefine(checkStore)).default([]),
-    /** Built-in executors and tasks stop after this long without work. 0 keeps them running. */
-    idle_stop_sec: z.int().min(0).max(86_400).default(60),
+    /** Built-in executors and tasks stop after this long without work. Without it, or with 0, `up` keeps them running. */
+    idle_stop_sec: z.int().min(0).max(86_400).optional(),
     broker: Broker.prefault({}),
     bridge: Bridge.optional(),
     bencher: BencherTable.optional(),

@@ -1,6 +1,8 @@
+import { homedir } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { CommandError } from '../exit-codes.js';
 import { checkConfig, readConfig } from './config.js';
+import { readLocalConfig } from './local-config.js';
 
 const places = {
   mode: 'user' as const,
@@ -35,6 +37,28 @@ describe('the configuration of up', () => {
       executor: [{ name: 'ffmpeg', count: 1, args: [] }],
       restart: { max_deaths: 10, window_sec: 300 },
     });
+  });
+
+  it("expands ~/ in an executor's program and in the socket of an engine", () => {
+    const executors = ['~/bin/stt', 'bin/stt'].map(
+      (file) => `[[executor]]\nname = "a"\ncommand = ["${file}", "~/x"]\n`,
+    );
+    expect(checkConfig(executors.join(''), places).executor.map(({ command }) => command)).toEqual([
+      [`${homedir()}/bin/stt`, '~/x'],
+      ['bin/stt', '~/x'],
+    ]);
+    const engineOf = (engine: string) =>
+      checkConfig(`[bencher]\nrunner = "r"\nengine = "${engine}"`, places).bencher?.engine;
+    expect(['~/d.sock', 'd.sock', 'unix:///d.sock'].map(engineOf)).toEqual([
+      `${homedir()}/d.sock`,
+      '/etc/reelhost/d.sock',
+      'unix:///d.sock',
+    ]);
+  });
+
+  it('asks for standby by default only on a host that starts on demand', async () => {
+    expect(checkConfig('', places).idle_stop_sec).toBeUndefined();
+    expect((await readLocalConfig({ ...places, config: '/nowhere/config.toml' })).idle_stop_sec).toBe(60);
   });
 
   it.each([

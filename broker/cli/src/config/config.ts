@@ -80,6 +80,8 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
   const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
+  // Any other relative program of an executor is relative to its working directory.
+  const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
   const placed = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
   return {
@@ -107,7 +109,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       token_file: one.token_file && absolute(one.token_file),
       ca_file: one.ca_file && absolute(one.ca_file),
     })),
-    executor: executor.map(placed),
+    executor: executor.map((block) => ({ ...placed(block), command: block.command?.map(withHome) })),
     task: task.map(placed),
   };
 }

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { checkConfig, readConfig, type UpConfig } from './config.js';
-import { LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-config.js';
+import { IDLE_STOP_SEC, LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-config.js';
 import type { HostPaths } from './paths.js';
 
 /** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */
 export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {
-  const bare = { ...checkConfig(LOCAL_HOST_CONFIG, places), file: LOCAL_HOST };
+  const bare = { ...checkConfig(LOCAL_HOST_CONFIG, places), file: LOCAL_HOST, idle_stop_sec: IDLE_STOP_SEC };
   if (!existsSync(places.config)) return { ...bare, source: { file: places.config, digest: null } };
   const owners = await readConfig(places);
   const ffmpeg = owners.executor
@@ -22,6 +22,7 @@ export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {
     file: LOCAL_HOST,
     stateDir: places.stateDir,
     socket: places.socket,
+    idle_stop_sec: owners.idle_stop_sec ?? IDLE_STOP_SEC,
     broker: { ...owners.broker, enabled: true },
     bridge: undefined,
     bencher: undefined,

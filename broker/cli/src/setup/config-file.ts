@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
-import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
+import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import type { HostPaths } from '../config/paths.js';
 import { asMeant } from '../config/typed-text.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -15,7 +15,12 @@ import { checkParts } from '../up/part-check.js';
 import { planParts } from '../up/plan.js';
 import { type Values, withKeys, withoutTable, withTopKey } from './toml-edit.js';
 
-const FIRST_LINE = '# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.';
+const NEW_CONFIG = `# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.
+
+# Without a gateway, idle executors stop after this time, and start again for a job. 0 keeps them running.
+idle_stop_sec = ${IDLE_STOP_SEC}
+
+${LOCAL_HOST_CONFIG}`;
 
 /** The connection to a gateway, with the keys of `[bridge]`. */
 export type GatewayEntry = Values;
@@ -63,7 +68,7 @@ export async function writeConfig(
   { gateway, stores = [], replace }: ConfigChange,
 ): Promise<boolean> {
   const old = existsSync(places.config) ? readFileSync(places.config, 'utf8') : undefined;
-  const before = old === undefined || replace ? `${FIRST_LINE}\n\n${LOCAL_HOST_CONFIG}` : asMeant(old);
+  const before = old === undefined || replace ? NEW_CONFIG : asMeant(old);
   let text = gateway === undefined ? before : withKeys(before, 'bridge', gateway);
   const allowed = checkConfig(text, places).allow_stores;
   if (stores.some((store) => !allowed.includes(store))) {

@@ -12,6 +12,7 @@ describe('setup', () => {
   it('writes a configuration for this computer, and adds a gateway to it later', () => {
     expect(reelhost('setup').code).toBe(0);
     const local = textOf('config.toml');
+    expect(local).toMatch(/^idle_stop_sec = 60\n+\[/m);
     expect(statSync(fileOf('config.toml')).mode & 0o777).toBe(0o600);
     const { code, out, err } = reelhost('setup', GATEWAY, '--device-id', 'my-laptop', '--json');
     expect({ code, answer: JSON.parse(out) }).toMatchObject({ code: 0, answer: { gateway: GATEWAY } });

@@ -61,7 +61,7 @@ export function changesBetween(before: HostPlan, after: HostPlan): PartChanges {
 }
 
 /** After how long an idle executor of ours stops. A host that takes remote work has to be ready for it at once. */
-function idleStopMs({ idle_stop_sec, broker, bridge, bencher }: UpConfig): number | undefined {
+function idleStopMs({ idle_stop_sec = 0, broker, bridge, bencher }: UpConfig): number | undefined {
   const isRemote = bridge?.enabled === true || bencher?.enabled === true;
   return idle_stop_sec > 0 && broker.enabled && !isRemote ? idle_stop_sec * 1_000 : undefined;
 }
