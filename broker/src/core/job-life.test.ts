@@ -40,9 +40,12 @@ test('every cell of the transition table: allowed moves are made, all others thr
   }
 });
 
-test('the diagram of docs/jobs.md shows every move of a job, and no other', () => {
+test('the diagram and the table of docs/jobs.md show every move of a job, and no other', () => {
   const page = readFileSync(new URL('../../../docs/jobs.md', import.meta.url), 'utf8');
-  const shown = [...page.matchAll(/^ +(\w+) --> (\w+)/gm)].map(([, from, to]) => `${from} ${to}`);
+  const drawn = [...page.matchAll(/^ +(\w+) --> (\w+)/gm)].map(([, from, to]) => `${from} ${to}`);
+  const rows = [...(page.split('## One state')[0] ?? '').matchAll(/^\| (`[^|]+) \| `(\w+)` \|/gm)];
+  const listed = rows.flatMap(([, froms, to]) => froms?.match(/\w+/g)?.map((from) => `${from} ${to}`) ?? []);
+  const shown = [...drawn, ...listed];
   const moves = JOB_STATES.flatMap((from) => JOB_TRANSITIONS[from].map((to) => `${from} ${to}`));
   expect(shown.sort()).toEqual(moves.sort());
 });
