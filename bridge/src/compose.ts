@@ -35,6 +35,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
   let driver: Driver | undefined;
   const emit = (input: UpstreamInput): void => driver?.input(input);
   const emitPause = (state: WorkGate): void => {
+    // A closed gate reports itself at once. The driver hears of it when it starts.
+    if (driver === undefined) return;
     const details = pauseDetails(stateDir, state, clock.now());
     emit({
       kind: 'pauseChanged',
@@ -43,6 +45,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       isPausedNow: isPausedNow(state),
       details,
     });
+    // Not at the next tick: a job may be accepted before it, while the file still says "paused, and no jobs".
+    statusFile.update();
   };
   const gate = watchGate(
     () => stateDir,
