@@ -45,7 +45,8 @@ export default class ClosingLine implements Reporter {
     }
     // A file that failed to load, or whose after-hook found leftovers, counts as one failure.
     if (module.state() === 'failed' && record.failed.length === failedBefore) record.failed.push(file);
-    this.#noteError(file, module.errors()[0]);
+    const suites = [module, ...module.children.allSuites()];
+    this.#noteError(file, suites.flatMap((suite) => suite.errors())[0]);
     const { cost } = module.meta();
     if (cost !== undefined) record.costs = { ...record.costs, [file]: cost };
     record.notRun = record.notRun.filter((other) => other !== file);

@@ -56,7 +56,8 @@ class DiskUser extends User {
 
   override async leave(): Promise<void> {
     await this.run('stop', '--now', '--wait');
-    for (const name of this.#mounts) shell(this.dir, `umount ${name}`);
+    // Another test's mount namespace can keep a copy of a mount on top, and so keep this one busy.
+    for (const name of this.#mounts) shell(this.dir, `umount -l ${name}`);
     await super.leave();
   }
 }
@@ -182,7 +183,7 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
         await expect(encode).rejects.toThrow('is also an input');
       } finally {
         await scope.close();
-        shell(user.dir, 'umount share');
+        shell(user.dir, 'umount -l share');
       }
     });
   });
