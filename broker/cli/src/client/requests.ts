@@ -21,7 +21,7 @@ import { hasChanged } from '../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
 import type { UpLog } from './host-log.js';
 import type { Patience } from './patience.js';
-import { isUpAlive, signalUp, type UpStatus } from './status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';
 
 const LOOK_EVERY_MS = 25;
 const REPLY_WITHIN_MS = 60_000;
@@ -33,6 +33,8 @@ export type UpRequest =
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
   /** Starts a part that is on standby. */
   | { readonly type: 'wake'; readonly name: string }
+  /** Stops the host as Ctrl-C does. `by`: the command that asks. */
+  | { readonly type: 'stop'; readonly by: string }
   | { readonly type: 'drain' };
 
 /** What a request has set in motion: names of parts, and in `applied` the settings that needed no restart. */
@@ -68,6 +70,31 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
   } finally {
     for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
   }
+}
+
+/**
+ * Begins an orderly stop. Unlike a second signal, a second request does not hurry the host.
+ * @returns false if it was stopping already
+ * @throws CommandError
+ */
+export async function askToStop(
+  stateDir: string,
+  up: UpStatus,
+  request: Extract<UpRequest, { type: 'stop' | 'drain' }>,
+): Promise<boolean> {
+  if (isUpStopping(readUpStatus(stateDir))) return false;
+  if (request.type === 'drain' || up.takesStop === true) {
+    try {
+      await askUp(stateDir, up, request);
+      return true;
+    } catch (error) {
+      if (error instanceof CommandError && error.code === ExitCode.notRunning) return false;
+      if (error instanceof CommandError || request.type === 'drain') throw error;
+    }
+  }
+  // The host is older, or the request cannot be written, as on a full disk.
+  signalUp(up, 'SIGINT');
+  return true;
 }
 
 /** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */

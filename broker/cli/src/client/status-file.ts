@@ -46,6 +46,8 @@ export interface UpStatus {
   readonly bencher?: BencherConfig | undefined;
   /** Missing in releases that take no requests. */
   readonly stopping?: boolean;
+  /** It knows the request `stop`. Missing before 0.5.0. */
+  readonly takesStop?: boolean;
   readonly parts: readonly UpPartStatus[];
 }
 
@@ -60,6 +62,7 @@ export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema'
     schema: 'reelhost.up-status/1',
     pid: process.pid,
     mark: processMark(process.pid),
+    takesStop: true,
     ...content,
   };
   writeHostFile(stateDir, 'upStatus', status);

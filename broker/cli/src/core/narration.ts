@@ -10,7 +10,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   output: ({ part, msg }) => (part === undefined ? String(msg) : `${part}: ${msg}`),
   'up.starts': ({ version, config }) =>
     config === 'reelhost run'
-      ? `reelhost ${version} starts for "reelhost run"`
+      ? `reelhost ${version} starts on demand`
       : `reelhost ${version} starts with ${config}. Ctrl-C stops it.`,
   'up.ends_predecessor': ({ parts }) => `stopping processes left by an earlier "reelhost up": ${list(parts)}`,
   'up.awaits_predecessor': ({ jobs }) =>

@@ -6,7 +6,7 @@ import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
-import { askUp } from '../client/requests.js';
+import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
 import { continueSuspended } from '../client/work-gate.js';
 import type { PathOptions } from '../config/paths.js';
@@ -36,11 +36,11 @@ export async function stop(options: StopOptions): Promise<number> {
   // SIGINT continues suspended jobs; SIGTERM does not.
   const isSuspended = isPausedNow(readGate(stateDir));
   const continues = awaited + limited + withPauseLimits(remote).length > 0 && isSuspended;
-  // A second signal would not wait for the jobs.
-  const wasStopping = isUpStopping(readUpStatus(stateDir));
-  if (!wasStopping && patience === 'all') await askUp(stateDir, up, { type: 'drain' });
-  else if (!wasStopping) signalUp(up, patience === 'none' && isSuspended ? 'SIGTERM' : 'SIGINT');
-  else if (patience !== 'none') continueSuspended(stateDir);
+  const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
+  let wasStopping = isUpStopping(readUpStatus(stateDir));
+  if (patience !== 'none') wasStopping = !(await askToStop(stateDir, up, request));
+  else if (!wasStopping) signalUp(up, isSuspended ? 'SIGTERM' : 'SIGINT');
+  if (wasStopping && patience !== 'none') continueSuspended(stateDir);
   const until = Date.now() + HEARD_WITHIN_MS;
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
   if (patience === 'none') signalUp(up, 'SIGTERM');

@@ -124,6 +124,9 @@ export async function runHost(
   async function handle(request: UpRequest): Promise<UpChanges> {
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     switch (request.type) {
+      case 'stop':
+        stop(`"${request.by}" asked for it`, 'unrepeatable');
+        return NO_CHANGES;
       case 'drain':
         stop('"reelhost stop --drain" asked for it', 'all');
         return NO_CHANGES;

@@ -12,7 +12,8 @@ import { LifeLock, LockedError, type OpenLockDatabase } from '@reelhost/daemon/l
 import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { processMark } from '@reelhost/daemon/processes';
 import type { UpLog } from '../client/host-log.js';
-import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
+import { askToStop } from '../client/requests.js';
+import { isUpAlive, readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { defaultStateDir, notedSocket } from '../config/paths.js';
@@ -73,7 +74,7 @@ async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
   const host = readUpStatus(stateDir);
   if (host?.config !== LOCAL_HOST || !isUpAlive(host)) return false;
   log('info', 'up.ends_predecessor', { parts: [LOCAL_HOST] });
-  if (!isUpStopping(host)) signalUp(host, 'SIGINT');
+  await askToStop(stateDir, host, { type: 'stop', by: 'reelhost up' });
   for (let isTold = false; isUpAlive(host); await wait(LOOK_EVERY_MS)) {
     const jobs = readUpStatus(stateDir)?.parts.flatMap(({ leavesAfter }) => leavesAfter ?? []) ?? [];
     if (isTold || jobs.length === 0) continue;

@@ -67,7 +67,8 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     // The broker makes only the folder of its default socket.
     makeFolder('socket', dirname(config.socket), makePrivateFolder);
     watchParentPipe();
-    return await runHost(plan, output, planOf, reread, options.lazy);
+    // The predecessor may have taken the first queued command meanwhile, which needs more parts.
+    return await runHost(planOf(config), output, planOf, reread, options.lazy);
   } finally {
     lock.release();
   }

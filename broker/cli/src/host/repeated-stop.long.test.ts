@@ -1,0 +1,66 @@
+/** Stops that meet each other, and `up` that takes over, while a job runs that may not run again. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { until } from '@reelhost/fixtures/harness';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { User } from '../../tests/user.js';
+
+const CONFIG = `[[task]]
+name = "long"
+command = ["sh", "-c", "touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
+`;
+const PATIENTLY = { timeoutMs: 90_000 };
+
+let user: User;
+let job: string;
+
+beforeEach(() => {
+  user = new User(CONFIG);
+});
+afterEach(() => {
+  user.write('end');
+  return user.leave();
+}, 90_000);
+
+async function startJob(): Promise<void> {
+  job = await user.ok('submit', 'long');
+  await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
+}
+
+it('stops that all find the host running let its job finish', async () => {
+  await startJob();
+  const state = `${user.dir}/home/state`;
+  const { pid } = JSON.parse(readFileSync(`${state}/up.status.json`, 'utf8'));
+  // A frozen host cannot show that it stops, so no command sees another one's request.
+  process.kill(pid, 'SIGSTOP');
+  const stops = [user.run('stop'), user.run('stop'), user.run('stop', '--drain')];
+  const requests = (): string[] => readdirSync(`${state}/up.requests`).filter((name) => name.endsWith('.request'));
+  await until(() => requests().length === 3, PATIENTLY).finally(() => process.kill(pid, 'SIGCONT'));
+  const ends = await Promise.all(stops);
+  expect(ends.map(({ code }) => code)).toEqual([0, 0, 0]);
+  expect(ends.filter(({ out }) => out.includes('it finishes 1 job first'))).toHaveLength(1);
+  expect(ends.filter(({ out }) => out.includes('already stopping'))).toHaveLength(2);
+  user.write('end');
+  expect((await user.run('wait', job)).code).toBe(0);
+  const log = await user.ok('logs');
+  expect(log).toContain('starts on demand');
+  expect(log).not.toContain('without waiting');
+}, 180_000);
+
+it('a second Ctrl-C waits for no job', async () => {
+  const up = user.start('up');
+  await up.says('broker.ready');
+  await startJob();
+  up.child.kill('SIGINT');
+  await up.says('up.part_drains');
+  up.child.kill('SIGINT');
+  expect((await up.ended).err).toContain('up.hurries');
+}, 180_000);
+
+it('the first command ever runs although it was queued while `up` took over', async () => {
+  await startJob();
+  await user.start('up').says('up.awaits_predecessor');
+  const command = await user.ok('submit', '--', 'touch', 'ran');
+  user.write('end');
+  await until(() => existsSync(`${user.dir}/ran`), PATIENTLY);
+  expect((await user.run('wait', job, command)).code).toBe(0);
+}, 180_000);
