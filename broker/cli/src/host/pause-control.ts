@@ -4,12 +4,13 @@
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type BridgeControlFile, MAX_NOTE_CHARS, writeHostFile } from '@reelhost/daemon/host-files';
-import { pauseEndIn } from '@reelhost/daemon/internal';
+import { MAX_NOTE_CHARS } from '@reelhost/daemon/host-files';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readLiveBridges } from '../client/bridge-status.js';
 import { rereadGate } from '../client/broker-status.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import { locateNamedHost } from '../client/locate-host.js';
+import { type PauseChange, writePause } from '../client/work-gate.js';
+import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 const HEARD_WITHIN_MS = 5_000;
@@ -18,54 +19,30 @@ const POLL_MS = 100;
 /** The bridge's reaction. `silent`: it runs, but has not confirmed in time. */
 export type Heard = 'yes' | 'not-running' | 'silent';
 
-export interface PauseRequest {
-  /** Suspend running jobs, or hand them back. Without it, suspended jobs continue. */
-  readonly now?: boolean | undefined;
-  readonly note?: string | undefined;
-  readonly forMs?: number | undefined;
+/** Only a state directory that the user has named may be missing. @throws CommandError */
+export async function findHost(given: PathOptions): Promise<RunningHost> {
+  const options = await locateNamedHost(given);
+  const host = runningHost(options);
+  if (options.stateDir !== undefined || existsSync(host.stateDir)) return host;
+  const advice = host.hint ?? 'name the state directory of yours with --state-dir';
+  throw new CommandError(ExitCode.notRunning, `no host has run here yet (${host.stateDir} does not exist): ${advice}`);
 }
 
-/** Replaces any earlier pause. @throws CommandError */
-export async function pauseHost(
-  options: PathOptions,
-  { now, note, forMs }: PauseRequest = {},
-): Promise<{ readonly heard: Heard; readonly until: string | null }> {
-  if (note !== undefined && note.length > MAX_NOTE_CHARS) {
-    throw new CommandError(
-      ExitCode.usage,
-      `--note allows at most ${MAX_NOTE_CHARS} characters; this one has ${note.length}`,
-    );
-  }
-  const end = forMs === undefined ? undefined : pauseEndIn(forMs);
-  const heard = await request(options, {
-    paused: true,
-    ...(now === true && { now }),
-    ...(note !== undefined && { note }),
-    ...end,
-  });
-  return { heard, until: end?.until ?? null };
+/** @throws CommandError usage */
+export function checkNote(note = ''): void {
+  if (note.length <= MAX_NOTE_CHARS) return;
+  throw new CommandError(
+    ExitCode.usage,
+    `--note allows at most ${MAX_NOTE_CHARS} characters; this one has ${note.length}`,
+  );
 }
 
-/** @throws CommandError */
-export function resumeHost(options: PathOptions): Promise<Heard> {
-  return request(options, { paused: false });
-}
-
-async function request(
-  options: PathOptions,
-  fields: Omit<BridgeControlFile, 'schema' | 'requestedAt'>,
-): Promise<Heard> {
-  const { stateDir, socket, hint } = runningHost(options);
-  if (options.stateDir === undefined && !existsSync(stateDir)) {
-    const advice = hint ?? 'name the state directory of yours with --state-dir';
-    throw new CommandError(ExitCode.notRunning, `no host has run here yet (${stateDir} does not exist): ${advice}`);
-  }
-  const requestedAt = new Date().toISOString();
-  const control: BridgeControlFile = { schema: 'reelhost.bridge-control/1', ...fields, requestedAt };
+/** Writes the pause, or ends it (null), and tells the daemons. */
+export async function requestPause({ stateDir, socket }: RunningHost, change: PauseChange | null): Promise<Heard> {
   takeStateFolder(stateDir);
-  writeHostFile(stateDir, 'bridgeControl', control);
+  writePause(stateDir, change);
   await rereadGate(socket);
-  return bridgeHeard(stateDir, fields.paused);
+  return bridgeHeard(stateDir, change !== null);
 }
 
 /** Waits until each bridge's status file shows the change. */

@@ -1,15 +1,16 @@
-/** `pause --now` with real processes, whose states come from /proc. The cases share one host, in order. */
+/** `pause --now` with real processes, whose states come from /proc. Each case has its own host. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { writeHostFile } from '@reelhost/daemon/host-files';
 import { requires, until } from '@reelhost/fixtures/harness';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
 
 /** Notes its pid and that of a child in another session, then waits for a file. */
 const SCRIPT = `trap 'echo handler ran; exit' TERM
 setsid sh -c 'until [ -e "$0.end" ]; do sleep 0.1; done' "$1" &
 echo started; echo $$ $! > "$1.new"; mv "$1.new" "$1.pids"; wait`;
-const host = new ChunkHost(`[[executor]]
+const CONFIG = `[[executor]]
 name = "ffmpeg"
 [[task]]
 name = "timed"
@@ -19,10 +20,8 @@ timeout_sec = 8
 name = "exempt"
 command = ["sh", "job.sh", "exempt"]
 ignore_pause = true
-`);
-writeFileSync(host.path('job.sh'), SCRIPT);
-writeFileSync(host.path('deaf.sh'), SCRIPT.replace('echo handler ran; exit', ''));
-afterAll(() => host.close());
+`;
+let host: ChunkHost;
 
 /** `T` is stopped. A zombie counts as gone. */
 function stateOf(pid: number): string {
@@ -44,10 +43,18 @@ async function start(name: string, line = `submit -- sh job.sh ${name}`) {
 }
 
 const pauseNow = async (more = '') => JSON.parse((await host.reelhost(`pause --now --json${more}`)).out);
+const work = async () => JSON.parse((await host.reelhost('status --json')).out).work;
 const ids = (jobs) => jobs.map(({ id }) => id).sort();
 
 describe.runIf(requires('linux'))('pause --now', () => {
-  afterEach(() => host.reelhost('resume'));
+  beforeEach(() => {
+    host = new ChunkHost(CONFIG);
+    writeFileSync(host.path('job.sh'), SCRIPT);
+  });
+  afterEach(async () => {
+    await host.reelhost('stop --now --wait');
+    await host.close();
+  });
 
   it('suspends all processes and stops the timeout, also across a crash of the broker', async () => {
     const [command, exempt] = [await start('command'), await start('exempt', 'submit exempt')];
@@ -71,21 +78,43 @@ describe.runIf(requires('linux'))('pause --now', () => {
     expect(await followed).toMatchObject({ code: 0, err: expect.stringMatching(/suspended: the host is paused/) });
   });
 
-  it('ends with --for, and with a plain pause, which lets the job finish', async () => {
+  it('ends with --for', async () => {
+    const job = await start('short');
+    expect(ids((await pauseNow()).suspended)).toEqual([job.id]);
+    await pauseNow(' --for 1s');
+    await job.becomes('running');
+  });
+
+  it('keeps its jobs, end and note when it is repeated, and `pause --wait` lets the jobs finish', async () => {
     const job = await start('twice');
-    expect(ids((await pauseNow(' --for 3s')).suspended)).toEqual([job.id]);
-    await job.becomes('running');
-    await pauseNow();
+    const first = await pauseNow(' --for 1h --note editing');
+    const kept = { code: 'owner', until: first.until, note: 'editing' };
+    expect(await pauseNow(' --wait')).toMatchObject({ until: first.until });
+    expect((await host.reelhost('pause')).out).toContain('Suspended jobs stay suspended');
+    expect(await work()).toMatchObject({ ...kept, holdsRunning: true });
     expect(job.states()).toBe('stopped');
-    expect((await host.reelhost('pause')).out).toContain('Suspended jobs continue');
-    await job.becomes('running');
-    await until(async () => / running$/m.test((await host.reelhost('jobs --state running')).out), PATIENT);
     job.end();
-    await job.becomes('gone');
+    expect((await host.reelhost('pause --wait')).out).toContain('Suspended jobs continue');
+    expect(job.states()).toBe('gone');
+    expect(await work()).toMatchObject({ ...kept, holdsRunning: false });
+  });
+
+  it('adds up with the [guest] rules, whose jobs only a stop continues', async () => {
+    const job = await start('guest');
+    const closed = { code: 'in_use', reason: 'somebody uses this computer', until: null };
+    const guest = { schema: 'reelhost.guest-status/1', pid: process.pid, rules: { running_work: 'pause' }, closed };
+    writeHostFile(host.path('h/state'), 'guestStatus', guest);
+    await job.becomes('stopped');
+    job.end();
+    expect((await host.reelhost('pause')).out).toContain('keep running jobs suspended: somebody uses this computer');
+    expect(await work()).toMatchObject({ code: 'owner', holdsRunning: true, heldBy: 'in_use' });
+    expect(JSON.parse((await host.reelhost('resume --json')).out).closedBy).toEqual(['guest']);
+    expect(job.states()).toBe('stopped');
+    await host.reelhost('stop --wait');
+    expect((await host.reelhost(`wait ${job.id}`)).code).toBe(0);
   });
 
   it.runIf(requires('system-ffmpeg'))('suspends a chunked encode, which then loses no frame', async () => {
-    await host.reelhost('stop --wait');
     host.makeVideo('in.mp4', 3);
     host.keepLedger();
     writeFileSync(host.path('ledger'), '');
@@ -102,6 +131,7 @@ describe.runIf(requires('linux'))('pause --now', () => {
   });
 
   it('waits for a cancelled program that runs on, whose output says that it needed SIGKILL', async () => {
+    writeFileSync(host.path('deaf.sh'), SCRIPT.replace('echo handler ran; exit', ''));
     const job = await start('deaf', 'submit -- sh deaf.sh deaf');
     await pauseNow();
     const cancelled = host.reelhost(`cancel ${job.id}`);
@@ -129,12 +159,14 @@ describe.runIf(requires('linux'))('pause --now', () => {
     await job.becomes('gone');
   });
 
-  it('holds up an earlier stop, until that is repeated', async () => {
+  it('suspends nothing on a host that is stopping', async () => {
     const job = await start('stopping');
     await host.reelhost('stop');
-    expect((await host.reelhost('pause --now')).out).toContain('The host is stopping');
+    expect((await host.reelhost('pause --now')).out).toContain('The host is stopping, so it suspends nothing');
+    expect(job.states()).toBe('running');
+    expect((await host.reelhost('resume')).out).toBe('resumed, but the host is stopping');
     job.end();
-    expect((await host.reelhost('stop --wait')).out).toContain('suspended jobs continue');
+    await host.reelhost('stop --wait');
     expect((await host.reelhost(`wait ${job.id}`)).code).toBe(0);
   });
 
@@ -144,6 +176,6 @@ describe.runIf(requires('linux'))('pause --now', () => {
     job.end();
     expect((await host.reelhost('stop --wait')).out).toContain('suspended jobs continue');
     expect((await host.reelhost(`wait ${job.id}`)).code).toBe(0);
-    expect(JSON.parse((await host.reelhost('status --json')).out).work).toMatchObject({ code: 'owner' });
+    expect(await work()).toMatchObject({ code: 'owner' });
   });
 });

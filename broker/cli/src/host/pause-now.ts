@@ -13,7 +13,7 @@ import {
   type PauseLimits,
   withPauseLimits,
 } from '../client/owner-endings.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import type { RunningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
 import { askWhatRuns, stoppingJobs } from './work-left.js';
@@ -26,6 +26,7 @@ const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
 const LIMITS_MAY_CHANGE = 'Each op has its own time limit. "reelhost status" shows the present one.';
 const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
+const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
 /** The host knows its jobs, but not what they have started through a daemon. */
@@ -61,12 +62,12 @@ export interface PauseEffect {
   readonly isBridgeDown?: true;
 }
 
-export async function readRemoteWork(options: PathOptions): Promise<RemoteWork> {
+export async function readRemoteWork(host: RunningHost): Promise<RemoteWork> {
   const jobs: RemoteJob[] = [];
   let modelRequests = 0;
   let isBridgeDown = false;
   for (const bridge of BRIDGES) {
-    const status = await readBridgeStatus(runningHost(options).stateDir, Date.now(), bridge);
+    const status = await readBridgeStatus(host.stateDir, Date.now(), bridge);
     const from = bridge === 'bencher' ? bridge : 'gateway';
     for (const { jobId, jobType, name, ending, leaseLeftMs, isReplayed, resumeBy, finishBy } of status.jobs) {
       const isLeased = from === 'gateway' && (leaseLeftMs ?? 0) > (status.ageMs ?? Number.POSITIVE_INFINITY);
@@ -86,12 +87,14 @@ export async function readRemoteWork(options: PathOptions): Promise<RemoteWork> 
 }
 
 /** Returns when nothing runs any more or, unless `waitsForAll`, when the rest had time enough to stop. */
-export async function awaitEffect(options: PathOptions, before: RemoteWork, waitsForAll = false): Promise<PauseEffect> {
-  for (const deadline = Date.now() + SUSPENDED_WITHIN_MS; ; await wait(waitsForAll ? WAIT_POLL_MS : POLL_MS)) {
+export async function awaitEffect(host: RunningHost, before: RemoteWork, waitsForAll = false): Promise<PauseEffect> {
+  const deadline = Date.now() + SUSPENDED_WITHIN_MS;
+  for (;;) {
     const isLast = !waitsForAll && Date.now() >= deadline;
-    const [broker, remote] = await Promise.all([askWhatRuns(options), readRemoteWork(options)]);
+    const [broker, remote] = await Promise.all([askWhatRuns(host), readRemoteWork(host)]);
     const effect = effectOf(before, remote, broker.activity?.running ?? [], stoppingJobs(broker));
     if (isLast || effect.notSuspended.length + effect.stopping + remote.modelRequests === 0) return effect;
+    await wait(waitsForAll ? WAIT_POLL_MS : POLL_MS);
   }
 }
 
@@ -99,28 +102,22 @@ export async function awaitEffect(options: PathOptions, before: RemoteWork, wait
  * Adds the jobs whose sessions the bridge has closed for the pause. Its status file lags, so it may never have listed
  * one that it had just accepted, and it does not say why a job is gone.
  */
-export async function withClosedSessions(
-  options: PathOptions,
-  effect: PauseEffect,
-  since: number,
-): Promise<PauseEffect> {
+export async function withClosedSessions(host: RunningHost, effect: PauseEffect, since: number): Promise<PauseEffect> {
   const [handedBack, failed] = await Promise.all([
-    withClosedFor(options, effect.handedBack, HANDED_BACK_REASON, since),
-    withClosedFor(options, effect.failed, PAUSE_TOO_LONG_REASON, since),
+    withClosedFor(host, effect.handedBack, HANDED_BACK_REASON, since),
+    withClosedFor(host, effect.failed, PAUSE_TOO_LONG_REASON, since),
   ]);
   return { ...effect, handedBack, failed };
 }
 
 async function withClosedFor(
-  options: PathOptions,
+  host: RunningHost,
   known: readonly NamedJob[],
   reason: string,
   since: number,
 ): Promise<NamedJob[]> {
-  const { socket } = runningHost(options);
-  const sessions = await askBroker(socket, ANSWER_WITHIN_MS, (client) => closedSessions(client, reason, since)).catch(
-    () => [],
-  );
+  const asked = askBroker(host.socket, ANSWER_WITHIN_MS, (client) => closedSessions(client, reason, since));
+  const sessions = await asked.catch(() => []);
   const late = sessions.flatMap(({ labels, task }): NamedJob[] => {
     const { jobId, name } = fieldsOf(labels);
     const id = textOf(jobId);
@@ -168,8 +165,13 @@ function named({ id, from, what, name, ops }: JobEntry): NamedJob {
   return { id, from, what: name ?? what, ...(stage === 'partly paused' && detail && { reason: detail }) };
 }
 
-/** `until`: the end of the pause, if it has one. */
-export function describeEffect(effect: PauseEffect, isWaiting: boolean, until: string | null = null): string[] {
+/** `until`: the end of the pause, if it has one. `isStopping`: the host is. */
+export function describeEffect(
+  effect: PauseEffect,
+  isWaiting: boolean,
+  until: string | null = null,
+  isStopping = false,
+): string[] {
   const { suspended, notSuspended, handedBack, failed, abortedModelRequests, stopping, isBridgeDown } = effect;
   const [first] = withPauseLimits([...suspended, ...notSuspended]);
   const failedAt = (from: NamedJob['from']): NamedJob[] => failed.filter((job) => job.from === from);
@@ -191,6 +193,7 @@ export function describeEffect(effect: PauseEffect, isWaiting: boolean, until: s
     ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
   if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
+  if (isStopping) return [...lines, HOST_IS_STOPPING];
   return [
     ...lines,
     ...(withPauseLimits(notSuspended).length > 0

@@ -1,18 +1,18 @@
 /** `reelhost pause` and `resume`. */
 import { readHostFile } from '@reelhost/daemon/host-files';
-import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
+import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
 import { versionWarnings } from '../client/host-version.js';
-import { locateNamedHost } from '../client/locate-host.js';
 import { OLDER_BRIDGE } from '../client/owner-endings.js';
-import { isUpStopping, readUpStatus } from '../client/status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
 import { describeGate } from '../client/work-gate.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import type { PathOptions, RunningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { type Heard, pauseHost, resumeHost } from './pause-control.js';
+import { checkNote, findHost, type Heard, requestPause } from './pause-control.js';
 import { awaitEffect, describeEffect, NO_JOB_RUNS, readRemoteWork, withClosedSessions } from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
@@ -28,68 +28,109 @@ export interface PauseOptions extends PathOptions {
   readonly json?: boolean;
 }
 
+interface Answer {
+  readonly paused: boolean;
+  readonly heard: Heard;
+  readonly until: string | null;
+  readonly running?: number;
+  readonly exempt?: string[];
+  readonly now?: true;
+  /** After `resume`: `guest`, `operator` or `stopping`. */
+  readonly closedBy?: string[];
+}
+
 /** Takes no new work. Says what still runs. */
-export async function pause(given: PauseOptions): Promise<number> {
-  const options = await locateNamedHost(given);
-  const { now = false } = options;
-  const wasSuspended = isPausedNow(readGate(runningHost(options).stateDir));
-  const since = Date.now();
-  const remote = await readRemoteWork(options);
-  const { heard, until } = await pauseHost(options, { now, note: options.note, forMs: options.for });
-  const exempt = exemptions(options);
-  const how = until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
-  if (now) {
-    const seen = await awaitEffect(options, remote, options.json === true && options.wait === true);
-    const effect = await withClosedSessions(options, seen, since);
-    const running = effect.notSuspended.length + effect.stopping;
-    const code = answer(options, { paused: true, heard, until, running, exempt, now, ...effect }, `paused ${how}`);
-    if (options.json === true) return code;
-    print(...describeEffect(effect, options.wait === true, until), ...exemptLines(exempt));
-    const up = readUpStatus(runningHost(options).stateDir);
-    if (effect.suspended.length > 0 && up !== null && isUpStopping(up))
-      print(
-        'The host is stopping, and may wait for them. "reelhost resume" or another "reelhost stop" continues them.',
-      );
-    if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined))
-      remark(OLDER_BRIDGE);
-    if (running > 0) await warnOfOlderHost(options);
-    if (options.wait !== true || running === 0) return code;
-    await awaitEffect(options, remote, true);
-    print(NO_JOB_RUNS);
-    return code;
-  }
+export async function pause(options: PauseOptions): Promise<number> {
+  checkNote(options.note);
+  const host = await findHost(options);
+  return options.now === true ? pauseNow(host, options) : pauseNewWork(host, options);
+}
+
+async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<number> {
+  const waits = options.wait === true;
+  const wasPausedNow = isPausedNow(readGate(host.stateDir));
+  // `--wait` asks for the end of the jobs, which would never come while the owner's own `--now` holds them.
+  const heard = await requestPause(host, { now: waits ? false : undefined, note: options.note, forMs: options.for });
+  const gate = readGate(host.stateDir);
+  const until = endOfPause(gate);
+  const exempt = exemptions(host);
   if (options.json === true) {
-    if (options.wait === true) await untilNothingRuns(options);
-    const { jobs } = await workLeft(options);
+    if (waits) await untilNothingRuns(host);
+    const { jobs } = await workLeft(host);
     return answer(options, { paused: true, heard, until, running: jobs, exempt }, '');
   }
-  const code = answer(options, { paused: true, heard, until }, `no new work ${how}`);
-  if (wasSuspended) print('Suspended jobs continue. To suspend them again: reelhost pause --now');
-  if (options.wait === true) await untilNothingRuns(options);
-  const { jobs, first } = await workLeft(options);
+  const code = answer(options, { paused: true, heard, until }, `no new work ${untilText(until)}`);
+  print(...holdLines(host, gate, wasPausedNow));
+  if (waits) await untilNothingRuns(host);
+  const { jobs, first } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
+  const what = cut(first?.what ?? '', TITLE_CHARS);
+  const state = gate.holdsRunning ? 'unfinished' : 'still running';
   if (jobs === 0) print(NO_JOB_RUNS);
-  else
-    print(
-      `${count(jobs, 'job')} still running (${cut(first?.what ?? '', TITLE_CHARS)}). To wait for the end: reelhost pause --wait`,
-    );
+  else print(`${count(jobs, 'job')} ${state} (${what}). To wait for the end: reelhost pause --wait`);
   return code;
 }
 
-/** Lets the host take work again. */
-export async function resume(given: PathOptions & { json?: boolean }): Promise<number> {
-  const options = await locateNamedHost(given);
-  const heard = await resumeHost(options);
-  const gate = readGate(runningHost(options).stateDir);
-  const text = gate.isOpen ? 'resumed' : `resumed, but its [guest] rules still hold work: ${describeGate(gate)}`;
-  return answer(options, { paused: false, heard, until: null }, text);
+async function pauseNow(host: RunningHost, options: PauseOptions): Promise<number> {
+  const waits = options.wait === true;
+  const since = Date.now();
+  const remote = await readRemoteWork(host);
+  const heard = await requestPause(host, { now: true, note: options.note, forMs: options.for });
+  const until = endOfPause(readGate(host.stateDir));
+  const exempt = exemptions(host);
+  const seen = await awaitEffect(host, remote, options.json === true && waits);
+  const effect = await withClosedSessions(host, seen, since);
+  const running = effect.notSuspended.length + effect.stopping;
+  const answered = { paused: true, heard, until, running, exempt, now: true, ...effect } as const;
+  const code = answer(options, answered, `paused ${untilText(until)}`);
+  if (options.json === true) return code;
+  print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
+  if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined)) remark(OLDER_BRIDGE);
+  if (running > 0) await warnOfOlderHost(host);
+  if (!waits || running === 0) return code;
+  await awaitEffect(host, remote, true);
+  print(NO_JOB_RUNS);
+  return code;
 }
 
-function answer(
-  options: { json?: boolean },
-  answered: { paused: boolean; heard: Heard; until: string | null; running?: number; exempt?: string[]; now?: true },
-  text: string,
-): number {
+/** Ends the owner's pause, and says what else keeps work away. */
+export async function resume(options: PathOptions & { json?: boolean }): Promise<number> {
+  const host = await findHost(options);
+  const heard = await requestPause(host, null);
+  const gate = readGate(host.stateDir);
+  const { pausedByGateway } = await readBridgeStatus(host.stateDir);
+  const others = new Map<string, string>();
+  if (!gate.isOpen && gate.code !== 'owner')
+    others.set('guest', `its [guest] rules still hold work: ${describeGate(gate)}`);
+  if (pausedByGateway) others.set('operator', `it is ${GATEWAY_PAUSE}`);
+  if (isStopping(host)) others.set('stopping', 'the host is stopping');
+  const text = others.size === 0 ? 'resumed' : `resumed, but ${[...others.values()].join('\nand ')}`;
+  return answer(options, { paused: false, heard, until: null, closedBy: [...others.keys()] }, text);
+}
+
+/** A very short pause may be over already. */
+function endOfPause({ code, until }: WorkGate): string | null {
+  return code === 'owner' ? until : new Date().toISOString();
+}
+
+function untilText(until: string | null): string {
+  return until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
+}
+
+/** What a pause without `--now` means for suspended jobs. */
+function holdLines({ stateDir }: RunningHost, gate: WorkGate, wasPausedNow: boolean): string[] {
+  if (isPausedNow(gate)) return ['Suspended jobs stay suspended.'];
+  if (gate.holdsRunning)
+    return [`The [guest] rules keep running jobs suspended: ${readGuest(stateDir)?.closed?.reason ?? gate.heldBy}.`];
+  return wasPausedNow ? ['Suspended jobs continue. To suspend them again: reelhost pause --now'] : [];
+}
+
+function isStopping({ stateDir }: RunningHost): boolean {
+  const up = readUpStatus(stateDir);
+  return up !== null && isUpAlive(up) && isUpStopping(up);
+}
+
+function answer(options: { json?: boolean }, answered: Answer, text: string): number {
   const because = {
     yes: '',
     'not-running': '',
@@ -101,9 +142,9 @@ function answer(
 }
 
 /** A host before 0.4.0 takes `--now` for a plain pause. */
-async function warnOfOlderHost(options: PathOptions): Promise<void> {
-  const up = readUpStatus(runningHost(options).stateDir);
-  for (const { message, fix } of versionWarnings((await askWhatRuns(options)).stats?.version, up))
+async function warnOfOlderHost(host: RunningHost): Promise<void> {
+  const up = readUpStatus(host.stateDir);
+  for (const { message, fix } of versionWarnings((await askWhatRuns(host)).stats?.version, up))
     remark(`${message}, and may not support --now; ${fix}`);
 }
 
@@ -112,9 +153,9 @@ function exemptLines(exempt: readonly string[]): string[] {
 }
 
 /** The executors and tasks that go on, from the policy of the running host. */
-function exemptions(options: PathOptions): string[] {
+function exemptions(host: RunningHost): string[] {
   try {
-    const { executors, tasks } = JSON.parse(readHostFile(runningHost(options).stateDir, 'brokerPolicy')) as HostPolicy;
+    const { executors, tasks } = JSON.parse(readHostFile(host.stateDir, 'brokerPolicy')) as HostPolicy;
     return [executors, tasks].flatMap((table = {}) => Object.keys(table).filter((name) => table[name]?.ignore_pause));
   } catch {
     return [];

@@ -2,20 +2,19 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type BridgeControlFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
-import { pauseEndIn } from '@reelhost/daemon/internal';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { drainPriceLines } from '../client/owner-endings.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
+import { LEAVE_NOTE, writePause } from '../client/work-gate.js';
 import type { UpConfig } from '../config/config.js';
 import { CommandError } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 
 const LOOK_EVERY_MS = 100;
-const NOTE = 'reelhost leave';
 /** How long the pause outlasts the wait if the command is killed. */
 const PAUSE_MARGIN_MS = 30_000;
 
@@ -53,15 +52,9 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
 
 /** @returns a function that ends the pause, unless the owner has set another one since */
 function pause(stateDir: string, until: number): () => void {
-  const write = (wish: Pick<BridgeControlFile, 'paused' | 'note' | 'until'>): void =>
-    writeHostFile(stateDir, 'bridgeControl', {
-      schema: 'reelhost.bridge-control/1',
-      ...wish,
-      requestedAt: new Date().toISOString(),
-    });
-  write({ paused: true, note: NOTE, ...pauseEndIn(until - Date.now()) });
+  writePause(stateDir, { note: LEAVE_NOTE, forMs: until - Date.now() });
   return () => {
-    if (readGate(stateDir).note === NOTE) write({ paused: false });
+    if (readGate(stateDir).note === LEAVE_NOTE) writePause(stateDir, null);
   };
 }
 

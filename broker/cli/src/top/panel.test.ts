@@ -55,9 +55,10 @@ describe('keys', () => {
     expect(shown('P')).toMatch(/hands 1 job back .* A workflow run fails unless you resume before .*10:42\. \[y/);
   });
 
-  it('keep a pause, with its end and note', () => {
+  it('leave the end and the note of a pause to the command', () => {
     const work = { isOpen: false, code: 'owner', until: new Date(NOW + 90_000).toISOString(), note: '-x y' };
-    expect(play({ host: { ...HOST, work } }, ['p', 'P', 'y']).commands).toEqual(['pause --now --for=90s --note=-x y']);
+    expect(play({ host: { ...HOST, work } }, ['P', 'y']).commands).toEqual(['pause --now']);
+    expect(play({ host: { ...HOST, work } }, ['p']).commands).toEqual(['pause']);
   });
 
   it('ask with both ends of a long name', () => {

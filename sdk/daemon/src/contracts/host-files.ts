@@ -1,6 +1,7 @@
 /**
- * The small files in a state directory by which daemons and commands know of each other. Each has one writer, which
- * replaces it as a whole. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
+ * The small files in a state directory by which daemons and commands know of each other. Each is replaced as a whole.
+ * The pause and the cancels are written by commands, which may run at once: the last one wins. Every other file has one
+ * writing process. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
  */
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
@@ -113,7 +114,7 @@ export interface BridgeJob {
   };
 }
 
-/** `bridge.control.json`: asks the bridge to take no new work, also after a restart. */
+/** `bridge.control.json`: the owner's pause. It survives a restart, and only the CLI's `writePause` writes it. */
 export interface BridgeControlFile {
   readonly schema: 'reelhost.bridge-control/1';
   readonly paused: boolean;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { processMark } from '../platform/processes.js';
 import type { GuestStatusFile } from './host-files.js';
 import { isPausedNow, OPEN_GATE, readGate, readPause, watchGate, watchGateFiles } from './work-gate.js';
 
@@ -52,10 +53,31 @@ it('the rules of a guest count while their process lives, and after the pause of
   write('guest.status.json', JSON.stringify(guest(process.pid, 'pause')));
   expect(readGate(dir)).toMatchObject({ isOpen: false, code: 'on_battery', holdsRunning: true });
   write('bridge.control.json', pause({ paused: true }));
-  expect(readGate(dir)).toMatchObject({ isOpen: false, code: 'owner', holdsRunning: false });
+  expect(readGate(dir)).toMatchObject({ isOpen: false, code: 'owner', holdsRunning: true });
   write('bridge.control.json', pause({ paused: false }));
   write('guest.status.json', JSON.stringify(guest(0x7ffffffe, 'finish')));
   expect(readGate(dir)).toEqual(OPEN_GATE);
+});
+
+it.each([
+  // The owner, `running_work`; then whether running work is held, and whether a gateway's job is handed back.
+  [{ paused: true }, 'pause', true, false],
+  [{ paused: true }, 'finish', false, false],
+  [{ paused: true, now: true }, 'pause', true, true],
+  [{ paused: true, now: true }, 'finish', true, true],
+  [{ paused: false }, 'pause', true, false],
+  [{ paused: false }, 'finish', false, false],
+])('%j and a rule with %s add up, and a stopping host holds nothing', (owner, runningWork, holds, isNow) => {
+  const seen = () => [readGate(dir).isOpen, readGate(dir).holdsRunning, isPausedNow(readGate(dir))];
+  const up = { pid: process.pid, mark: processMark(process.pid), stopping: true };
+  write('bridge.control.json', pause(owner));
+  write('guest.status.json', JSON.stringify(guest(process.pid, runningWork)));
+  for (const notStopping of [{ stopping: false }, { mark: 'of an earlier process' }, { pid: 0x7ffffffe }]) {
+    write('up.status.json', JSON.stringify({ ...up, ...notStopping }));
+    expect(seen()).toEqual([false, holds, isNow]);
+  }
+  write('up.status.json', JSON.stringify(up));
+  expect(seen()).toEqual([false, false, false]);
 });
 
 it('a watch follows each change, and an unreadable version changes nothing', async () => {

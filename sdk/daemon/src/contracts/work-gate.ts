@@ -2,18 +2,19 @@
  * May this host work now, and why not? Everything that takes or runs work asks here: the bridge, the executors and the
  * commands.
  *
- * Two files in the state directory decide. `bridge.control.json` is the owner's own pause, and it survives a restart.
- * `guest.status.json` is what `reelhost up` concludes from the `[guest]` rules; it counts only while that process lives.
- * An unreadable file changes nothing.
+ * Two sources add up. `bridge.control.json` is the owner's own pause, and it survives a restart. `guest.status.json` is
+ * what `reelhost up` concludes from the `[guest]` rules; it counts only while that process lives. New work is closed if
+ * either closes it. Running work is held if either holds it, unless `up.status.json` says that the host is stopping.
+ * An unreadable file changes nothing. A gateway's operator is a third source, which that gateway enforces.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
 import { isEarlierBoot } from '../platform/boot.js';
-import { isProcessAlive } from '../platform/processes.js';
+import { isProcessAlive, processMark } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 
-const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus];
+const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus, HOST_FILES.upStatus];
 const POLL_MS = 500;
 const BUSY_MS = 250;
 /** Timers stand still while the computer sleeps, so one long timer would end a pause too late. */
@@ -22,7 +23,7 @@ const RECHECK_MS = 10_000;
 /** The answer. All but `isOpen` means something only while the gate is closed. */
 export interface WorkGate {
   readonly isOpen: boolean;
-  /** `owner`: somebody has paused it by hand. */
+  /** `owner`: somebody has paused it by hand. `note` and `until` are then theirs, even if a rule closes it too. */
   readonly code: 'owner' | GuestCode | null;
   /** The note of the owner, or the reason as a part of a sentence. */
   readonly note: string | null;
@@ -30,6 +31,8 @@ export interface WorkGate {
   readonly until: string | null;
   /** Running programs stop until the gate opens. Otherwise they finish. */
   readonly holdsRunning: boolean;
+  /** The rule that holds running work during a pause of the owner that would let it finish. Since 0.5.0. */
+  readonly heldBy?: GuestCode;
 }
 
 export const OPEN_GATE: WorkGate = { isOpen: true, code: null, note: null, until: null, holdsRunning: false };
@@ -46,8 +49,8 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
 }
 
 /** The owner wants the CPUs at once (`reelhost pause --now`): running jobs are suspended or handed back. */
-export function isPausedNow({ code, holdsRunning }: WorkGate): boolean {
-  return code === 'owner' && holdsRunning;
+export function isPausedNow({ code, holdsRunning, heldBy }: WorkGate): boolean {
+  return code === 'owner' && holdsRunning && heldBy === undefined;
 }
 
 /** Reads the file of the `[guest]` rules; null when no living process has written it. */
@@ -60,7 +63,29 @@ export function readGuest(stateDir: string): GuestStatusFile | null {
 /** The gate as it is now. An unreadable pause counts as none. */
 export function readGate(stateDir: string, wallMs: number = Date.now()): WorkGate {
   const pause = currentPause(stateDir, textOf(stateDir, 'bridgeControl') ?? '', wallMs) ?? OPEN_GATE;
-  return pause.isOpen ? guestGate(stateDir) : pause;
+  return withOtherSources(stateDir, pause);
+}
+
+function withOtherSources(stateDir: string, pause: WorkGate): WorkGate {
+  const gate = withGuestRules(pause, readGuest(stateDir));
+  if (!gate.holdsRunning || !isHostStopping(stateDir)) return gate;
+  // The stop would otherwise wait for a suspended job for ever.
+  return { isOpen: false, code: gate.code, note: gate.note, until: gate.until, holdsRunning: false };
+}
+
+function withGuestRules(pause: WorkGate, guest: GuestStatusFile | null): WorkGate {
+  if (guest === null || guest.closed === null) return pause;
+  const { code, reason: note, until } = guest.closed;
+  const holdsRunning = guest.rules.running_work === 'pause';
+  if (pause.isOpen) return { isOpen: false, code, note, until, holdsRunning };
+  return holdsRunning && !pause.holdsRunning ? { ...pause, holdsRunning, heldBy: code } : pause;
+}
+
+/** A file that an ended `up` has left behind says nothing. */
+function isHostStopping(stateDir: string): boolean {
+  const { stopping, pid, mark, boot } = objectIn(textOf(stateDir, 'upStatus') ?? '') ?? {};
+  if (stopping !== true || typeof pid !== 'number' || typeof mark !== 'string') return false;
+  return !isEarlierBoot(boot as string | null | undefined) && processMark(pid) === mark;
 }
 
 function currentPause(stateDir: string, text: string, wallMs: number): WorkGate | null {
@@ -87,13 +112,6 @@ function timedPauseIn(text: string): TimedPause | null {
   return { until, requestedAt, ...(typeof untilUptimeSec === 'number' && { untilUptimeSec }) };
 }
 
-function guestGate(stateDir: string): WorkGate {
-  const guest = readGuest(stateDir);
-  if (guest === null || guest.closed === null) return OPEN_GATE;
-  const { code, reason: note, until } = guest.closed;
-  return { isOpen: false, code, note, until, holdsRunning: guest.rules.running_work === 'pause' };
-}
-
 /** Calls `onChange` when the gate changes, and `onBad` once for each unreadable version of the owner's file. */
 export function watchGate(
   stateDir: () => string | undefined,
@@ -109,7 +127,7 @@ export function watchGate(
     if (read === null && text !== badText) onBad();
     badText = read === null ? text : null;
     pause = read ?? pause;
-    const next = pause.isOpen ? guestGate(folder) : pause;
+    const next = withOtherSources(folder, pause);
     const isSame = JSON.stringify(next) === JSON.stringify(gate);
     gate = next;
     if (!isSame) onChange(gate);
@@ -168,8 +186,8 @@ function watchFolder(folder: string, onEvent: (name: string | null) => void): FS
 }
 
 /** A gate opens without a write when a pause expires, or when the process of the `[guest]` rules dies. */
-function recheckMs({ isOpen, code, until }: WorkGate): number | null {
-  if (isOpen || (code === 'owner' && until === null)) return null;
+function recheckMs({ isOpen, code, until, heldBy }: WorkGate): number | null {
+  if (isOpen || (code === 'owner' && until === null && heldBy === undefined)) return null;
   const leftMs = Date.parse(until ?? '') - Date.now();
   return leftMs > -RECHECK_MS ? Math.min(Math.max(leftMs, BUSY_MS), RECHECK_MS) : RECHECK_MS;
 }

@@ -1,0 +1,41 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { readHostFile } from '@reelhost/daemon/host-files';
+import { readGate } from '@reelhost/daemon/work-gate';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { LEAVE_NOTE, writePause } from './work-gate.js';
+
+const HOUR_MS = 3_600_000;
+const PLAIN = { isOpen: false, code: 'owner', note: null, until: null, holdsRunning: false };
+let dir: string;
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'rh-pause-'));
+});
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+const stored = (): object => ({ ...JSON.parse(readHostFile(dir, 'bridgeControl')), requestedAt: undefined });
+
+it('a repeated pause changes only what it names', () => {
+  writePause(dir, { now: true, note: 'editing', forMs: HOUR_MS });
+  const first = stored();
+  const { until } = readGate(dir);
+  writePause(dir, {});
+  expect(stored()).toEqual(first);
+  writePause(dir, { note: 'gaming' });
+  expect(stored()).toEqual({ ...first, note: 'gaming' });
+  writePause(dir, { now: false, note: '' });
+  expect(readGate(dir)).toEqual({ ...PLAIN, until });
+  writePause(dir, { forMs: 2 * HOUR_MS });
+  expect(Date.parse(readGate(dir).until ?? '') - Date.parse(until ?? '')).toBeGreaterThanOrEqual(HOUR_MS);
+});
+
+it.each([
+  ['that has run out', [{ now: true, note: 'editing', forMs: 0 }]],
+  ['that was resumed', [{ now: true, note: 'editing', forMs: HOUR_MS }, null]],
+  ['of `leave`', [{ note: LEAVE_NOTE, forMs: HOUR_MS }]],
+])('a pause takes nothing over from one %s', (_, earlier) => {
+  for (const change of earlier) writePause(dir, change);
+  writePause(dir, {});
+  expect(readGate(dir)).toEqual(PLAIN);
+});
