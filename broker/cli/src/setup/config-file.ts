@@ -17,7 +17,7 @@ import { type Values, withKeys, withoutTable, withTopKey } from './toml-edit.js'
 
 const NEW_CONFIG = `# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.
 
-# Without a gateway, idle executors stop after this time, and start again for a job. 0 keeps them running.
+# Without remote work, idle executors stop after this time, and start again for a job. 0 keeps them running.
 idle_stop_sec = ${IDLE_STOP_SEC}
 
 ${LOCAL_HOST_CONFIG}`;
