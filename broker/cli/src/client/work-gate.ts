@@ -1,7 +1,7 @@
 /** The work gate, as the commands use it, and the one writer of the owner's pause. */
 import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { pauseEndIn } from '@reelhost/daemon/internal';
-import { isPausedNow, readGate, type WorkGate } from '@reelhost/daemon/work-gate';
+import { readGate, type WorkGate } from '@reelhost/daemon/work-gate';
 import { formatMoment } from '../terminal/amounts.js';
 
 /** Marks the pause that `leave` sets for its own drain, and ends. */
@@ -53,9 +53,4 @@ function pauseInForce(stateDir: string): PauseFields {
   const { code, note } = readGate(stateDir);
   if (code !== 'owner' || note === LEAVE_NOTE) return {};
   return JSON.parse(readHostFile(stateDir, 'bridgeControl')) as BridgeControlFile;
-}
-
-/** Turns `pause --now` into a plain pause, so that suspended jobs can finish. @throws the error of the file system */
-export function continueSuspended(stateDir: string): void {
-  if (isPausedNow(readGate(stateDir))) writePause(stateDir, { now: false });
 }

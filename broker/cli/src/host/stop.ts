@@ -1,14 +1,13 @@
 /** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
-import { continueSuspended } from '../client/work-gate.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -33,14 +32,11 @@ export async function stop(options: StopOptions): Promise<number> {
   const patience = patienceOf(options);
   const [remote, { awaited, limited }] = await Promise.all([readRemoteJobs(stateDir), localJobs(socket, up, patience)]);
   const jobs = remote.length + awaited;
-  // SIGINT continues suspended jobs; SIGTERM does not.
-  const isSuspended = isPausedNow(readGate(stateDir));
-  const continues = awaited + limited + withPauseLimits(remote).length > 0 && isSuspended;
+  const continues = awaited + limited + withPauseLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
   const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
   let wasStopping = isUpStopping(readUpStatus(stateDir));
   if (patience !== 'none') wasStopping = !(await askToStop(stateDir, up, request));
-  else if (!wasStopping) signalUp(up, isSuspended ? 'SIGTERM' : 'SIGINT');
-  if (wasStopping && patience !== 'none') continueSuspended(stateDir);
+  else if (!wasStopping) signalUp(up, 'SIGINT');
   const until = Date.now() + HEARD_WITHIN_MS;
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
   if (patience === 'none') signalUp(up, 'SIGTERM');
@@ -48,7 +44,7 @@ export async function stop(options: StopOptions): Promise<number> {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited));
-    if (continues) print(CONTINUES);
+    if (continues && patience !== 'none') print(CONTINUES);
     print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
   }
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);

@@ -13,7 +13,6 @@ import { watchIdle } from '../client/local-host.js';
 import { awaitedJobs, type Patience } from '../client/patience.js';
 import { NO_CHANGES, serveRequests, type UpChanges, type UpRequest } from '../client/requests.js';
 import { describePart, removeUpStatus, writeUpStatus } from '../client/status-file.js';
-import { continueSuspended } from '../client/work-gate.js';
 import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../core/supervision.js';
@@ -106,12 +105,6 @@ export async function runHost(
       return;
     }
     for (const end of stopWatches) end();
-    try {
-      // The stop would otherwise wait for ever for a suspended job.
-      if (patience !== 'none') continueSuspended(stateDir);
-    } catch (error) {
-      log('warn', 'up.jobs_stay_suspended', { reason: (error as Error).message });
-    }
     // It returns once all have stopped, so "stopping" is never logged after "stopped".
     void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(finish);
   }
