@@ -173,7 +173,7 @@ export async function serveLocked(
     if (reserve.missingBytes() > 0) degradation.report('disk', lackOfSpace(reserve));
     spaceWatch.run();
     try {
-      engine.restore(opened.state);
+      engine.restore(opened.state, options.borrow);
     } catch (error) {
       // What was read was no journal: the next start sets it aside.
       onBroken(error);

@@ -23,7 +23,7 @@ export interface BrokerOptions {
   readonly logLevel: LogLevel;
   /** Only say whether a broker could start with these options. */
   readonly check: boolean;
-  /** Serves one command while no host runs: takes no work, and yields to a host. See state/borrowers.ts. */
+  /** Serves one command while no host runs: takes no work, settles no job, and yields to a host. See state/borrowers.ts. */
   readonly borrow?: boolean;
   readonly settings: Settings;
 }
@@ -90,7 +90,7 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
   try {
     command.parse(argv, { from: 'user' });
     const { queue, socketMode, ...flags } = command.opts<Flags>();
-    const settings = settingsOf(named, queue);
+    const settings = settingsOf(flags.borrow ? FORGETS_NOTHING : named, queue);
     if (typeof settings === 'string') return command.error(`error: limits contradict each other: ${settings}`);
     return { ...flags, socketMode: Number.parseInt(socketMode, 8), settings };
   } catch (error) {
@@ -100,6 +100,16 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
 }
 
 type NamedLimits = Partial<Record<LimitKey, number>>;
+
+/** A borrower does not know the host's limits, so it keeps all that a host could be set to keep. */
+const FORGETS_NOTHING: NamedLimits = {
+  retainHours: LIMITS.retainHours.max,
+  retainJobs: LIMITS.retainJobs.max,
+  retainMib: LIMITS.retainMib.max,
+  endedSchedules: LIMITS.endedSchedules.max,
+  maxLostSessions: LIMITS.maxLostSessions.max,
+  sessionResults: LIMITS.sessionResults.max,
+};
 
 const SUFFIXES: Readonly<Record<LimitRow['unit'], Readonly<Record<string, number>>>> = {
   bytes: { '': 1, b: 1, kib: 1024, mib: 1_048_576, gib: 1_073_741_824 },

@@ -20,6 +20,7 @@ import { meansOutage } from './model/outages.js';
 import type { RunClock } from './model/run-clock.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
+import { Timers } from './model/timers.js';
 import { waitForExecutor } from './peers/absent-executors.js';
 import { forgetEnded, restoreSchedule } from './schedules/schedules.js';
 import { keepLost, watchPinned } from './sessions/sessions.js';
@@ -67,6 +68,8 @@ export function restore(core: Core, stored: StoredState): void {
   for (const job of waiting) restoreWaiting(core, job);
   for (const job of running) restoreExecution(core, job, core.sessions.get(job.definition.sessionId ?? '') ?? null);
   restoreSessions(core);
+  // The deadlines of restored work are left to the next host, which has the configured limits.
+  if (core.isBorrowed) core.timers = new Timers();
 }
 
 function tieToSession(core: Core, hold: Hold): void {
@@ -95,7 +98,7 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
   // With neither, no executor can prove that it is the process which never received the job.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
-  if (!extension) return interrupt(core, execution);
+  if (!extension && !core.isBorrowed) return interrupt(core, execution);
   waitForExecutor(core, execution);
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
 }

@@ -97,7 +97,7 @@ export class Core {
   registryDirty = false;
   /** Monotonic ms of the last push to registry subscribers. */
   registrySentAt = Number.NEGATIVE_INFINITY;
-  readonly timers = new Timers();
+  timers = new Timers();
   records = noRecords();
   effects: Effect[] = [];
   dispatchWanted = false;
@@ -110,6 +110,8 @@ export class Core {
   /** Monotonic ms of the start. */
   readonly startedAt: number;
   draining = false;
+  /** It serves one command while no host runs. Only that command may change a job. */
+  isBorrowed = false;
   degraded: Degraded | null = null;
   /** Free space on the disk of the state directory, null before it is measured. `low`: less than the host's reserve. */
   space: { readonly freeBytes: number | null; readonly low: boolean } = { freeBytes: null, low: false };

@@ -94,7 +94,8 @@ export class Engine {
   }
 
   /** Takes over what a journal holds. Called once, before the first input. */
-  restore(stored: StoredState): void {
+  restore(stored: StoredState, isBorrowed = false): void {
+    this.#core.isBorrowed = isBorrowed;
     registerUnstarted(this.#core);
     restore(this.#core, stored);
   }

@@ -23,8 +23,6 @@ const JOURNAL_WITHIN_MS = 60_000;
 const RETRY_MS = 200;
 /** A longer TMPDIR leaves no room in a socket path. */
 const MAX_TMPDIR_BYTES = 70;
-/** The highest limits: how long jobs are kept is decided by the broker of the host. */
-const FORGETS_NOTHING = ['--retain-hours', '87600', '--retain-jobs', '100000000', '--retain-mib', '1048576'];
 
 /** The flag behind each field that the broker names at the start of a refusal. */
 const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
@@ -108,7 +106,7 @@ async function borrowJournal<T>(
   const { spawn } = await import('node:child_process');
   const folder = mkdtempSync(join(Buffer.byteLength(tmpdir()) > MAX_TMPDIR_BYTES ? '/tmp' : tmpdir(), 'reelhost-'));
   const socket = join(folder, 'b.sock');
-  const flags = ['--borrow', '--socket', socket, '--state-dir', stateDir, ...FORGETS_NOTHING];
+  const flags = ['--borrow', '--socket', socket, '--state-dir', stateDir];
   const child = spawn(process.execPath, [COMMAND_FILE, 'broker', ...flags], {
     // It ends with this process, also after a kill.
     env: { ...process.env, [PARENT_PIPE_VARIABLE]: '1' },

@@ -5,7 +5,7 @@ import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
 import { after, type Core, hostTime, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
-import { executionOf, hasEnded, stopExecution } from './executions.js';
+import { executionOf, hasEnded, runsNow, stopExecution } from './executions.js';
 import { jobText } from './job-view.js';
 import { markForeign } from './ownership.js';
 import { afterTimeout, brokerError, conclude } from './settlement.js';
@@ -19,7 +19,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (job.state === 'completed' || job.state === 'discarded') {
     return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
   }
-  if (request.if_waiting === true && job.state === 'executing') {
+  if (request.if_waiting === true && runsNow(core, job)) {
     return refuse(core, peer, request, 'cancel_rejected', 'the job is running', ',"reason":"running"');
   }
   const execution = isFinal(job.state) ? lastExecutionOf(core, job) : executionOf(core, job);

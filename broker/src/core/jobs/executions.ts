@@ -39,6 +39,12 @@ export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
 }
 
+/** False also for a job that died with its host, and waits for the next one to decide how it continues. */
+export function runsNow(core: Core, job: Job): boolean {
+  const execution = core.isBorrowed ? executionOf(core, job) : null;
+  return execution === null ? job.state === 'executing' : !hasEnded(core, execution);
+}
+
 /** Frees slot and session, and answers the requests that waited for the end. `stopped`: it runs no more. */
 export function freeExecution(core: Core, execution: Execution, stopped: boolean): void {
   const { connection, job, session } = execution;

@@ -3,12 +3,13 @@ import { findJob } from '../lookup.js';
 import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
+import { runsNow } from './executions.js';
 
 export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_priority'>): void {
   const { job_id: id, priority } = request;
   const job = findJob(core, id);
   if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
-  if (job === 'expired' || job.state === 'executing' || isFinal(job.state)) {
+  if (job === 'expired' || runsNow(core, job) || isFinal(job.state)) {
     const reason = job !== 'expired' && job.state === 'executing' ? 'running' : 'finished';
     return refuse(core, peer, request, 'priority_rejected', `the job is ${reason}`, `,"reason":"${reason}"`);
   }
