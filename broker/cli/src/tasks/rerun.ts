@@ -1,6 +1,7 @@
 /**
  * `reelhost rerun`: submits a finished command again as a new one, whatever its outcome. A success has removed the job's
  * environment and input, so this shell supplies them. What it cannot supply is an error, never an empty value.
+ * Jobs that are rerun together depend on each other's new jobs.
  */
 import { existsSync } from 'node:fs';
 import {
@@ -31,6 +32,7 @@ import { requireDemands } from './job-demands.js';
 import { stdinFrom } from './job-stdin.js';
 import { type EnvFlags, namesOf, readEnvFlags } from './job-variables.js';
 import { type Order, openOrders, withOrder } from './order-writer.js';
+import { dependenciesFirst, dependenciesOf } from './rerun-dependencies.js';
 import { withTaskHost } from './task-host.js';
 
 const SESSION_VARIABLE =
@@ -53,6 +55,7 @@ export interface RerunOptions extends PathOptions, RerunFlags {
 }
 
 interface Rerun {
+  /** Its `after` names the old jobs. */
   readonly request: EnqueueRequest;
   readonly order: Order;
   /** What differs from the first run. */
@@ -66,21 +69,28 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
   if (jobs.length > 1 && (options.follow === true || options.stdin !== undefined))
     throw new CommandError(ExitCode.usage, '--follow and --stdin take one job');
   return withTaskHost(options, async (client) => {
-    const plans = await inBatches(jobs, (job) => planRerun(client, job, options));
-    for (const note of new Set(plans.flatMap(({ notes }) => notes))) remark(note);
-    const handles: JobHandle[] = [];
+    const together = new Set(jobs.map(({ id }) => id));
+    const plans = new Map(
+      await inBatches(jobs, async (job) => [job.id, await planRerun(client, job, together, options)] as const),
+    );
+    for (const note of new Set([...plans.values()].flatMap(({ notes }) => notes))) remark(note);
+    const newJobs = new Map<string, JobHandle>();
     const printIds = (): void => {
-      for (const [at, { jobId: id }] of handles.entries()) {
-        if (json) printJson({ schema: 'reelhost.submit/1', id, task: jobs[at]?.task, rerunOf: jobs[at]?.id }, true);
+      for (const { id: rerunOf, task } of jobs) {
+        const id = newJobs.get(rerunOf)?.jobId;
+        if (id === undefined) continue;
+        if (json) printJson({ schema: 'reelhost.submit/1', id, task, rerunOf }, true);
         else print(id);
       }
     };
     try {
-      for (const plan of plans) handles.push(await submit(client, plan));
+      for (const [id, plan] of dependenciesFirst(plans, ({ request }) => request.after ?? []))
+        newJobs.set(id, await submit(client, plan, newJobs));
     } catch (error) {
       printIds();
       throw error;
     }
+    const handles = jobs.flatMap(({ id }) => newJobs.get(id) ?? []);
     if (options.follow === true && handles[0] !== undefined)
       return followSubmitted(client, handles[0], jobs[0]?.task ?? '', interruptSignal());
     const followed = handles.map((handle) => ({ handle }));
@@ -95,20 +105,44 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
   });
 }
 
-function submit(client: BrokerClient, { request, order }: Rerun): Promise<JobHandle> {
-  return withOrder(client, order, (send) => send((id) => client.enqueue({ ...request, ...(id && { id }) })));
+function submit(client: BrokerClient, plan: Rerun, newJobs: ReadonlyMap<string, JobHandle>): Promise<JobHandle> {
+  const after = plan.request.after?.map((id) => newJobs.get(id)?.jobId ?? id);
+  const request = { ...plan.request, ...(after && { after }) };
+  return withOrder(client, plan.order, (send) => send((id) => client.enqueue({ ...request, ...(id && { id }) })));
 }
 
-async function planRerun(client: BrokerClient, job: JobEntry, flags: RerunFlags): Promise<Rerun> {
+async function planRerun(
+  client: BrokerClient,
+  job: JobEntry,
+  together: ReadonlySet<string>,
+  flags: RerunFlags,
+): Promise<Rerun> {
   try {
     const stateDir = requireStateDir(client);
     const command = finishedCommand(stateDir, job);
-    const timeout = flags.timeout !== undefined && { timeoutMs: timeoutOf(client, flags.timeout) };
-    const request = { ...(await requestOf(client, job)), ...timeout, retries: command.retries };
+    const { data: view } = await inspect(client, 'job', { id: job.id });
+    const { after, isComplete, notes: ofDependencies } = await dependenciesOf(client, job, view, together);
+    const request: EnqueueRequest = {
+      task: job.task,
+      args: {},
+      queue: view.queue,
+      priority: view.priority,
+      uses: view.uses as EnqueueRequest['uses'],
+      exclusive: view.exclusive,
+      timeoutMs: flags.timeout === undefined ? view.timeout_ms : timeoutOf(client, flags.timeout),
+      retries: command.retries,
+      ...(after.length > 0 && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
+    };
     const { order, notes } = orderOf(stateDir, job.id, command, flags);
-    await requireDemands(client, request, undefined, order.environment.templates);
+    // A shorter list would give `{after.…}` another job's value.
+    await requireDemands(
+      client,
+      { ...request, after: isComplete ? after : [] },
+      undefined,
+      order.environment.templates,
+    );
     await serveCommands(client, {});
-    return { request, order, notes };
+    return { request, order, notes: [...ofDependencies, ...notes] };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     throw new CommandError(error.code, `${shortId(job)} cannot run again: ${error.message}`, { cause: error });
@@ -127,23 +161,6 @@ function finishedCommand(stateDir: string, job: JobEntry): OrderedCommand {
   if (command === null) throw usage('its command line is no longer kept');
   if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
   return command;
-}
-
-async function requestOf(client: BrokerClient, { id, task, ops }: JobEntry): Promise<EnqueueRequest> {
-  const { data: view } = await inspect(client, 'job', { id });
-  const { queue, priority, uses, exclusive, timeout_ms: timeoutMs, after = [] } = view;
-  const isKept = async (parent: string): Promise<boolean> =>
-    (await inspect(client, 'jobs', { id: parent, limit: 1 })).data.length > 0;
-  // Dependencies are forgotten only after this job has succeeded. Leaving out some would renumber the others.
-  const hasAfter = after.length > 0 && !(await Promise.all(after.map(isKept))).includes(false);
-  if (!hasAfter && after.length > 0 && view.run_if === 'failure' && ops[0]?.skipped !== true)
-    throw usage('it runs only after a failure, and a dependency is no longer kept; submit it again');
-  if (!hasAfter && ops[0]?.skipped === true)
-    throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
-  return {
-    ...{ task, args: {}, queue, priority, uses: uses as EnqueueRequest['uses'], exclusive, timeoutMs },
-    ...(hasAfter && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
-  };
 }
 
 function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {
@@ -199,11 +216,11 @@ function restoredFlags(
     throw usage(
       `it had variables that this shell lacks: ${missing.join(', ')}; pass each with --env NAME=VALUE, or add --allow-missing-env`,
     );
-  return {
-    flags: readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]),
-    notes:
-      unset.length === 0 ? [] : [`warning: the first run had variables that this shell lacks: ${unset.join(', ')}`],
-  };
+  const fromShell = [...named, ...given.inherited.filter((name) => read.has(name) && !covered.has(name))];
+  const notes: string[] = [];
+  if (fromShell.length > 0) notes.push(`note: the new job takes ${fromShell.join(', ')} from this shell`);
+  if (unset.length > 0) notes.push(`warning: the first run had variables that this shell lacks: ${unset.join(', ')}`);
+  return { flags: readEnvFlags([...named, ...templates.map(([name, value]) => `${name}=${value}`)]), notes };
 }
 
 function changed(before: EnvFlags, changes: EnvFlags): EnvFlags {
