@@ -12,6 +12,10 @@ export function identityOf(command: unknown, { name, mark, inode }: Film, isRemo
   return digest([command, name, mark, isRemote ? null : inode]);
 }
 
+export function jobIdOf(identity: string, attempt: number): string {
+  return digest([identity, attempt]);
+}
+
 /** 32 hex digits, as job ids are. */
 export function digest(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);

@@ -22,8 +22,9 @@ import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
+import { findRetried, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
-import { digest } from './identity.js';
+import { jobIdOf } from './identity.js';
 import { stemOf } from './out-names.js';
 import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
@@ -125,19 +126,13 @@ class Watcher {
     const { out, feed, options, voice } = this.setup;
     const { name } = film;
     const memo = this.#backlog.attemptAt(film);
-    const id = digest([memo.identity, memo.attempt]);
+    const id = jobIdOf(memo.identity, memo.attempt);
     try {
       const client = await this.#host();
       const outName = this.#backlog.outNameOf(film);
-      this.#backlog.expect(id);
-      const job = await feed
-        .submit(client, { id, film, out, outName, results: memo.results })
-        .catch(async (error: unknown) => {
-          if (!(error instanceof BrokerError && error.code === 'invalid_enqueue')) throw error;
-          // An earlier watch may have submitted it with other options, such as another priority.
-          await client.status(id).catch(() => Promise.reject(error));
-          return client.attach(id);
-        });
+      const retried = await findRetried(client, memo);
+      this.#backlog.expect(retried?.jobId ?? id);
+      const job = retried ?? (await submitOnce(client, feed, { id, film, out, outName, results: memo.results }));
       voice.forget(HELD);
       const confinement = await this.#tellConfinement(client);
       voice.tell({
