@@ -7,6 +7,9 @@ import { askGateway, type GatewayPlace } from './owner-access.js';
 
 interface Invitation extends Readonly<Record<string, unknown>> {
   readonly orgId: string;
+  readonly code: string;
+  /** The code for `reelhost join`. */
+  readonly joinCode: string;
   readonly expiresAt: string;
   readonly gateway: string;
   readonly command: string;

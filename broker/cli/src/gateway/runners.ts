@@ -18,7 +18,11 @@ export async function runnerKeyOf(wanted: string, place: GatewayPlace): Promise<
 
 export async function release(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
   const key = await runnerKeyOf(wanted, options);
-  const released = await askGateway(options, 'DELETE', `/runners/${encodeURIComponent(key)}/quarantine`);
+  const released = await askGateway<{ runner: string; quarantined: boolean }>(
+    options,
+    'DELETE',
+    `/runners/${encodeURIComponent(key)}/quarantine`,
+  );
   if (options.json === true) printJson({ schema: 'reelhost.runner-released/1', ...released });
   else print(`${wanted} is no longer quarantined.`);
   return ExitCode.done;

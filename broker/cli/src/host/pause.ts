@@ -13,7 +13,14 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { checkNote, findHost, type Heard, requestPause } from './pause-control.js';
-import { awaitEffect, describeEffect, NO_JOB_RUNS, readRemoteWork, withClosedSessions } from './pause-now.js';
+import {
+  awaitEffect,
+  describeEffect,
+  NO_JOB_RUNS,
+  type PauseEffect,
+  readRemoteWork,
+  withClosedSessions,
+} from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
 /** The options of `pause`. */
@@ -28,7 +35,7 @@ export interface PauseOptions extends PathOptions {
   readonly json?: boolean;
 }
 
-interface Answer {
+interface Answer extends Partial<PauseEffect> {
   readonly paused: boolean;
   readonly heard: Heard;
   readonly until: string | null;

@@ -1,5 +1,5 @@
 /** Tells how a job of `reelhost run` has ended. */
-import type { JobOutcome } from '@reelhost/sdk';
+import type { JobOutcome, OutcomeError } from '@reelhost/sdk';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../client/json-fields.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { print, remark } from '../terminal/terminal.js';
@@ -28,12 +28,42 @@ export function ffmpegExitCode(outcome: JobOutcome): number | null {
   return outcome.state === 'completed' ? null : numberOf(fieldsOf(outcome.error.details)['exitCode']);
 }
 
+/** The result of the ffmpeg executor. */
+interface RunResult {
+  readonly outputs?: readonly { readonly path: string; readonly bytes: number }[];
+  /** The outputs beyond the limit of the list. */
+  readonly omittedOutputs?: { readonly count: number; readonly bytes: number };
+  readonly durationMs?: number;
+  /** What was dropped or converted. */
+  readonly notices?: readonly { readonly code: string; readonly message: string }[];
+  /** With `--dry-run`. */
+  readonly plan?: {
+    readonly input: string;
+    readonly output: string;
+    /** The ffmpeg commands that run before `argv`. */
+    readonly before: readonly (readonly string[])[];
+    readonly argv: readonly string[];
+    readonly streams: readonly { readonly type: string; readonly codec: string }[];
+    readonly durationSec: number | null;
+  };
+  /** The number of chunks of a chunked encode. */
+  readonly chunks?: number;
+  /** It is done without a run, because of `--run-if`. */
+  readonly skipped?: boolean;
+}
+
+interface RunEnd extends RunResult {
+  /** Absent with `--detach`. */
+  readonly state: 'done' | 'failed' | 'cancelled';
+  readonly error?: OutcomeError;
+}
+
 /** The fields of --json. */
-export function resultOf(outcome: JobOutcome): object {
+export function resultOf(outcome: JobOutcome): RunEnd {
   if (outcome.state !== 'completed')
     return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
   const { outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped } = fieldsOf(outcome.result);
-  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped };
+  return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped } as RunEnd;
 }
 
 /** The same as text. */
