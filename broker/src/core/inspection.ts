@@ -26,6 +26,7 @@ import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
+import { heldSlots } from './sharing/held-slots.js';
 import { resourcesView, waitingView } from './sharing/waiting.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 
@@ -186,6 +187,7 @@ function statsText(core: Core): string {
     connections: core.peers.size,
     runtimes: listedExecutors(core).length,
     in_flight: inFlight,
+    held_slots: heldSlots(core),
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),

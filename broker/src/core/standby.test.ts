@@ -193,3 +193,40 @@ describe('an executor on standby', () => {
     expect(readPolicy({ executors: { t: rule } })).toContain(`executors.t: ${Object.keys(rule)[0]} must be`);
   });
 });
+
+describe('a job that waits only for the start of its executor', () => {
+  const pause = (h) => {
+    h.paused = true;
+    h.reload({});
+  };
+  const drain = (h) => h.reload({ draining: true, executors: { t: { ...IDLE, draining: true } } });
+  const held = (h) => h.ask('inspect', { what: 'stats' }).data.held_slots;
+
+  it.each([
+    ['a pause', pause],
+    ['a drain', drain],
+  ])('starts despite %s, and a later job of a higher priority does not', (_, close) => {
+    const h = new Host().stopped();
+    const job = h.submit('t');
+    close(h);
+    h.submit('t', { priority: 5 });
+    expect(h.phases).toBe('starting');
+    expect(held(h)).toEqual([{ job_id: job, task: 't', executor: 't', repeatable: true, reason: 'starting' }]);
+    h.executor('t');
+    expect([h.started(), held(h), h.finish(job)]).toEqual([[job], [], []]);
+  });
+
+  it.each([
+    ['the start fails', (h) => h.ask('executor_exited', { name: 't', reason: 'exited with code 78' })],
+    ['the start hangs', (h) => h.pass(30_000)],
+    ['it is cancelled', (h, job) => h.ask('cancel', { job_id: job })],
+  ])('no longer counts as started when %s', (_, end) => {
+    const h = new Host().stopped();
+    const job = h.submit('t');
+    pause(h);
+    end(h, job);
+    expect(held(h)).toEqual([]);
+    h.executor('t');
+    expect(h.started()).toEqual([]);
+  });
+});

@@ -34,6 +34,7 @@ import { awaitSecrets } from './submission.js';
 const MAX_TOLD_MS = 24 * 86_400_000;
 
 type Head = { readonly lane: Lane; readonly job: Job };
+type Reserved = Head & { readonly peer: Peer };
 
 /** How often a job that cleans up looks whether the work before it has stopped. */
 const LOOK_MS = 200;
@@ -43,17 +44,31 @@ const isEarlier = (a: Head, b: Head): boolean => runsBefore(a.job, b.job);
 export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
     core.dispatchWanted = false;
-    if (!core.draining && core.degraded === null) runRound(core);
+    keepReserved(core, !core.draining && core.degraded === null ? runRound(core) : []);
   }
 }
 
-function runRound(core: Core): void {
+/** The jobs go back into lanes of their own, so that no job that a pause holds is ahead of them. */
+function keepReserved(core: Core, reserved: readonly Reserved[]): void {
+  // A round that must be repeated may not have reached the earlier ones.
+  if (!core.dispatchWanted) {
+    for (const job of core.lanes.reserved.keys()) job.isReserved = false;
+    core.lanes.reserved.clear();
+  }
+  for (const { lane, job, peer } of reserved) {
+    job.isReserved = true;
+    core.lanes.reserved.set(job, peer);
+    core.lanes.insert(job, lane.route);
+  }
+}
+
+function runRound(core: Core): Reserved[] {
   core.claims = [];
   const heads = servedHeads(core);
-  if (heads.items.length === 0) return;
+  if (heads.items.length === 0) return [];
   const budget = new Budget(core);
   // Jobs whose executor has to start leave their lanes for this round, so that those behind them reserve its other slots.
-  const reserved: (Head & { readonly peer: Peer })[] = [];
+  const reserved: Reserved[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const { lane, job } = head;
     if (
@@ -100,7 +115,7 @@ function runRound(core: Core): void {
     }
     pushHead(core, heads, lane);
   }
-  for (const { lane, job } of reserved) core.lanes.insert(job, lane.route);
+  return reserved;
 }
 
 function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {

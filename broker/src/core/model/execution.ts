@@ -50,7 +50,8 @@ export class Execution implements StoredExecution {
 }
 
 /** Whether the job runs again after an orderly stop. Its executor or its submitter must have allowed a second run. */
-export function isRepeatable({ job, session, idempotent, extension }: Execution): boolean {
+export function isRepeatable(run: Pick<Execution, 'job' | 'session' | 'idempotent' | 'extension'>): boolean {
+  const { job, session, idempotent, extension } = run;
   const { sessionId, maxAttempts } = job.definition;
   return session?.state !== 'lost' && (idempotent || maxAttempts > 1 || (!extension && sessionId === null));
 }

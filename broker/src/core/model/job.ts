@@ -187,6 +187,8 @@ export class Job {
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;
+  /** It waits only for its executor to leave standby. So it counts as started, and no pause or drain holds it. */
+  isReserved = false;
   /** How many jobs of its `after` are unfinished. */
   blockers = 0;
   /** The jobs that wait for this one. */
@@ -258,6 +260,7 @@ export function moveJob(job: Job, to: JobState): void {
   if (!JOB_TRANSITIONS[job.state].includes(to))
     throw new Error(`job ${job.id}: ${job.state} → ${to} is not a transition`);
   job.state = to;
+  job.isReserved = false;
   // Not null, so that the journal overwrites the time of the execution before.
   if (to === 'executing' && job.suspension !== null) job.suspension = { ms: 0, since: null };
 }

@@ -6,6 +6,7 @@
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { Heap } from './heap.js';
 import { isSuspect, type Job, runsBefore } from './job.js';
+import type { Peer } from './peer.js';
 
 /** What decides, beside a job's definition, which executors may take it. */
 export interface Route {
@@ -32,6 +33,8 @@ const KEPT_EMPTY_LANES = 1024;
 
 /** All lanes. Surplus empty lanes are removed. */
 export class ReadyLanes {
+  /** The jobs that the last round of dispatching reserved a slot for, with the placeholders of their executors. */
+  readonly reserved = new Map<Job, Peer>();
   readonly #lanes = new Map<string, Lane>();
   readonly #byTask = new Map<string, Set<Lane>>();
   #order = 0;
@@ -96,7 +99,11 @@ export class ReadyLanes {
     const { queue, task, sessionId, needs } = job.definition;
     const { pin, large, op } = route;
     const flags =
-      (sessionId === null ? 0 : 1) + (large ? 2 : 0) + (isSuspect(job) ? 4 : 0) + (hasCommandOrder(job.id) ? 8 : 0);
+      (sessionId === null ? 0 : 1) +
+      (large ? 2 : 0) +
+      (isSuspect(job) ? 4 : 0) +
+      (hasCommandOrder(job.id) ? 8 : 0) +
+      (job.isReserved ? 16 : 0);
     const key = `${queue}\0${task}\0${pin ?? ''}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;

@@ -70,8 +70,10 @@ function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null, budg
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
   if (sessionId !== null) return null;
-  if (isDraining(core, peer)) return 'stopping';
-  if (isPausedFor(core, job, peer)) return 'paused';
+  // A reserved job has begun too, on the executor that starts for it.
+  const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
+  if (!hasBegun && isDraining(core, peer)) return 'stopping';
+  if (!hasBegun && isPausedFor(core, job, peer)) return 'paused';
   return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
 }
 

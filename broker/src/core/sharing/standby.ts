@@ -101,9 +101,10 @@ export function reviewStandby(core: Core): void {
   for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
 }
 
-function isStillValid(core: Core, name: string, { retired }: Standby): boolean {
+function isStillValid(core: Core, name: string, { retired, placeholder }: Standby): boolean {
   // It gets no more jobs, so the supervisor must still learn to stop it.
   if (retired?.closed === false) return true;
   const rules = core.policy.executors.get(name);
-  return rules?.idle_stop_ms !== undefined && rules.draining !== true;
+  const isNeeded = [...core.lanes.reserved].some(([job, peer]) => job.isReserved && peer === placeholder);
+  return rules?.idle_stop_ms !== undefined && (rules.draining !== true || isNeeded);
 }
