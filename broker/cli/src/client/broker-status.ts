@@ -4,7 +4,7 @@ import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/execut
 import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { codeOf, connect, inspect } from './connection.js';
-import { type Activity, readActivity } from './history.js';
+import { type Activity, findEntries, inBatches, type JobEntry, readActivity } from './history.js';
 import { textOf } from './json-fields.js';
 
 /** A job that occupies an executor, also while it is being cancelled. */
@@ -33,6 +33,14 @@ export interface ExecutorStatus {
   readonly tasks: RuntimeView['tasks'];
 }
 
+/** The jobs that take a slot although their state is not `running`. */
+interface SlotHolders {
+  /** They wait only for their executor to leave standby. */
+  readonly starting: readonly JobEntry[];
+  /** They were cancelled or have timed out, and their handlers have not returned. */
+  readonly stopping: readonly JobEntry[];
+}
+
 /** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
 export interface BrokerStatus {
   readonly answers: boolean;
@@ -48,7 +56,7 @@ export interface BrokerStatus {
   /** Why executors that are connected offer nothing. They are not among `executors`. */
   readonly faults: readonly ExecutorFault[];
   /** Null when it does not answer. */
-  readonly activity: Activity | null;
+  readonly activity: (Activity & SlotHolders) | null;
 }
 
 /** The longest wait of `reelhost status`. */
@@ -63,7 +71,12 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
         inspect(client, 'stats'),
         inspect(client, 'runtimes'),
       ]);
-      return { stats, runtimes, activity: await readActivity(client, new Date().setHours(0, 0, 0, 0), stats) };
+      const [activity, starting, stopping] = await Promise.all([
+        readActivity(client, new Date().setHours(0, 0, 0, 0), stats),
+        readSlotHolders(client, stats, 'starting'),
+        readSlotHolders(client, stats, 'stopping'),
+      ]);
+      return { stats, runtimes, activity: { ...activity, starting, stopping } };
     });
     const offering = runtimes
       .filter(({ tasks, tasks_omitted }) => Object.keys(tasks).length > 0 || tasks_omitted !== undefined)
@@ -94,6 +107,11 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
       activity: null,
     };
   }
+}
+
+async function readSlotHolders(client: BrokerClient, stats: StatsView, reason: string): Promise<JobEntry[]> {
+  const slots = stats.held_slots?.filter((slot) => slot.reason === reason) ?? [];
+  return (await inBatches(slots, ({ job_id }) => findEntries(client, job_id))).flat();
 }
 
 /** A small part of {@link readBrokerStatus}, for callers that ask regularly. Never throws. */

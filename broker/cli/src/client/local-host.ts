@@ -22,6 +22,7 @@ import { HostLog, readHostLog } from './host-log.js';
 import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
+import { brokerAway, isUpRunning } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { askUp, reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
@@ -79,7 +80,9 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   while (connection === undefined) {
     connection = await tryConnect(host.socket);
     if (connection !== undefined) break;
-    if (options.attached === true) {
+    if (starting === undefined && isUpRunning(host.stateDir)) {
+      if (Date.now() > until) throw brokerAway();
+    } else if (options.attached === true) {
       if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host is running at ${host.socket}`);
     } else if (starting === undefined) {
       // Here the user sees the whole error.

@@ -15,20 +15,24 @@ export function patienceOf({ drain, now }: PatienceFlags): Patience {
   return now === true ? 'none' : drain === true ? 'all' : 'unrepeatable';
 }
 
-/** The jobs to wait for, of the named executors. Null while the broker cannot tell. */
+/** The jobs to wait for, of the named executors, also of one that starts or is away. Null while the broker cannot tell. */
 export function awaitedJobs(
   { stats, connected }: BrokerStatus,
   executors: readonly (string | undefined)[],
   patience: Patience,
 ): HeldJob[] | null {
   if (patience === 'none') return [];
-  // After a broker restart, executions are back before their executors.
+  // An executor may have left between the two questions to the broker.
   const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
   if (stats === null || stats.in_flight > accounted) return null;
-  return connected
-    .filter(({ name, runtimeId }) => executors.includes(name ?? runtimeId))
-    .flatMap(({ jobs }) => jobs)
-    .filter(({ repeatable }) => patience === 'all' || !repeatable);
+  const jobs = new Map<string, HeldJob>();
+  for (const { job_id: jobId, task, repeatable, executor, reason } of stats.held_slots ?? []) {
+    if (reason !== 'stopping' && executors.includes(executor)) jobs.set(jobId, { jobId, task, repeatable });
+  }
+  for (const { name, runtimeId, jobs: running } of connected) {
+    if (executors.includes(name ?? runtimeId)) for (const job of running) jobs.set(job.jobId, job);
+  }
+  return [...jobs.values()].filter(({ repeatable }) => patience === 'all' || !repeatable);
 }
 
 /** `transcribe 1a2b3c4d` */

@@ -3,20 +3,21 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { readBrokerStatus } from '../client/broker-status.js';
 import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
 import type { PathOptions } from '../config/paths.js';
-import { ExitCode } from '../exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
+import { askWhatRuns } from './work-left.js';
 
 const LOOK_EVERY_MS = 100;
-/** Longest time until `up` shows that it stops, and until the broker answers. */
+/** Longest time until `up` shows that it stops. */
 const HEARD_WITHIN_MS = 5_000;
+const CANNOT_TELL = 'its broker does not answer, so it is not known yet which jobs it finishes first';
 const CONTINUES = 'suspended jobs continue for this; "reelhost stop --now" ends them at once';
 
 /** The options of `stop`. */
@@ -30,7 +31,8 @@ export async function stop(options: StopOptions): Promise<number> {
   const { stateDir, socket, up } = await runningUp(options);
   const beganAt = Date.now();
   const patience = patienceOf(options);
-  const [remote, { awaited, limited }] = await Promise.all([readRemoteJobs(stateDir), localJobs(socket, up, patience)]);
+  const [remote, local] = await Promise.all([readRemoteJobs(stateDir), localJobs({ stateDir, socket }, up, patience)]);
+  const { awaited, limited } = local ?? { awaited: 0, limited: 0 };
   const jobs = remote.length + awaited;
   const continues = awaited + limited + withPauseLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
   const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
@@ -44,6 +46,7 @@ export async function stop(options: StopOptions): Promise<number> {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited));
+    if (local === null) print(CANNOT_TELL);
     if (continues && patience !== 'none') print(CONTINUES);
     print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
   }
@@ -54,20 +57,26 @@ export async function stop(options: StopOptions): Promise<number> {
       pid: up.pid,
       stopped: !isUpAlive(up),
       jobs,
+      ...(local === null && { jobsUnknown: true }),
       ...(patience === 'none' && endedNow(remote)),
     });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);
   return ExitCode.done;
 }
 
-/** How many local jobs the stop waits for, and how many get `stop_sec`. */
+/** How many local jobs the stop waits for, and how many get `stop_sec`. Null if that is not known. */
 async function localJobs(
-  socket: string,
+  host: PathOptions,
   up: UpStatus,
   patience: Patience,
-): Promise<{ awaited: number; limited: number }> {
+): Promise<{ awaited: number; limited: number } | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
-  const broker = await readBrokerStatus(socket, HEARD_WITHIN_MS);
+  // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
+  const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
+    if (error instanceof CommandError) return null;
+    throw error;
+  });
+  if (broker === null) return null;
   const local = new Set(broker.activity?.running.filter(({ from }) => from === 'local').map(({ id }) => id));
   const executors = up.parts.map(({ executor }) => executor);
   const countOf = (kind: Patience): number =>

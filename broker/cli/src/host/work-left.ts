@@ -4,7 +4,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import { withoutDashes } from '../client/job-ids.js';
-import { type PathOptions, runningHost } from '../config/paths.js';
+import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
+import { runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -21,14 +22,24 @@ export interface WorkLeft {
   readonly first: { readonly what: string; readonly percent: number | null; readonly detail: string | null } | null;
 }
 
-/** @throws CommandError unhealthy when the broker runs but does not answer */
-export async function askWhatRuns(options: PathOptions): Promise<BrokerStatus> {
-  const broker = await readBrokerStatus(runningHost(options).socket, ANSWER_WITHIN_MS);
+/**
+ * What runs on the host. A job that waits only for its executor to leave standby counts as running. `activity` is null
+ * only if no host runs.
+ * @throws CommandError unhealthy if it cannot tell
+ */
+export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
+  // `up` replaces a stuck broker too, but only after `silent_sec`.
+  const isAway = ({ code }: BrokerStatus): boolean =>
+    code === 'broker_not_running' || code === 'broker_failed' || (code === 'broker_stuck' && options.wait === true);
+  const broker = await askAcrossRestarts(options, ({ socket }) => readBrokerStatus(socket, ANSWER_WITHIN_MS), isAway);
   const { activity, code, reason } = broker;
   if (activity === null && code !== 'broker_not_running') {
     throw new CommandError(ExitCode.unhealthy, `cannot list the running jobs: ${reason}; see: reelhost status`);
   }
-  return broker;
+  if (activity === null) return broker;
+  const { running } = activity;
+  const starting = activity.starting.filter((job) => job.endedAt === null && !running.some(({ id }) => id === job.id));
+  return { ...broker, activity: { ...activity, running: [...running, ...starting] } };
 }
 
 /** A cancelled job is in no list, but it takes a slot until its executor has stopped it. */
@@ -37,9 +48,10 @@ export function stoppingJobs({ connected }: BrokerStatus): number {
 }
 
 /** Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come. */
-export async function workLeft(options: PathOptions): Promise<WorkLeft> {
+export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const { stateDir } = runningHost(options);
-  const [broker, held] = await Promise.all([askWhatRuns(options), readRemoteJobs(stateDir)]);
+  const broker = await askWhatRuns(options);
+  const held = await readRemoteJobs(stateDir);
   const { activity } = broker;
   const running = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
@@ -63,7 +75,7 @@ export async function workLeft(options: PathOptions): Promise<WorkLeft> {
 }
 
 /** Shows how far the rest is, and returns when nothing is left. */
-export async function untilNothingRuns(options: PathOptions): Promise<void> {
+export async function untilNothingRuns(options: AskOptions): Promise<void> {
   for (let line: ProgressLine | null = null; ; await wait(LOOK_EVERY_MS)) {
     const { jobs, first } = await workLeft(options);
     if (jobs === 0 || first === null) return line?.clear();

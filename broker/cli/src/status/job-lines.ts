@@ -20,6 +20,7 @@ const GAP = '  ';
 const MIN_WIDTH = 24;
 /** A longer name does not widen the other rows. */
 const MAX_PADDED_WIDTH = 100;
+const STOPPING = 'told to stop, still holds its slot';
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
 export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
@@ -60,7 +61,8 @@ export function failedText(failedToday: number): string {
 }
 
 function runningLines(host: HostStatus, colors: Colors, columns: number): string[] {
-  const rows = activeJobs(host).map((job) => {
+  const stopping = (host.broker.activity?.stopping ?? []).map((job): ActiveJob => ({ ...job, phase: STOPPING }));
+  const rows = [...activeJobs(host), ...stopping].map((job) => {
     const op = job.name === undefined ? job.entry?.ops.at(-1)?.op : undefined;
     const name = markedName({ ...job, what: op ? `${job.what} ${op}` : job.what }, envNamesOf(host.stateDir, job.id));
     return {

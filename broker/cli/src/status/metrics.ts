@@ -73,7 +73,7 @@ export function metricsOf({
     gauge('slots', 'Slots for gateway jobs.', [bridge.alive ? bridge.slots : 0]),
     gauge('slots_free', 'Further jobs that the gateway may assign now.', [bridge.alive ? bridge.freeSlots : 0]),
     gauge('executors', 'Executors that are connected or on standby.', [broker.executors.length]),
-    gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? 0]),
+    gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? (state === 'not_running' ? 0 : null)]),
     gauge(
       'jobs',
       'Jobs in the journal. Finished jobs count until retention removes them.',

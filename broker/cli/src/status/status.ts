@@ -70,7 +70,8 @@ function summary({ at, state, bridge, broker }: HostStatus): string {
     const progress = ops.at(-1)?.progress ?? null;
     return ` ${id.slice(0, 8)}${progress === null ? '' : ` ${progressText(progress).replace(/ +/g, ' ')}`}`;
   });
-  return `${at} ${state} executors=${broker.executors.length}${link} jobs=${jobs.length}${jobs.join(',')}`;
+  const total = broker.answers || state === 'not_running' ? jobs.length : 'unknown';
+  return `${at} ${state} executors=${broker.executors.length}${link} jobs=${total}${jobs.join(',')}`;
 }
 
 function describe(found: HostStatus, colors: Colors): string[] {

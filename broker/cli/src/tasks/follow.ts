@@ -8,7 +8,8 @@ import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
-import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
+import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
+import { type RunningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -36,17 +37,21 @@ export interface FollowOptions {
 }
 
 /** Connects to the host that is to finish jobs. It starts none. @throws CommandError */
-export function awaitHost(
-  options: PathOptions,
+export async function awaitHost(
+  options: AskOptions,
   command: string,
   onEvent?: ClientOptions['onEvent'],
 ): Promise<BrokerClient> {
   const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...(onEvent && { onEvent }) };
-  return connect(runningHost(options).socket, command, settings).catch((cause: unknown) => {
-    if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-    const message = `no host is running, so no job can finish; start it: ${startCommand(options)}`;
-    throw new CommandError(ExitCode.notRunning, message, { cause });
-  });
+  const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>
+    connect(socket, command, settings).catch((cause: unknown) => {
+      if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
+      return undefined;
+    });
+  const client = await askAcrossRestarts(options, tryConnect, (answer) => answer === undefined);
+  if (client !== undefined) return client;
+  const message = `no host is running, so no job can finish; start it: ${startCommand(options)}`;
+  throw new CommandError(ExitCode.notRunning, message);
 }
 
 /** @returns 0 if all succeeded, else 1, or 130 after an interrupt @throws CommandError timedOut */

@@ -14,7 +14,7 @@ import {
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
-import type { PathOptions } from '../config/paths.js';
+import type { AskOptions } from '../client/next-broker.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
@@ -27,7 +27,7 @@ const JUST_FAILED_MS = 60_000;
 const FINISHED = ['done', 'failed', 'cancelled'] as const;
 
 /** The options of `wait`. */
-export interface WaitOptions extends PathOptions, FilterFlags {
+export interface WaitOptions extends AskOptions, FilterFlags {
   /** Milliseconds. */
   readonly timeout?: number;
   readonly json?: boolean;
@@ -40,7 +40,8 @@ interface Awaited {
 }
 
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
-export async function waitForJobs(words: readonly string[], options: WaitOptions): Promise<number> {
+export async function waitForJobs(words: readonly string[], given: WaitOptions): Promise<number> {
+  const options = { ...given, wait: true, brokerWithinMs: given.timeout };
   const filter = actionFilter(words, options);
   if (filter !== undefined) return waitForMatches(filter, options);
   const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));

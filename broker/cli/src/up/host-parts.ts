@@ -22,6 +22,8 @@ const LOOK_EVERY_MS = 250;
 const ANSWER_WITHIN_MS = 5_000;
 /** Producers first, so that executors and the broker can finish their work. */
 const STOP_ORDER: readonly PartKind[] = ['bridge', 'watch', 'executor', 'broker'];
+/** An executor in another phase has jobs, or may get those that wait for the end of its standby. */
+const DEAD_PHASES: readonly string[] = ['waiting', 'failed', 'stopped'];
 
 /** A configuration and its processes. */
 export interface HostPlan {
@@ -107,7 +109,7 @@ export class HostParts {
   /** Stops idle executors, and starts those on standby that are needed. */
   follow(standby: StandbyWatch): void {
     for (const { name, executor, isOurs } of this.#around.supervisor.parts) {
-      if (executor === undefined || !isOurs || this.#leaving.has(name)) continue;
+      if (executor === undefined || !isOurs) continue;
       const wish = standby.wishFor(executor);
       if (wish === 'run') this.wake(name);
       if (wish !== 'stop') continue;
@@ -119,7 +121,10 @@ export class HostParts {
 
   /** Starts a part if it is on standby. */
   wake(name: string): void {
-    if (this.isStopping || this.#leaving.has(name)) return;
+    if (!this.isStopping && !this.#leaving.has(name)) this.#wake(name);
+  }
+
+  #wake(name: string): void {
     this.#around.supervisor.wake(name);
     if (this.#unstarted.delete(name)) void this.#applyPolicy();
   }
@@ -204,13 +209,14 @@ export class HostParts {
     const { socket, broker } = this.#plan.config;
     for (; ; await wait(LOOK_EVERY_MS)) {
       const part = supervisor.parts.find((each) => each.name === name);
-      if (part?.executor === undefined || part.state.phase !== 'running' || !broker.enabled) return;
+      if (part?.executor === undefined || DEAD_PHASES.includes(part.state.phase) || !broker.enabled) return;
       const isInForce = await this.#applyPolicy();
       const patience = this.#stopPatience ?? departure.patience;
       if (patience === 'none') return;
       const jobs = awaitedJobs(await readBrokerStatus(socket, ANSWER_WITHIN_MS), [part.executor], patience);
       // A host must be able to stop even if a full disk keeps the policy from being written.
       if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
+      if (jobs !== null && jobs.length > 0) this.#wake(name);
       if (jobs === null || isDeepStrictEqual(jobs.map(jobName), departure.waitsFor)) continue;
       departure.waitsFor = jobs.map(jobName);
       log('info', 'up.part_drains', { part: name, jobs: departure.waitsFor });

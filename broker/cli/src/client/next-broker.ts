@@ -1,0 +1,55 @@
+/** Between two brokers of a living `reelhost up`, jobs go on. A command must not take that host for idle or absent. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { isUpAlive, readUpStatus } from './status-file.js';
+
+/** Twice the default of `max_pause_ms`. */
+const NEXT_BROKER_WITHIN_MS = 60_000;
+const TELL_AFTER_MS = 2_000;
+const LOOK_EVERY_MS = 100;
+
+/** A host, and how long a command waits for its next broker. */
+export interface AskOptions extends PathOptions {
+  /** The command was told to wait, and so has no limit. */
+  readonly wait?: boolean | undefined;
+  /** Replaces the limit. */
+  readonly brokerWithinMs?: number | undefined;
+}
+
+/**
+ * Asks again as long as the broker is away and `up` lives. So an answer that `isAway` means that no host runs.
+ * @throws CommandError unhealthy if no broker comes in time
+ */
+export async function askAcrossRestarts<T>(
+  options: AskOptions,
+  ask: (host: RunningHost) => Promise<T>,
+  isAway: (answer: T) => boolean,
+): Promise<T> {
+  const withinMs = options.brokerWithinMs ?? (options.wait === true ? Number.POSITIVE_INFINITY : NEXT_BROKER_WITHIN_MS);
+  const beganAt = performance.now();
+  let hasTold = false;
+  for (;;) {
+    const host = runningHost(options);
+    const answer = await ask(host);
+    if (!isAway(answer) || !isUpRunning(host.stateDir)) return answer;
+    const waitedMs = performance.now() - beganAt;
+    if (waitedMs >= withinMs) throw brokerAway();
+    if (!hasTold && waitedMs >= TELL_AFTER_MS) {
+      remark('the host runs, but its broker does not answer; waiting for it');
+      hasTold = true;
+    }
+    await wait(LOOK_EVERY_MS);
+  }
+}
+
+export function isUpRunning(stateDir: string): boolean {
+  const up = readUpStatus(stateDir);
+  return up !== null && isUpAlive(up);
+}
+
+export function brokerAway(): CommandError {
+  const message = 'cannot tell what runs: the host runs, but its broker does not answer; see: reelhost status';
+  return new CommandError(ExitCode.unhealthy, message);
+}
