@@ -69,10 +69,15 @@ export class CoreBench {
     return this.#journal;
   }
 
-  /** The broker stops on a signal and starts again. */
-  restart(): void {
+  /** The broker gets a signal to stop. */
+  drain(): void {
     this.#take({ kind: 'drain' });
     this.turn();
+  }
+
+  /** The broker stops on a signal and starts again. */
+  restart(): void {
+    this.drain();
     this.crash();
   }
 

@@ -67,6 +67,8 @@ export interface Records {
   readonly tombstones: string[];
   /** Cancelled schedules of which nothing is kept from now on. */
   readonly forgottenSchedules: string[];
+  /** Tasks of which a job has started for the first time. */
+  readonly taskNames: string[];
 }
 
 export function noRecords(): Records {
@@ -78,6 +80,7 @@ export function noRecords(): Records {
     schedules: new Set(),
     tombstones: [],
     forgottenSchedules: [],
+    taskNames: [],
   };
 }
 

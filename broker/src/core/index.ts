@@ -20,7 +20,17 @@ export { allowedSilenceMs } from './model/peer.js';
 export { Schedule, type ScheduleDefinition } from './model/schedule.js';
 export { Session } from './model/session.js';
 export type { Moment } from './model/timers.js';
-export type { Archive, Entropy, JobPage, PageRequest, Processes, SessionPage, StoredPayload, World } from './ports.js';
+export type {
+  Archive,
+  Ended,
+  Entropy,
+  JobPage,
+  PageRequest,
+  Processes,
+  SessionPage,
+  StoredPayload,
+  World,
+} from './ports.js';
 export type { StoredState } from './recovery.js';
 export {
   DEFAULT_SETTINGS,

@@ -17,6 +17,9 @@ export interface Archive {
   listJobs(asked: PageRequest): JobPage;
   /** With `id` only sessions whose id, or one of whose labels, begins with it. */
   listSessions(asked: PageRequest): SessionPage;
+  /** The latest `limit` jobs outside sessions, and as many sessions, that ended at `since` (UTC ms) or later. Oldest first. */
+  listEnded(since: number, limit: number): Ended;
+  taskNames(): string[];
 }
 
 /** A cursor is opaque. */
@@ -26,6 +29,7 @@ export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 't
 export type StoredPayload = Pick<Readonly<Job>, 'id' | 'seq' | 'args' | 'completedAt'>;
 
 export type JobPage = { readonly jobs: Job[]; readonly nextCursor: string | null };
+export type Ended = { readonly jobs: Job[]; readonly sessions: Session[] };
 export type SessionPage = { readonly sessions: Session[]; readonly nextCursor: string | null };
 
 /** The host around the broker. */

@@ -1,12 +1,13 @@
 /** `remove` and `watch_ends`. */
 import { partsQueue } from '@reelhost/protocol';
+import { BENCHMARK_TASK } from '@reelhost/protocol/internal';
 import { expect, it } from 'vitest';
 import { SharedHost } from '../../tests/shared-host.js';
 
 const host = () => new SharedHost({}, {});
 const remove = (h, job_id) => h.ask('remove', { job_id }).error?.reason ?? 'removed';
-const cancelled = (h, options = {}) => {
-  const job_id = h.submit('unserved', options);
+const cancelled = (h, options = {}, task = 'unserved') => {
+  const job_id = h.submit(task, options);
   h.ask('cancel', { job_id });
   return job_id;
 };
@@ -47,7 +48,9 @@ it('keeps remote work, parts of a job, and a cancelled job that still runs', () 
   h.ask('open_session', { session_id: 's', task: 'unserved' });
   const op = h.submit('unserved', {}, { session_id: 's' });
   h.ask('cancel', { job_id: op });
-  const ids = [op, cancelled(h, { queue: 'bencher' }), cancelled(h, { queue: partsQueue(stopping) }), stopping];
+  expect(remove(h, cancelled(h, { queue: 'bencher' }))).toBe('removed');
+  const benchmark = cancelled(h, { queue: 'bencher' }, BENCHMARK_TASK);
+  const ids = [op, benchmark, cancelled(h, { queue: partsQueue(stopping) }), stopping];
   expect(ids.map((id) => remove(h, id))).toEqual(['remote', 'remote', 'part', 'still_running']);
 });
 

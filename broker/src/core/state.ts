@@ -53,6 +53,8 @@ export class Core {
   readonly recent: RecentJobs;
   readonly sessions = new Map<string, Session>();
   readonly schedules = new Map<string, Schedule>();
+  /** See jobs/task-names.ts. */
+  readonly taskNames: Set<string>;
   readonly lanes = new ReadyLanes();
   readonly outages = new Outages();
   /** By task. */
@@ -129,6 +131,7 @@ export class Core {
     public now: Moment,
   ) {
     this.recent = new RecentJobs(settings.recentJobs, settings.recentBytes);
+    this.taskNames = new Set(archive.taskNames());
     // Executors outlive a broker. A new journal has never had any.
     this.ownersAwayUntil = identity.generation > 1 ? now.mono + settings.resumeWindowMs : Number.NEGATIVE_INFINITY;
     this.startedAt = now.mono;

@@ -13,6 +13,7 @@ import { dispatch } from './jobs/dispatch.js';
 import { jobEnded } from './jobs/end-watch.js';
 import { sessionUnpinned } from './jobs/pinned-sources.js';
 import { moveDelays } from './jobs/submission.js';
+import { recordTaskName } from './jobs/task-names.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
@@ -155,6 +156,7 @@ export class Engine {
     const core = this.#core;
     dispatch(core);
     continueClosing(core);
+    for (const job of core.records.jobs) recordTaskName(core, job);
     core.repliedChars = 0;
     return { records: core.records, effects: core.effects };
   }

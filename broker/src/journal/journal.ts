@@ -13,6 +13,7 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import SQLite, { type Database } from 'better-sqlite3';
 import type {
   Archive,
+  Ended,
   Hold,
   Job,
   JobPage,
@@ -28,7 +29,7 @@ import type {
 import { Census } from './census.js';
 import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
-import { listJobs, listSessions } from './listing.js';
+import { listEnded, listJobs, listSessions } from './listing.js';
 import { LogSync } from './log-sync.js';
 import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
@@ -44,6 +45,8 @@ const CHECKPOINT_PAGES = 2000;
 const GROWN_BYTES = 1_048_576;
 /** Size to which SQLite cuts the WAL file after a checkpoint. */
 const WAL_LIMIT_BYTES = 16_777_216;
+/** Begins the key in `meta` that records a task's name. */
+const TASK_KEY = 'task:';
 
 export class Journal implements Archive {
   /** Called after a commit when the WAL may have grown beyond its bound. */
@@ -123,6 +126,7 @@ export class Journal implements Archive {
       for (const session of records.sessions) this.#writeSession(session);
       for (const schedule of records.schedules) this.#writeSchedule(schedule);
       for (const id of records.tombstones) this.#writeTombstone(id, buried);
+      for (const task of records.taskNames) this.#sql(`INSERT OR IGNORE INTO meta VALUES (?, '')`).run(TASK_KEY + task);
       this.#frontier.advance();
       this.#sql('COMMIT').run();
     } catch (error) {
@@ -257,6 +261,15 @@ export class Journal implements Archive {
 
   listSessions(asked: PageRequest): SessionPage {
     return listSessions(this.database, asked);
+  }
+
+  listEnded(since: number, limit: number): Ended {
+    return listEnded(this.database, since, limit);
+  }
+
+  taskNames(): string[] {
+    const keys = this.#sql('SELECT key FROM meta WHERE key GLOB ?').pluck().all(`${TASK_KEY}*`) as string[];
+    return keys.map((key) => key.slice(TASK_KEY.length));
   }
 
   /** Loads everything unfinished. @throws DamagedJournalError when arguments are missing: such a job must never run */

@@ -1,6 +1,6 @@
 /** Pages of jobs and sessions for inspection. A cursor is the key of the last row shown. */
 import type { Database } from 'better-sqlite3';
-import type { JobPage, PageRequest, SessionPage } from '../core/index.js';
+import type { Ended, JobPage, PageRequest, SessionPage } from '../core/index.js';
 import { type JobRow, jobOf, LIST_JOBS, STATE_NUMBER, sessionOf } from './rows.js';
 import { TOMBSTONE } from './schema.js';
 
@@ -46,6 +46,20 @@ function endedJobs(database: Database, state: string, { limit, cursor, tasks }: 
   const find = database.prepare(`${LIST_JOBS} WHERE jobs.seq = ?`);
   const found = seqs.all(before, before, from, ...(tasks ?? []), limit) as number[];
   return found.map((seq) => find.get(seq) as JobRow);
+}
+
+/** Both are found through the index of their ends. */
+export function listEnded(database: Database, since: number, limit: number): Ended {
+  const jobs = database
+    .prepare(
+      `${LIST_JOBS} WHERE completed_at >= ? AND outcomes.state < ${TOMBSTONE} AND session_id IS NULL
+       ORDER BY completed_at DESC LIMIT ?`,
+    )
+    .all(since, limit) as JobRow[];
+  const sessions = database
+    .prepare('SELECT * FROM sessions WHERE closed_at >= ? ORDER BY closed_at DESC LIMIT ?')
+    .all(since, limit);
+  return { jobs: jobs.map(jobOf).reverse(), sessions: sessions.map(sessionOf).reverse() };
 }
 
 /** `id`: only sessions whose id, or one of whose labels, begins with it. Sessions are far fewer than jobs. */

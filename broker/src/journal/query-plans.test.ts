@@ -50,6 +50,7 @@ function statements(): { readonly all: string[]; readonly plan: (sql: string) =>
     journal.listJobs({ state: 'failed', limit: 10, cursor: '1' });
     journal.listJobs({ id: 's', limit: 10 });
     journal.listSessions({ limit: 10 });
+    journal.listEnded(NOW, 10);
     const maintenance = new Maintenance(journal.database, { ...RETENTION, maxJobs: 0 }, journal.census);
     while (maintenance.slice(NOW, () => performance.now()));
     maintenance.truncateWal();

@@ -50,6 +50,10 @@ export interface EndedJobs {
   readonly job_ids: readonly string[];
   /** Closed sessions. The numbers do not include them. */
   readonly session_ids: readonly string[];
+  /** How many of `done` were skipped. Absent before 0.5.0. */
+  readonly skipped?: number | undefined;
+  /** The latest of these ends, in UTC ms. Absent before 0.5.0. */
+  readonly last_ended_at?: number | undefined;
 }
 
 /** An entry of `job.errors`. Codes: 1 task failed, 5 timeout, 7 interrupted. */

@@ -149,7 +149,17 @@ export function readPush(envelope: Envelope): Push | undefined {
       const ids = (name: string): string[] => [envelope.value(name) ?? []].flat().map(String);
       const count = (name: string): number => Number(envelope.value(name) ?? 0);
       const counts = { done: count('done'), failed: count('failed'), cancelled: count('cancelled') };
-      return { type: 'jobs_ended', request_id, ...counts, job_ids: ids('job_ids'), session_ids: ids('session_ids') };
+      const optional = (name: string): number | undefined =>
+        envelope.value(name) === undefined ? undefined : count(name);
+      return {
+        type: 'jobs_ended',
+        request_id,
+        ...counts,
+        job_ids: ids('job_ids'),
+        session_ids: ids('session_ids'),
+        skipped: optional('skipped'),
+        last_ended_at: optional('last_ended_at'),
+      };
     }
     case 'registry_changed': {
       const runtimes = envelope.value('runtimes');

@@ -81,9 +81,10 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     }
     case 'watch_ends': {
       const since = envelope.value('since') ?? undefined;
-      return since === undefined || (typeof since === 'number' && Number.isSafeInteger(since))
-        ? accept({ type: 'watch_ends', request_id, since })
-        : refuse('invalid_watch', 'since must be a whole number of UTC milliseconds');
+      const missed_since = envelope.value('missed_since') ?? undefined;
+      return isTimeOrAbsent(since) && isTimeOrAbsent(missed_since)
+        ? accept({ type: 'watch_ends', request_id, since, missed_since })
+        : refuse('invalid_watch', 'since and missed_since must be whole numbers of UTC milliseconds');
     }
     case 'set_priority':
       return readSetPriority(envelope);
@@ -100,6 +101,10 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
         : refuse('invalid_request', `name and reason must have 1 to ${MAX_KEY_BYTES} bytes without NUL`);
     }
   }
+}
+
+function isTimeOrAbsent(value: JsonValue | undefined): value is number | undefined {
+  return value === undefined || Number.isSafeInteger(value);
 }
 
 function sessionId(envelope: Envelope): string | undefined {

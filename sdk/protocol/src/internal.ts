@@ -3,6 +3,7 @@ export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
+export * from './job-kinds.js';
 export { OWNER_SOCKET_SUFFIX, TAY_JSON_LIMITS, TAY_VALUE_LIMITS } from './limits.js';
 export {
   hasCommandOrder,

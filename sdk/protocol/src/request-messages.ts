@@ -238,7 +238,7 @@ export type Request =
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | (Base<'remove'> & { readonly job_id: string })
   /** `since`, in UTC ms, adds the jobs that have ended from then on and are still in the broker's memory. */
-  | (Base<'watch_ends'> & { readonly since: number | undefined })
+  | (Base<'watch_ends'> & { readonly since: number | undefined; readonly missed_since?: number | undefined })
   | Base<'reload_policy'>
   /** Resources for a client's own work. `name` tells waiting jobs who is in their way. */
   | (Base<'hold'> & {

@@ -263,11 +263,12 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * For supervisors: reports the jobs that end from `since` on, in UTC ms. After a reconnect, call it again.
+   * @param missedSince also reports the journal's ends from then on. A broker before 0.5.0 ignores it
    * @throws BrokerError `unknown_message` from a broker before 0.4.0
    */
-  async watchEnds(since: number, listener: (ended: EndedJobs) => void): Promise<void> {
+  async watchEnds(since: number, listener: (ended: EndedJobs) => void, missedSince?: number): Promise<void> {
     this.#onEnds = listener;
-    await this.#extended('watch_ends', { since }, { repeatable: false });
+    await this.#extended('watch_ends', { since, missed_since: missedSince }, { repeatable: false });
   }
 
   /** For supervisors: makes the broker read its policy file and the pause again. @throws BrokerError `invalid_policy` */

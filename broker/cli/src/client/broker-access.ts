@@ -68,10 +68,11 @@ export function asCommandError(error: unknown): unknown {
   }
   if (error.code === 'capacity')
     return new CommandError(ExitCode.tryAgain, `the queue is full: ${error.message}`, { cause: error });
-  const message =
-    error.message === 'the broker is stopping'
-      ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
-      : `the broker: ${error.message}`;
+  // Brokers before 0.5.0 give no reason.
+  const isStopping = error.details.reason === 'stopping' || error.message === 'the broker is stopping';
+  const message = isStopping
+    ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
+    : `the broker: ${error.message}`;
   return new CommandError(ExitCode.unhealthy, message, { cause: error });
 }
 

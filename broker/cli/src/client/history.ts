@@ -9,7 +9,7 @@
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
-import type { JobView, StatsView } from '@reelhost/protocol/internal';
+import { isBencherJob, type JobView, type StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
@@ -272,11 +272,11 @@ async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
 /** @param jobs those of one session, or a single one; newest first */
 export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
-  const { id = '', task = '', title, queue, session_id, session } = jobs[0] ?? {};
+  const { id = '', task = '', title, queue = '', session_id, session } = jobs[0] ?? {};
   const jobId = textOf(session?.labels['jobId']);
   const remote = jobId === null ? undefined : session?.labels;
   const jobType = jobTypeOfTask(task);
-  const isBencher = queue === 'bencher';
+  const isBencher = isBencherJob(task, queue);
   const counted = ops.filter((_, at) => !foundNothing(jobs.at(-1 - at) ?? {}));
   const failed = counted.filter(({ state }) => state === 'failed');
   const has = (state: JobState): boolean => counted.some((op) => op.state === state);

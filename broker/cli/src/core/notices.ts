@@ -11,6 +11,8 @@ export interface Notice {
   readonly id: string;
   readonly state: EndState;
   readonly what: string;
+  /** Tells this end from another one of a retried job. A summary has none. */
+  readonly key?: string;
 }
 
 export interface NoticeLimits {
@@ -95,7 +97,7 @@ export class NoticeQueue {
 /** Fills the placeholders in one pass. */
 export function noticeArguments(words: readonly string[], notice: Notice): string[] {
   return words.map((word) =>
-    word.replace(/(?<!\$)\{(id|state|what)\}/g, (_, name: keyof Notice) => inert(notice[name])),
+    word.replace(/(?<!\$)\{(id|state|what)\}/g, (_, name: 'id' | 'state' | 'what') => inert(notice[name])),
   );
 }
 

@@ -59,7 +59,7 @@ describe('filters', { timeout: 180_000 }, () => {
     await client.openSession({ sessionId: 's', task: 'remote', labels: { jobId: 'gateway-1' } });
     const foreign = [
       await enqueue('remote', {}, { sessionId: 's' }),
-      await enqueue('remote', {}, { queue: 'bencher' }),
+      await enqueue('reelhost.benchmark.run.v1', {}, { queue: 'bencher' }),
       await enqueue('remote', {}, { queue: partsQueue('f'.repeat(32)) }),
     ];
     expect(await list('--task', 'hold', '--waiting')).toHaveLength(600);

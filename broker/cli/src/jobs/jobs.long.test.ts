@@ -14,6 +14,7 @@ const op = async (args, { signal }) => {
 };
 const executor = createExecutor({ tasks: {
   'reelbolt.video.compile.v1': { handler: op, sessions: 'host' },
+  'reelhost.benchmark.run.v1': (args) => args,
   'demo.v1': (args) => { if (args.fails) throw new TaskError('no_luck', 'the dice said no\\u001b[2J'); return args; },
 } });
 process.once('SIGTERM', () => executor.stop());
@@ -142,7 +143,9 @@ it('shows a Bencher job by its UUID, with its output, and leaves a retry to the 
   const client = await startHost();
   const uuid = '0b9f3c1e-5d2a-4c7b-9e10-aa55aa55aa55';
   const args = { title: 'bench app:v2', exitCode: 3, iterations: [{ exitCode: 3, stdout: '12 ns/iter', stderr: '' }] };
-  await (await client.enqueue({ id: uuid.replaceAll('-', ''), task: 'demo.v1', queue: 'bencher', args })).outcome;
+  await (
+    await client.enqueue({ id: uuid.replaceAll('-', ''), task: 'reelhost.benchmark.run.v1', queue: 'bencher', args })
+  ).outcome;
   expect(ask('jobs', uuid).out).toMatch(/^bench app:v2, for Bencher\n.*standard output\n12 ns\/iter/s);
   expect(ask('retry', uuid)).toMatchObject({ code: 2, err: expect.stringContaining('only the server') });
   await client.close();

@@ -1,8 +1,7 @@
 /** Turns the broker's `jobs_ended` into notices. A gateway's job is one session, and so one notice. */
-import { PREPARE_TASK } from '@reelhost/daemon/benchmark';
 import { isCommandTask } from '@reelhost/daemon/internal';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
-import type { EndedJobs } from '@reelhost/protocol/internal';
+import { readLocalOrder } from '@reelhost/daemon/local-run';
+import { type EndedJobs, LOCAL_RUN_TASK, PREPARE_TASK } from '@reelhost/protocol/internal';
 import { type BrokerClient, redactLine } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { findEntries, inBatches, type JobEntry, readSession } from '../client/history.js';
@@ -13,9 +12,9 @@ import { commandName, type EndCounts, encodeName, type Notice } from '../core/no
 /** Never rejects. Jobs that cannot be looked up are only counted. */
 export async function readNotices(
   client: BrokerClient,
-  { done, failed, cancelled, job_ids, session_ids }: EndedJobs,
+  { done, failed, cancelled, skipped, job_ids, session_ids }: EndedJobs,
 ): Promise<{ readonly notices: Notice[]; readonly unlisted: EndCounts }> {
-  const unlisted = { done, failed, cancelled };
+  const unlisted = { done: done - (skipped ?? 0), failed, cancelled };
   const notices: Notice[] = [];
   const none = (): JobEntry[] => [];
   const [jobs, sessions] = await Promise.all([
@@ -24,14 +23,22 @@ export async function readNotices(
   ]);
   const isCounted = new Set(jobs.flat());
   for (const job of [...isCounted, ...sessions.flat()]) {
-    const { id, state, task, ops } = job;
+    const { id, state, endedAt, ops } = job;
     // It has been retried meanwhile, or it is a session without work.
     if (state === 'waiting' || state === 'running' || ops.length === 0) continue;
-    if (isCounted.has(job)) unlisted[state] = Math.max(0, unlisted[state] - 1);
-    // The pull of an image is only the first step of a Bencher job.
-    if (task !== PREPARE_TASK || state !== 'done') notices.push({ id, state, what: nameOf(client, job) });
+    // Only a broker of 0.4.0 leaves skipped jobs in the count.
+    const isSubtracted = skipped !== undefined && ops[0]?.skipped === true;
+    if (isCounted.has(job) && !isSubtracted) unlisted[state] = Math.max(0, unlisted[state] - 1);
+    if (isAnnounced(client, job)) notices.push({ id, state, what: nameOf(client, job), key: `${id}@${endedAt}` });
   }
   return { notices, unlisted };
+}
+
+function isAnnounced(client: BrokerClient, { id, task, state, ops }: JobEntry): boolean {
+  if (ops[0]?.skipped === true) return false;
+  if (task === LOCAL_RUN_TASK) return readLocalOrder(requireStateDir(client), id)?.preset?.dryRun !== true;
+  // The pull of an image is only the first step of a Bencher job.
+  return task !== PREPARE_TASK || state !== 'done';
 }
 
 function nameOf(client: BrokerClient, job: JobEntry): string {

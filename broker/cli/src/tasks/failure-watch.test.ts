@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { Failures } from './failure-watch.js';
 
+const BENCHMARK = { task: 'reelhost.benchmark.run.v1', queue: 'bencher' };
 const job = (id, state, more = {}) => ({ id, task: 't', queue: 'q', state, created_at: 5, completed_at: 9, ...more });
 const failed = (id, more = {}) => job(id, 'discarded', { failure: 'no room', errors: [{ type: 'full' }], ...more });
 const broker = (...jobs) => ({
@@ -10,7 +11,7 @@ const push = (ids, counts) => ({ done: 0, failed: 0, cancelled: 0, job_ids: [...
 
 it('remembers the local failures that match, until a retry succeeds', async () => {
   const failures = new Failures({ keys: ['t'], since: 5 });
-  const others = [failed('c', { task: 'u' }), failed('d', { created_at: 4 }), failed('e', { queue: 'bencher' })];
+  const others = [failed('c', { task: 'u' }), failed('d', { created_at: 4 }), failed('e', BENCHMARK)];
   const client = broker(failed('a'), job('b', 'cancelled'), ...others, job('f', 'completed'));
   await failures.add(client, push('abcdef', { failed: 4, cancelled: 1, done: 1 }));
   expect([...failures.ends.values()]).toMatchObject([
@@ -23,7 +24,7 @@ it('remembers the local failures that match, until a retry succeeds', async () =
 
 it.each([
   [{}, job('a', 'completed'), true],
-  [{}, failed('a', { queue: 'bencher' }), false],
+  [{}, failed('a', BENCHMARK), false],
   [{ keys: ['t'] }, job('a', 'completed'), false],
 ])('infers from the counts whether a removed job failed: %j, %j', async (filter, kept, hasUnread) => {
   const failures = new Failures(filter);

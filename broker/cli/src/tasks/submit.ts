@@ -1,6 +1,7 @@
 /** `reelhost submit`: jobs of any task, or a command. All input is validated before the first job is submitted. */
 
 import { isCommandTask } from '@reelhost/daemon/internal';
+import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { jobOptions, submitter } from '../client/job-options.js';
@@ -18,6 +19,8 @@ import { withTaskHostOnDemand } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */
 const AT_ONCE = 64;
+const PART_WARNING =
+  'warning: a queue that begins with "part-of:" is reserved for the steps of a job; "reelhost jobs", filters and notifications leave its jobs out';
 
 /** The options of `submit`. */
 export interface SubmitOptions extends PathOptions, SubmissionFlags {
@@ -60,6 +63,7 @@ export function submitTask(
     });
     if (jobs.length === 0) throw failure;
     if (warning !== undefined) remark(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
+    if (wholeOfQueue(options.queue ?? '') !== undefined) remark(PART_WARNING);
     if (jobs.length < inputs.length) remark(describeRest(inputs, jobs));
     if (options.follow === true && jobs[0] !== undefined)
       return followSubmitted(client, jobs[0].handle, task, interrupt);

@@ -59,7 +59,7 @@ export async function runHost(
   });
 
   const broker = new BrokerLink(first.config);
-  const notifier = new Notifier(socket, log);
+  const notifier = new Notifier(socket, stateDir, log);
   const supervisor: Supervisor = new Supervisor({
     ...output,
     clock: Date.now,

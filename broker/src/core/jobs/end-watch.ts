@@ -1,21 +1,38 @@
 /** Handles `watch_ends`. Ends are counted and pushed together, so the messages do not grow with a large batch. */
 import { wholeOfQueue } from '@reelhost/protocol';
-import type { Job } from '../model/job.js';
+import { isSkipped, type Job } from '../model/job.js';
 import type { EndTally, Peer } from '../model/peer.js';
+import type { Session } from '../model/session.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
 
 const PUSH_INTERVAL_MS = 250;
 const MAX_LISTED_JOBS = 32;
 const MAX_LISTED_SESSIONS = 1_024;
+/** Bounds the read of the journal, which blocks the broker. */
+const MAX_MISSED_ENDS = 5_000;
 
 export function watchEnds(core: Core, peer: Peer, request: RequestOf<'watch_ends'>): void {
-  const { since } = request;
   const isNew = !core.endWatchers.has(peer);
   if (isNew) core.endWatchers.set(peer, { ends: null, sentAt: Number.NEGATIVE_INFINITY });
   reply(core, peer, 'accepted', request.request_id, '');
-  if (!isNew || since === undefined) return;
-  for (const job of core.recent.values())
-    if ((job.completedAt ?? 0) >= since && !core.records.jobs.has(job)) countJob(core, peer, job);
+  if (isNew) countEarlierEnds(core, peer, request);
+}
+
+function countEarlierEnds(core: Core, peer: Peer, { since, missed_since }: RequestOf<'watch_ends'>): void {
+  const jobs = new Map<string, Job>();
+  if (missed_since !== undefined) {
+    const missed = core.archive.listEnded(missed_since, MAX_MISSED_ENDS);
+    for (const job of missed.jobs) jobs.set(job.id, job);
+    // The journal does not have those of the open turn yet.
+    const closing = [...core.records.sessions].filter(({ closedAt }) => closedAt !== null);
+    for (const session of [...missed.sessions, ...closing]) countSession(core, peer, session);
+  }
+  if (since !== undefined) {
+    for (const job of core.recent.values()) if ((job.completedAt ?? 0) >= since) jobs.set(job.id, job);
+  }
+  // Their commit counts them.
+  for (const { id } of core.records.jobs) jobs.delete(id);
+  for (const job of jobs.values()) countJob(core, peer, job);
 }
 
 /** Call it when the end of a job is committed. */
@@ -23,23 +40,29 @@ export function jobEnded(core: Core, job: Job): void {
   if (core.endWatchers.size > 0) for (const peer of core.endWatchers.keys()) countJob(core, peer, job);
 }
 
-export function sessionEnded(core: Core, sessionId: string): void {
-  for (const peer of core.endWatchers.keys()) {
-    const ids = openTally(core, peer).session_ids;
-    if (ids.length < MAX_LISTED_SESSIONS) ids.push(sessionId);
-  }
+export function sessionEnded(core: Core, session: Session): void {
+  for (const peer of core.endWatchers.keys()) countSession(core, peer, session);
 }
 
-function countJob(core: Core, peer: Peer, { id, state, failure, definition }: Job): void {
+function countSession(core: Core, peer: Peer, { id, closedAt }: Session): void {
+  const ends = openTally(core, peer);
+  ends.last_ended_at = Math.max(ends.last_ended_at, closedAt ?? 0);
+  if (ends.session_ids.length < MAX_LISTED_SESSIONS) ends.session_ids.push(id);
+}
+
+function countJob(core: Core, peer: Peer, job: Job): void {
+  const { id, state, failure, definition, completedAt } = job;
   if (definition.sessionId !== null || wholeOfQueue(definition.queue) !== undefined) return;
   const ends = openTally(core, peer);
   const outcome = state === 'cancelled' ? state : failure === null ? 'done' : 'failed';
   if (ends.job_ids.length < MAX_LISTED_JOBS || (outcome === 'failed' && ends.failed === 0)) ends.job_ids.push(id);
   ends[outcome]++;
+  if (isSkipped(job)) ends.skipped++;
+  ends.last_ended_at = Math.max(ends.last_ended_at, completedAt ?? 0);
 }
 
 function noEnds(): EndTally {
-  return { done: 0, failed: 0, cancelled: 0, job_ids: [], session_ids: [] };
+  return { done: 0, failed: 0, cancelled: 0, job_ids: [], session_ids: [], skipped: 0, last_ended_at: 0 };
 }
 
 /** The tally of the next push. The first end after a push schedules the next one. */

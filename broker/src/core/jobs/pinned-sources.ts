@@ -3,6 +3,7 @@
  * executor that does not know pins, the broker turns them into copies. No job of the session starts meanwhile.
  */
 
+import { leavesSourcesUnchanged } from '@reelhost/protocol/internal';
 import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Session } from '../model/session.js';
@@ -36,9 +37,9 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
   conclude(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
 }
 
-/** A local client may write to a staged file, in any queue. Only the bridge, which labels its sessions, never does. */
+/** A local client may write to a staged file, in any queue, and would change the cached source through a pin. */
 export function mayPin(session: Session, peer: Peer): boolean {
-  return (JSON.parse(session.labels) as { remote?: string }).remote === 'gateway' && knowsPins(peer, session.task);
+  return leavesSourcesUnchanged(JSON.parse(session.labels)) && knowsPins(peer, session.task);
 }
 
 function knowsPins(peer: Peer, task: string): boolean {

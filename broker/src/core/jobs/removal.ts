@@ -3,14 +3,13 @@
  * forgets it, so a repeated `enqueue` never runs the job a second time.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
+import { isRemoteWork } from '@reelhost/protocol/internal';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log, type RequestOf, refuse, reply } from '../state.js';
 import { dependentsFinder } from './retry.js';
-
-/** The queue of Bencher's bridge, which may not have fetched a result yet. */
-const BENCHER_QUEUE = 'bencher';
+import { recordTaskName } from './task-names.js';
 
 type Fault = readonly [reason: string, text: string];
 
@@ -21,6 +20,8 @@ export function removeJob(core: Core, peer: Peer, request: RequestOf<'remove'>):
   const fault = removalFault(core, peer, job);
   if (fault !== null) return refuse(core, peer, request, 'remove_rejected', fault[1], `,"reason":"${fault[0]}"`);
   if (job !== 'expired') {
+    // A job that ran before 0.5.0 may be the only evidence of its task.
+    recordTaskName(core, job);
     core.recent.delete(id);
     core.records.tombstones.push(id);
     core.effects.push({ kind: 'removeJobFiles', jobId: id });
@@ -32,8 +33,8 @@ export function removeJob(core: Core, peer: Peer, request: RequestOf<'remove'>):
 function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | null {
   if (peer.isForeign) return ['owner_only', "only the host's owner can remove jobs"];
   if (job === 'expired') return null;
-  const { sessionId, queue } = job.definition;
-  if (sessionId !== null || queue === BENCHER_QUEUE)
+  const { task, queue, sessionId } = job.definition;
+  if (isRemoteWork(task, queue, sessionId))
     return ['remote', 'it belongs to a session or a remote server, which may still ask for its result'];
   if (wholeOfQueue(queue) !== undefined) return ['part', 'it is a part of another job'];
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];

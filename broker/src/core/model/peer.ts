@@ -36,7 +36,8 @@ export interface Standby {
 }
 
 /** The fields of the next `jobs_ended`. */
-export type EndTally = Record<'done' | 'failed' | 'cancelled', number> & Record<'job_ids' | 'session_ids', string[]>;
+export type EndTally = Record<'done' | 'failed' | 'cancelled' | 'skipped' | 'last_ended_at', number> &
+  Record<'job_ids' | 'session_ids', string[]>;
 
 export class Peer {
   mode: 'new' | 'client' | 'embedded' | 'worker' = 'new';

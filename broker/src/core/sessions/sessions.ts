@@ -106,7 +106,7 @@ export function directoryRemoved(core: Core, sessionId: string): void {
   session.closedAt = core.now.wall;
   core.records.sessions.add(session);
   core.sessions.delete(sessionId);
-  sessionEnded(core, sessionId);
+  sessionEnded(core, session);
   for (const answer of session.closers) answer();
 }
 

@@ -1,12 +1,7 @@
 /** The tasks of the benchmark executor, for its producers. Both take `BenchmarkArgs` and return `BenchmarkResult`. */
 
-/**
- * Checks the job against this host and caches its image. It needs no resource and may be repeated. It is a task of its
- * own because a pull token can expire while the benchmark waits for the host.
- */
-export const PREPARE_TASK = 'reelhost.benchmark.prepare.v1';
-/** Runs the iterations, after preparing if necessary. Enqueue it for the whole host, without retries. */
-export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
+export { BENCHMARK_TASK, PREPARE_TASK } from '@reelhost/protocol/internal';
+
 /** The progress stage from the first iteration on. */
 export const RUNNING_STAGE = 'running';
 

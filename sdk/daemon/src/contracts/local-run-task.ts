@@ -1,2 +1,2 @@
-/** The task of `reelhost run`. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
-export const LOCAL_RUN_TASK = 'reelhost.run.v1';
+/** The task of `reelhost run`. */
+export { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';

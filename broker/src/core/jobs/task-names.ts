@@ -1,0 +1,16 @@
+/**
+ * Records that a name is a task, when one of its jobs has started. The record outlasts the jobs, so that neither
+ * `remove` nor retention changes what `reelhost submit -- NAME` means. Another user of a shared socket makes none.
+ */
+import type { Job } from '../model/job.js';
+import type { Core } from '../state.js';
+
+/** Further names are known only as long as their jobs are kept. */
+const MAX_TASK_NAMES = 10_000;
+
+export function recordTaskName(core: Core, { startedAt, foreign, definition: { task } }: Job): void {
+  if (startedAt === null || foreign !== null) return;
+  if (core.taskNames.has(task) || core.taskNames.size >= MAX_TASK_NAMES) return;
+  core.taskNames.add(task);
+  core.records.taskNames.push(task);
+}
