@@ -83,6 +83,14 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
     }
     case 'schedules':
       return answer(core, peer, request, ...inspectedSchedules(core, request));
+    case 'tasks':
+      return answer(
+        core,
+        peer,
+        request,
+        JSON.stringify(request.tasks?.filter((task) => core.taskNames.has(task))),
+        null,
+      );
   }
 }
 
@@ -141,6 +149,7 @@ function sharingOf(core: Core, job: Job): string {
     after: after.length > 0 ? after : undefined,
     cwd: cwd ?? undefined,
     foreign: job.foreign ?? undefined,
+    submitter: job.submitter,
   };
   // A job that is still stopping has its units only in its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};

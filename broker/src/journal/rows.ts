@@ -1,5 +1,6 @@
 /** Converts between rows of the journal and objects of the core. */
 import { JOB_STATES, quote } from '@reelhost/protocol';
+import { assumedSubmitter, type Submitter } from '@reelhost/protocol/internal';
 import {
   type ExecutionTerms,
   Hold,
@@ -22,6 +23,8 @@ type JobTerms = Pick<
   readonly spent: number;
   readonly newPriority?: number | undefined;
   readonly foreign?: NonNullable<Job['foreign']> | undefined;
+  /** Absent before 0.5.0. */
+  readonly submitter?: Submitter;
   readonly suspension?: NonNullable<Job['suspension']> | undefined;
 };
 
@@ -85,12 +88,16 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
   JOB_STATES.map((state, number) => [state, number]),
 );
 
-export function termsText({ definition, spentAttempts: spent, newPriority, foreign, suspension }: Job): string | null {
+export function termsText(job: Job): string | null {
+  const { definition, spentAttempts: spent, newPriority, foreign, suspension, submitter } = job;
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
   if (
     isPlain &&
     spent === 0 &&
+    // A program's plain job is read back as such, and keeps the cheaper row.
+    submitter === 'program' &&
+    assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
     (newPriority ?? foreign ?? suspension) === null &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
@@ -108,6 +115,7 @@ export function termsText({ definition, spentAttempts: spent, newPriority, forei
     newPriority: newPriority ?? undefined,
     foreign: foreign ?? undefined,
     suspension: suspension ?? undefined,
+    submitter,
   } satisfies JobTerms);
 }
 
@@ -118,6 +126,7 @@ export function jobOf(row: JobRow): Job {
     newPriority = null,
     foreign = null,
     suspension = null,
+    submitter,
     ...terms
   } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   // Definitions are compared by the keys that they have.
@@ -143,6 +152,7 @@ export function jobOf(row: JobRow): Job {
   job.newPriority = newPriority;
   job.foreign = foreign;
   job.suspension = suspension;
+  job.submitter = submitter ?? assumedSubmitter(row.id, task, terms.cwd);
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

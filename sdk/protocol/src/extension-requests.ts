@@ -238,6 +238,8 @@ function readInspect(envelope: Envelope): RequestResult {
     }
     request.tasks = tasks;
   }
+  if (what === 'tasks' && request.tasks === undefined)
+    return refuse('invalid_inspect', 'inspecting tasks needs their keys');
   if ((what === 'job' || what === 'session') && request.id === undefined) {
     return refuse('invalid_inspect', `inspecting a ${what} needs its id`);
   }

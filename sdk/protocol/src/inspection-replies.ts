@@ -120,6 +120,7 @@ const job = object(
     ...{ units: record(list(text)), run_if: text, skipped: flag, foreign: text },
     ...{ suspended_since: number, suspended_ms: number },
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
+    submitter: text,
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),
     waiting: object({ reason: text, message: text }, { until: number }) as Reader<WaitingView>,
@@ -146,6 +147,7 @@ const schedule = object(
 export const INSPECT_READERS = {
   ...{ stats, resources, job, jobs: list(job), runtimes: list(runtime), schedules: list(schedule) },
   sessions: list(object({ session_id: text })),
+  tasks: list(text),
 };
 
 export type InspectReplies = Members<typeof INSPECT_READERS>;

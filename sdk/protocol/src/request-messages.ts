@@ -185,6 +185,7 @@ export const INSPECTABLE = [
   'runtimes',
   'schedules',
   'resources',
+  'tasks',
 ] as const;
 /** A thing that `inspect` can show. */
 export type Inspectable = (typeof INSPECTABLE)[number];

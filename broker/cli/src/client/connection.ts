@@ -4,7 +4,7 @@ import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/interna
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** `command` names the client in the broker's log. The client itself logs nothing. @throws BrokerError */
+/** `command` names the client in the broker's log, and to `submitterOf`. The client logs nothing. @throws BrokerError */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
   return BrokerClient.connect({ socketPath, software: `reelhost ${command}`, onEvent: () => undefined, ...options });
 }

@@ -48,6 +48,8 @@ export interface HostChoice extends PathOptions {
   readonly attached?: boolean | undefined;
   /** False: the broker suffices. */
   readonly needsFfmpeg?: boolean;
+  /** The broker records the jobs of this connection as those of a watch. */
+  readonly isWatch?: boolean;
 }
 
 /**
@@ -78,7 +80,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   let starting: StartedHost | undefined;
   let connection: Connection | undefined;
   while (connection === undefined) {
-    connection = await tryConnect(host.socket);
+    connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run');
     if (connection !== undefined) break;
     if (starting === undefined && isUpRunning(host.stateDir)) {
       if (Date.now() > until) throw brokerAway();
@@ -184,13 +186,13 @@ interface Connection {
   readonly lost: Promise<'lost'>;
 }
 
-async function tryConnect(socketPath: string): Promise<Connection | undefined> {
+async function tryConnect(socketPath: string, command: string): Promise<Connection | undefined> {
   let lose: () => void = () => undefined;
   const lost = new Promise<'lost'>((resolve) => {
     lose = () => resolve('lost');
   });
   try {
-    const client = await connect(socketPath, 'run', {
+    const client = await connect(socketPath, command, {
       runtimeId: `reelhost-run-${process.pid}`,
       connectOnce: true,
       onEvent: (event) => event === 'client.disconnected' && lose(),

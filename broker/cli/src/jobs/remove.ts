@@ -1,7 +1,7 @@
 /** `reelhost remove` and `reelhost clean`: remove finished jobs with their output. The broker decides what must stay. */
 import { rmSync } from 'node:fs';
-import { hasCommandOrder } from '@reelhost/daemon/internal';
 import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
+import { assumedSubmitter } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { isAwaited } from '../client/awaited-jobs.js';
 import { withBroker } from '../client/broker-access.js';
@@ -15,6 +15,8 @@ import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 
 const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
+/** `clean` removes their jobs. Any other submitter may still fetch a result. */
+const CLEANED_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
 /** Refusals that are shown for a filter. */
 const REFUSALS_SHOWN = 10;
 
@@ -58,11 +60,13 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   return ExitCode.done;
 }
 
-/** The CLI gives each job a command file or its folder. */
 async function isFromCli(client: BrokerClient, { id, task }: JobEntry): Promise<boolean> {
-  if (hasCommandOrder(id) || task === LOCAL_RUN_TASK) return true;
   const [view] = (await inspect(client, 'jobs', { id, limit: 1 })).data;
-  return view?.cwd !== undefined && view.foreign !== 'submitted';
+  // A job that is gone is nobody's, and removing it again is harmless.
+  if (view === undefined) return true;
+  // A broker of 0.4.0 does not record the submitter.
+  const submitter = view.submitter ?? assumedSubmitter(id, task, view.cwd ?? null);
+  return CLEANED_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
 }
 
 /** Adds to `removed`. @returns why the others must stay */

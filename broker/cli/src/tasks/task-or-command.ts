@@ -4,7 +4,7 @@
  * or its journal knows the task, and is a command otherwise.
  */
 import type { BrokerClient } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
+import { codeOf, inspect } from '../client/connection.js';
 import { readHistory } from '../client/history.js';
 import { commandLine } from '../client/queued-command.js';
 import { readSchedules } from '../client/schedule-list.js';
@@ -19,7 +19,7 @@ import { lookUpTask, type TaskFacts } from './task-host.js';
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** As in `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
-/** The newest jobs of a name, which tell whether it is a task. */
+/** The newest jobs of a name that the broker has not recorded as a task. */
 const JOBS_READ = 100;
 
 type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
@@ -75,6 +75,7 @@ function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
  * `foreign`: another user had a part in each that has run, and must not turn the owner's command into a task.
  */
 async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'foreign' | 'awaited' | 'none'> {
+  if (await isRecordedTask(client, task)) return 'served';
   const { jobs } = await readHistory(client, { limit: JOBS_READ, tasks: [task] });
   if (jobs.some(({ startedAt }) => startedAt !== null)) {
     const { data } = await inspect(client, 'jobs', { limit: JOBS_READ, tasks: [task] });
@@ -83,6 +84,16 @@ async function journalUse(client: BrokerClient, task: string): Promise<'served' 
   }
   if (jobs.some(({ state }) => state === 'waiting')) return 'awaited';
   return (await readSchedules(client)).some((schedule) => schedule.task === task) ? 'awaited' : 'none';
+}
+
+async function isRecordedTask(client: BrokerClient, task: string): Promise<boolean> {
+  try {
+    return (await inspect(client, 'tasks', { tasks: [task] })).data.includes(task);
+  } catch (error) {
+    // Brokers before 0.5.0 record no names.
+    if (codeOf(error) === 'invalid_inspect') return false;
+    throw error;
+  }
 }
 
 /** Completes the warning of an unknown task: after `--` it may be a misspelt program, and otherwise `--` may be missing. */

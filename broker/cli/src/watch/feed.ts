@@ -69,7 +69,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     title: flags.preset ?? 'with your command',
     key: flags.preset ?? template,
     overwrites: false,
-    open: () => openHost(flags, remark),
+    open: () => openHost({ ...flags, isWatch: true }, remark),
     async submit(client, { id, film: { path, mark }, out, outName, results }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
@@ -109,7 +109,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     key: ['--task', task, JSON.stringify(args.value())],
     overwrites: hasOut,
     async open() {
-      const client = await openTaskHost(flags);
+      const client = await openTaskHost({ ...flags, isWatch: true });
       if (!isFirst) return client;
       try {
         const facts = await lookUpTask(client, task);

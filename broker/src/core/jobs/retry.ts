@@ -114,6 +114,7 @@ function replace(core: Core, old: Job): Job {
   job.dueAt = core.now.wall;
   job.newPriority = old.newPriority;
   job.foreign = foreignAfterRetry(old);
+  job.submitter = old.submitter;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

@@ -7,6 +7,7 @@
  */
 
 import { type Enqueue, type EnqueueOptions, sameJson, submissionJobId, usesFault } from '@reelhost/protocol';
+import { submitterOf } from '@reelhost/protocol/internal';
 import { findJob, findSession } from '../lookup.js';
 import {
   definitionOf,
@@ -60,6 +61,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
   const job = createJob(core, id, withTaskRetries(core, definition, options), args, secrets);
+  job.submitter = submitterOf(peer.software);
   if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
   if (session !== null) session.running = job;
   core.counters.enqueued++;

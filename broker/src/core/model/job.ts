@@ -4,7 +4,7 @@
  */
 
 import type { EnqueueOptions, JobState } from '@reelhost/protocol';
-import type { DependencyView, ResourceUnits } from '@reelhost/protocol/internal';
+import type { DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
 import type { Suspension } from './suspension.js';
@@ -184,6 +184,8 @@ export class Job {
   newPriority: number | null = null;
   /** See ownership.ts. */
   foreign: ForeignPart | null = null;
+  /** Who enqueued it first. It is no part of the definition, so another client may repeat the request. */
+  submitter: Submitter = 'program';
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;

@@ -1,5 +1,6 @@
 /** A durable schedule. Tay's local executor protocol v1, section 3.3. */
 import type { EnqueueOptions } from '@reelhost/protocol';
+import type { Submitter } from '@reelhost/protocol/internal';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
@@ -23,6 +24,8 @@ export interface ScheduleDefinition {
   readonly startsAtOnce?: boolean | undefined;
   /** Another user of a shared socket has declared it. */
   readonly isForeign?: true | undefined;
+  /** That of its jobs. Absent before 0.5.0. */
+  readonly submitter?: Submitter | undefined;
 }
 
 /** A declared schedule and when it fires. */

@@ -7,7 +7,7 @@
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
-import { scheduleOrderId, withOrderMark } from '@reelhost/protocol/internal';
+import { assumedSubmitter, scheduleOrderId, scheduleSubmitterOf, withOrderMark } from '@reelhost/protocol/internal';
 import { admit, createJob } from '../jobs/submission.js';
 import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
@@ -28,7 +28,8 @@ const MAX_EARLIER_JOBS = 100;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
-  const definition = { ...scheduleOf(request), isForeign: peer.isForeign || undefined };
+  const submitter = scheduleSubmitterOf(peer.software);
+  const definition = { ...scheduleOf(request), isForeign: peer.isForeign || undefined, submitter };
   if (definition.kind === 'cron' && parseCron(definition.cron) === null) {
     return refuse(core, peer, request, 'invalid_schedule', 'cron must have five fields: minute hour day month weekday');
   }
@@ -38,7 +39,8 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     // It is the owner's as soon as the owner has declared it.
     const isForeign = known.definition.isForeign && definition.isForeign;
     const { explicit_retries: explicitRetries } = known.definition.options;
-    if (explicitRetries !== request.options.explicit_retries || isForeign !== known.definition.isForeign) {
+    const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
+    if (explicitRetries !== request.options.explicit_retries || hasOtherDeclarer) {
       known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
       core.records.schedules.add(known);
     }
@@ -256,6 +258,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   if (orderId !== undefined) core.world.copyOrder(orderId, id);
   const definition = withTaskRetries(core, definitionOf(task, options, null), options);
   const job = createJob(core, id, definition, orderId === undefined ? args : '{}');
+  job.submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
   if (schedule.definition.isForeign) job.foreign = 'submitted';
   admit(core, job);
 }

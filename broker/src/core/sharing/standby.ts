@@ -5,6 +5,7 @@
  * with a dispatch. A placeholder keeps the executor's registration. A job that would start on it asks for the executor.
  */
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import { attributesShowFault } from '@reelhost/protocol/internal';
 import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
 import { endStandby, needsLiveRegistry, registryChanged, serve } from '../peers/registry.js';
 import { after, type Core, log } from '../state.js';
@@ -49,10 +50,9 @@ function mayStop(core: Core, peer: Peer): boolean {
   return ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
 }
 
-/** The Remotion executor keeps its task without a container engine, and gives the reason as an attribute. */
 function hasFault({ tasks }: Peer): boolean {
   if (tasks.size === 0 || tasks.has(EXECUTOR_FAULT_TASK)) return true;
-  return [...tasks.values()].some(({ attributes }) => 'containerReason' in (JSON.parse(attributes.text) as object));
+  return [...tasks.values()].some(({ attributes }) => attributesShowFault(JSON.parse(attributes.text)));
 }
 
 function retire(core: Core, peer: Peer, name: string): void {

@@ -252,7 +252,7 @@ class _Requests(Generic[H]):
 
     def inspect(
         self,
-        what: Literal["stats", "jobs", "job", "sessions", "session", "runtimes", "schedules", "resources"],
+        what: Literal["stats", "jobs", "job", "sessions", "session", "runtimes", "schedules", "resources", "tasks"],
         id: str | None = None,
         *,
         state: str | None = None,
