@@ -11,9 +11,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
-import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
+import { type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { connect } from './connection.js';
+import { type AskOptions, askAcrossRestarts } from './next-broker.js';
 
 const JOURNAL_FILE = 'broker.sqlite';
 const CONNECT_WITHIN_MS = 4_000;
@@ -42,17 +43,21 @@ export interface AskedHost extends RunningHost {
 
 /**
  * `use` is called again if the broker goes away under it, so it must print nothing.
- * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer
+ * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer or stays away
  */
 export async function withBroker<T>(
-  options: PathOptions,
+  options: AskOptions,
   use: (client: BrokerClient, host: AskedHost) => Promise<T>,
 ): Promise<T> {
   for (const until = Date.now() + JOURNAL_WITHIN_MS; Date.now() < until; await wait(RETRY_MS * Math.random())) {
+    const askHost = (host: RunningHost): Promise<{ readonly value: T } | undefined> =>
+      ask(host.socket, (client) => use(client, { ...host, runs: true }));
+    const ofHost = await askAcrossRestarts(options, askHost, (answer) => answer === undefined);
+    if (ofHost !== undefined) return ofHost.value;
     const host = runningHost(options);
-    const answer =
-      (await ask(host.socket, (client) => use(client, { ...host, runs: true }))) ??
-      (await borrowJournal(host, (socket) => ask(socket, (client) => use(client, { ...host, runs: false }))));
+    const answer = await borrowJournal(host, (socket) =>
+      ask(socket, (client) => use(client, { ...host, runs: false })),
+    );
     if (answer !== undefined) return answer.value;
   }
   throw unreadable();
