@@ -9,7 +9,8 @@ import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 /** @param running the host whose schedules count. Without one they are not read, as that could migrate the journal. */
 export async function checkTimeZones(running: PathOptions | undefined): Promise<CheckResult> {
   // A broker that does not answer is reported by another check.
-  const schedules = running === undefined ? [] : await withBroker(running, readSchedules).catch(() => []);
+  const schedules =
+    running === undefined ? [] : await withBroker({ ...running, brokerWithinMs: 0 }, readSchedules).catch(() => []);
   const own = hostTimeZone();
   const zones = new Set([own ?? [], schedules.map(({ timezone }) => timezone)].flat());
   const faults = (await Promise.all([...zones].map((zone) => zoneRulesFault(zone)))).filter(Boolean);

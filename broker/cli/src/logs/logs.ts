@@ -82,7 +82,7 @@ export async function logs(options: LogsOptions): Promise<number> {
 async function untilJobEnds(id: string, options: PathOptions, signal: AbortSignal): Promise<void> {
   for (let hasEnded = false; !hasEnded && !signal.aborted; ) {
     let pauseMs = ASK_JOURNAL_EVERY_MS;
-    hasEnded = await withBroker(options, async (client, { runs }) => {
+    hasEnded = await withBroker({ ...options, brokerWithinMs: 0 }, async (client, { runs }) => {
       if (runs) pauseMs = ASK_EVERY_MS;
       const job = await findJob(client, id);
       return job.endedAt !== null && untilStopped(client, job.id);

@@ -25,7 +25,8 @@ export interface FollowJobOptions extends PathOptions {
 
 /** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
 export async function followJob(word: string | undefined, options: FollowJobOptions): Promise<number> {
-  const { stateDir, job, outcome, note } = await withBroker(options, async (client, { runs }) => {
+  const host = { ...options, wait: true, brokerWithinMs: options.timeout };
+  const { stateDir, job, outcome, note } = await withBroker(host, async (client, { runs }) => {
     const found = word === undefined ? await defaultJob(client, runs) : { job: await findJob(client, word), note: '' };
     return { ...(await lookUp(client, found.job, options.all === true)), note: found.note };
   });
@@ -34,7 +35,7 @@ export async function followJob(word: string | undefined, options: FollowJobOpti
   let client: BrokerClient | undefined;
   try {
     if (outcome !== undefined) return await finish(job.id, output, outcome);
-    client = await awaitHost(options, 'follow');
+    client = await awaitHost(host, 'follow');
     const limits = { interrupt: interruptSignal(), timeoutMs: options.timeout };
     return await followLive(client, client.attach(job.id), output, limits);
   } catch (error) {
