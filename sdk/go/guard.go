@@ -14,13 +14,12 @@ var guardScript string
 // guardShell is a variable so that tests can take it away.
 var guardShell = "/bin/sh"
 
-// startGuard starts a shell that leads a new process group. When this process ends, the shell kills all that have the
-// marker, unless it is empty, and then the given group, unless it is 0.
-func startGuard(marker string, group int) (*exec.Cmd, error) {
+// startGuard starts a shell that leads a new process group. When this process ends, the shell kills the tree.
+func startGuard(tree processTree) (*exec.Cmd, error) {
 	guard := exec.Command(guardShell, "-c", guardScript, "reelhost-guard")
 	guard.Dir = "/"
 	// With REELHOST_OWNER, the broker keeps the resources of a killed executor until the guard has ended.
-	guard.Env = []string{"PATH=/usr/bin:/bin:" + os.Getenv("PATH"), "REELHOST_OWNER=" + instanceID + ":", "marker=" + marker}
+	guard.Env = []string{"PATH=/usr/bin:/bin:" + os.Getenv("PATH"), "REELHOST_OWNER=" + instanceID + ":", "marker=" + tree.marker}
 	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// The command keeps both pipes open until Wait.
 	input, err := guard.StdinPipe()
@@ -35,8 +34,10 @@ func startGuard(marker string, group int) (*exec.Cmd, error) {
 		input.Close()
 		return nil, err
 	}
-	if group != 0 {
-		fmt.Fprintln(input, group)
+	if tree.keepsDaemons {
+		fmt.Fprintln(input, tree.group, getsid(0))
+	} else if tree.group != 0 {
+		fmt.Fprintln(input, tree.group)
 	}
 	// Until the shell has printed its line, a signal to the group would end it.
 	if _, err := output.Read(make([]byte, 1)); err != nil {

@@ -2,14 +2,12 @@
 # Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
 trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
 echo
-if read -r group keep; then
-  read -r _
-  [ -z "$keep" ] || marker=
-fi
+# With a session, daemons are kept: the marker counts only within that session.
+read -r group session && read -r _
 if [ -e /proc/self ]; then
   read -r self _ </proc/self/stat
   [ "$self" = $$ ] || marker=
-elif [ -n "$group" ]; then # macOS hides this shell's environment, so the broker does not wait for it.
+elif [ -n "$group" ] && [ -z "$session" ]; then # macOS hides this shell's environment, so the broker does not wait for it.
   kill -KILL "-$group"
   group=
 fi
@@ -26,12 +24,29 @@ marked() {
     for file in /proc/[0-9]*/environ; do tr '\000' ' ' <"$file" | grep -qF "$1" && echo "$file"; done
   fi
 }
+in_session() {
+  if [ -e /proc/self ]; then
+    grep -qs ") . [0-9]* [0-9]* $session [^)]*$" "/proc/$1/stat"
+  else # ps names no session. Follow the parents up to the group, unless one of them leads a session.
+    /bin/ps -p "$1" -o ppid=,pgid=,state= | {
+      read -r parent pgid state || exit
+      [ "$pgid" != "$group" ] || exit 0
+      case $state in *s*) exit 1 ;; esac
+      in_session "$parent"
+    }
+  fi
+}
+members() {
+  for file in $(marked "REELHOST_OWNER=$marker"); do
+    pid=${file#/proc/} && pid=${pid%/*}
+    if [ -z "$session" ] || in_session "$pid"; then echo "$pid"; fi
+  done
+}
 scans=0 empty=0
 set --
 while [ -n "$marker" ] && [ $empty -lt 2 ] && [ $((scans += 1)) -le 200 ]; do
   empty=$((empty + 1))
-  for file in $(marked "REELHOST_OWNER=$marker"); do
-    pid=${file#/proc/} && pid=${pid%/*}
+  for pid in $(members); do
     [ "$pid" -gt 1 ] && kill -KILL "$pid" "-$pid"
     set -- "$@" "/proc/$pid/status"
     empty=0

@@ -112,8 +112,8 @@ func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cm
 	return j.command(ctx, keepsDaemons(), name, args)
 }
 
-// DaemonCommand is Command for a program that starts a daemon. Processes that leave the process group, as with setsid,
-// outlive the job and the executor.
+// DaemonCommand is Command for a program that starts a daemon. A process that starts its own session, as with setsid,
+// outlives the job and the executor.
 func (j *Job) DaemonCommand(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return j.command(ctx, true, name, args)
 }

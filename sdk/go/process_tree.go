@@ -17,6 +17,8 @@ const (
 type processTree struct {
 	group  int
 	marker string
+	// keepsDaemons leaves out the processes of other sessions. Programs start in the session of the executor.
+	keepsDaemons bool
 	// leader is in the group, but does not count.
 	leader int
 	// endLeader kills and collects the leader, so that a signal to the group tells whether it has other members.
@@ -51,7 +53,19 @@ func (t processTree) wholeGroup() []member {
 func (t processTree) inGroup(process member) bool { return t.group != 0 && process.group == t.group }
 
 func (t processTree) hasMarker(process member) bool {
+	if t.keepsDaemons && getsid(process.pid) != getsid(0) {
+		return false
+	}
 	return t.marker != "" && process.hasVariable("REELHOST_OWNER="+t.marker)
+}
+
+// getsid is missing from package syscall on Linux. It returns -1 if the process has ended.
+func getsid(pid int) int {
+	session, _, errno := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
+	if errno != 0 {
+		return -1
+	}
+	return int(session)
 }
 
 // terminate sends each process one SIGTERM.

@@ -64,11 +64,10 @@ func startGroup(ctx context.Context, owner owner) (*group, error) {
 	if owner.keepsDaemons {
 		// The broker would keep the resources of a dead executor for as long as a daemon carries its id.
 		g.marker = "daemon:" + g.marker
-	} else {
-		g.tree.marker = g.marker
 	}
+	g.tree.marker, g.tree.keepsDaemons = g.marker, owner.keepsDaemons
 	var err error
-	if g.leader, err = startGuard("", 0); errors.Is(err, fs.ErrNotExist) {
+	if g.leader, err = startGuard(processTree{}); errors.Is(err, fs.ErrNotExist) {
 		return g, nil
 	} else if err != nil {
 		return nil, err
@@ -78,7 +77,7 @@ func startGroup(ctx context.Context, owner owner) (*group, error) {
 		g.leader.Process.Kill()
 		g.leader.Wait()
 	})
-	if g.guard, err = startGuard(g.tree.marker, g.tree.group); err != nil {
+	if g.guard, err = startGuard(g.tree); err != nil {
 		stopGuard(g.leader)
 		return nil, err
 	}

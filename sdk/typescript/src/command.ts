@@ -30,7 +30,7 @@ export interface CommandOptions {
   /** More standard output fails the job; default 64 MiB. */
   readonly maxOutputBytes?: number | undefined;
   /**
-   * Processes that leave the program's process group, as with `setsid`, outlive the job and the executor. Default:
+   * A process that starts its own session, as with `setsid`, outlives the job and the executor. Default:
    * whether `REELHOST_KEEP_DAEMONS` is 1.
    */
   readonly keepDaemons?: boolean | undefined;
@@ -90,7 +90,7 @@ export async function runCommand(
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`);
   }
   guard.watch(child.pid, keepDaemons);
-  const tree = new ProcessTree(child.pid, keepDaemons ? undefined : marker);
+  const tree = new ProcessTree(child.pid, marker, keepDaemons);
   const ending = new Ending(tree, () => (isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS));
   const abort = (): void => ending.terminate();
   signal.addEventListener('abort', abort, { once: true });

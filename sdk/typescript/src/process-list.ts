@@ -6,6 +6,9 @@ import { basename } from 'node:path';
 export interface ListedProcess {
   readonly pid: number;
   readonly group: number;
+  readonly parent?: number;
+  /** The ps of macOS tells it only for the leader of a session. */
+  readonly session?: number | undefined;
   readonly name: string;
   /** False for another user's process, and on macOS for Apple's own programs. */
   hasVariable(beginning: string): boolean;
@@ -21,13 +24,15 @@ export function listProcesses(): ListedProcess[] | undefined {
 
 /** `-E` appends the environment to the command. Linux's ps rejects it. The column `ucomm` would not escape a newline. */
 function listedByPs(): ListedProcess[] {
-  const lines = ps('-A', '-E', '-o', 'pid=,pgid=,state=,command=').split('\n');
+  const lines = ps('-A', '-E', '-o', 'pid=,ppid=,pgid=,state=,command=').split('\n');
   return lines.flatMap((line) => {
-    const [, pid, group, command] = /^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$/s.exec(line) ?? [];
+    const [, pid, parent, group, state, command] = /^ *(\d+) +(\d+) +(\d+) ([^Z\s]\S*) +(.*)$/s.exec(line) ?? [];
     if (pid === undefined || command === undefined) return [];
     return {
       pid: Number(pid),
       group: Number(group),
+      parent: Number(parent),
+      session: state?.includes('s') ? Number(pid) : undefined,
       name: basename(command.split(' ', 1)[0] ?? ''),
       hasVariable: (beginning) => command.includes(beginning) && afterArguments(pid, command).includes(` ${beginning}`),
     };
@@ -52,10 +57,16 @@ function ps(...args: string[]): string {
 function living(pid: number): ListedProcess | undefined {
   const stat = read(pid, 'stat');
   const end = stat.lastIndexOf(')');
-  const [state, , group] = stat.slice(end + 2).split(' ');
+  const [state, , group, session] = stat.slice(end + 2).split(' ');
   if (stat === '' || state === 'Z' || state === 'X') return undefined;
   const name = stat.slice(stat.indexOf('(') + 1, end);
-  return { pid, group: Number(group), name, hasVariable: (beginning) => read(pid, 'environ').includes(beginning) };
+  return {
+    pid,
+    group: Number(group),
+    session: Number(session),
+    name,
+    hasVariable: (beginning) => read(pid, 'environ').includes(beginning),
+  };
 }
 
 /** Empty if the process has ended or belongs to another user. */

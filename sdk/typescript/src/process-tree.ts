@@ -11,12 +11,17 @@ const MAX_NAMES_SHOWN = 10;
 
 export class ProcessTree {
   readonly #group: number;
-  readonly #marker: string | undefined;
+  readonly #marker: string;
+  readonly #keepDaemons: boolean;
+  /** Groups that were seen in the program's session. On macOS the parents that showed it may have ended since. */
+  readonly #sessionGroups: Set<number>;
 
-  /** Without a marker, a process that leaves the group no longer belongs to the tree. */
-  constructor(group: number, marker: string | undefined) {
+  /** The group's leader also leads a session. With `keepDaemons`, a process that leaves the session leaves the tree. */
+  constructor(group: number, marker: string, keepDaemons = false) {
     this.#group = group;
     this.#marker = marker;
+    this.#keepDaemons = keepDaemons;
+    this.#sessionGroups = new Set([group]);
   }
 
   /** Sends each process the signal once. Returns the pids that it found. */
@@ -50,10 +55,21 @@ export class ProcessTree {
 
   #members(): ListedProcess[] {
     const all = listProcesses() ?? this.#wholeGroup();
-    return all.filter(
-      ({ group, hasVariable }) =>
-        group === this.#group || (this.#marker !== undefined && hasVariable(`REELHOST_OWNER=${this.#marker}`)),
+    const marked = all.filter(
+      ({ group, hasVariable }) => group === this.#group || hasVariable(`REELHOST_OWNER=${this.#marker}`),
     );
+    if (!this.#keepDaemons) return marked;
+    const members = marked.filter((listed) => this.#isInSession(listed, all));
+    for (const { group } of members) this.#sessionGroups.add(group);
+    return members;
+  }
+
+  /** A process that leads no session is in that of its parent. An orphan whose session is unknown counts as a daemon. */
+  #isInSession({ group, session, parent }: ListedProcess, all: readonly ListedProcess[]): boolean {
+    if (session !== undefined) return session === this.#group;
+    if (this.#sessionGroups.has(group)) return true;
+    const above = all.find(({ pid }) => pid === parent && pid > 1);
+    return above !== undefined && this.#isInSession(above, all);
   }
 
   #wholeGroup(): ListedProcess[] {

@@ -155,7 +155,7 @@ def run(
             raise TaskError("command_failed", f"{name} cannot be started: {error.strerror}") from error
         raise
     guard.watch(process.pid, keep_daemons)
-    program = _Program(process, ProcessTree(process.pid, None if keep_daemons else marker, process.poll), guard)
+    program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard)
     stdout, stderr = bytearray(), bytearray()
     too_much = threading.Event()
 

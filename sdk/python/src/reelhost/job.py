@@ -138,7 +138,7 @@ class Job:
         `check` is false. So does more output than `max_output` bytes. In an `async def` handler, call it with
         `asyncio.to_thread`. Its standard error also goes to the job's output.
 
-        With `keep_daemons`, processes that leave the program's process group, as with `setsid`, outlive the job and the
+        With `keep_daemons`, a process that starts its own session, as with `setsid`, outlives the job and the
         executor. The default is whether `REELHOST_KEEP_DAEMONS` is 1.
         """
         return command.run(

@@ -30,10 +30,11 @@ class _Process:
 
 @dataclass(frozen=True)
 class ProcessTree:
-    """Without a `marker`, a process that leaves the group no longer belongs to the tree."""
+    """The group's leader also leads a session. With `keep_daemons`, a process that leaves it leaves the tree."""
 
     group: int
-    marker: str | None
+    marker: str
+    keep_daemons: bool = False
     reap_leader: Callable[[], object] = lambda: None
     """Collects the group's leader if it has ended. On Linux a signal also reaches a zombie."""
 
@@ -69,7 +70,14 @@ class ProcessTree:
         living = _list_processes()
         if living is None:
             return self._whole_group()
-        return [process for process in living if process.group == self.group or self._has_marker(process)]
+        return [process for process in living if self._is_member(process)]
+
+    def _is_member(self, process: _Process) -> bool:
+        if process.group == self.group:
+            return True
+        if self.keep_daemons and _session_of(process.pid) != self.group:
+            return False
+        return self._has_marker(process)
 
     def _whole_group(self) -> list[_Process]:
         self.reap_leader()
@@ -80,12 +88,17 @@ class ProcessTree:
         return [_Process(-self.group, self.group, f"process group {self.group}")]
 
     def _has_marker(self, process: _Process) -> bool:
-        if self.marker is None:
-            return False
         variable = f"REELHOST_OWNER={self.marker}".encode()
         if process.command is None:
             return variable in _read(process.pid, "environ")
         return variable in process.command and b" " + variable in _after_arguments(process.pid, process.command)
+
+
+def _session_of(pid: int) -> int | None:
+    try:
+        return os.getsid(pid)
+    except OSError:
+        return None
 
 
 def _list_processes() -> list[_Process] | None:
