@@ -1,8 +1,8 @@
-/** `[notify]`, `submit --batch`, `--merge-output`, `follow --lines`, `rerun` and `remove`, on one real host. */
+/** `[notify]`, `submit --batch`, `--merge-output`, `follow --lines`, `rerun` and `remove`, on real hosts. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { eventually, Owner } from '../../tests/owner.js';
 
 const notify = (script, keys = '') =>
@@ -16,11 +16,20 @@ const records = (text) => text.split('\n').map((line) => JSON.parse(line));
 /** The broker pushes the ends of jobs up to 250 ms late, and nothing shows when a subscriber has read them. */
 const endsArePushed = () => sleep(2_000);
 
-beforeAll(() => {
+async function cancelledGatewayJob() {
+  await owner.ask(async (client) => {
+    const session = { sessionId: 'remote', task: 'reelbolt.ffmpeg.v1' };
+    await client.openSession({ ...session, labels: { jobId: '--their-id', name: 'Podcast 12' } });
+    for (const op of ['readFile', 'writeFile']) await (await client.enqueue({ ...session, args: { op } })).cancel();
+    await client.closeSession(session.sessionId);
+  });
+}
+
+beforeEach(() => {
   owner = new Owner();
   owner.env.DBUS_SESSION_BUS_ADDRESS = 'unix:path=/none';
 });
-afterAll(() => owner.leave(), 90_000);
+afterEach(() => owner.leave(), 90_000);
 
 describe('queued commands, day to day', { timeout: 240_000 }, () => {
   it('announces the first job of a host, sums up a sweep, and repeats nothing after a restart', async () => {
@@ -57,22 +66,18 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
 
   it("announces a gateway's job once, however many ops it has", async () => {
     owner.configure(notify(`echo "$1|$2|$3" >> ${owner.dir}/remote`));
-    await owner.ok('reload');
-    await owner.ask(async (client) => {
-      const session = { sessionId: 'remote', task: 'reelbolt.ffmpeg.v1' };
-      await client.openSession({ ...session, labels: { jobId: '--their-id', name: 'Podcast 12' } });
-      for (const op of ['readFile', 'writeFile']) await (await client.enqueue({ ...session, args: { op } })).cancel();
-      await client.closeSession(session.sessionId);
-    });
-    await eventually(() => expect(read('remote')).toBe('their-id|cancelled|Podcast 12\n'));
+    const first = `${await submit('--', 'true')}|done|true\n`;
+    await eventually(() => expect(read('remote')).toBe(first));
+    await cancelledGatewayJob();
+    await eventually(() => expect(read('remote')).toBe(`${first}their-id|cancelled|Podcast 12\n`));
   });
 
   it('follows a reload, and kills a notification that hangs', async () => {
+    await owner.up('');
     owner.configure(notify('sleep 600', 'timeout_sec = 1\ninterval_sec = 1\nburst = 30'));
     expect(await owner.ok('reload')).toContain('notify');
     await submit('--wait', '--', 'true');
     await eventually(async () => expect(await owner.ok('logs')).toContain('ran longer than timeout_sec'));
-    owner.configure('');
   });
 
   it('keeps both streams in order, and shows the last lines of the latest job', async () => {
@@ -87,6 +92,19 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     const { out, err } = await owner.run('follow', '--lines', '3');
     expect(out).toBe('warn 2\nstep 3\nwarn 3\n');
     expect(err).toContain(`following ${id.slice(0, 8)}, the latest job`);
+  });
+
+  it('shows the latest line of merged output as progress, and as the reason of a failure', async () => {
+    const script = 'echo first >&2; echo 40% there; until test -e gate; do sleep 0.1; done; echo broken >&2; exit 3';
+    const id = await submit('--merge-output', '--', 'sh', '-c', script);
+    await eventually(async () =>
+      expect((await owner.job(id)).ops[0].progress).toMatchObject({ percent: 40, detail: '40% there' }),
+    );
+    owner.write('gate');
+    await owner.run('wait', id);
+    const { error, logLines } = await owner.job(id);
+    expect(error.message).toBe('sh exited with code 3: broken');
+    expect([error.details.stdout, error.details.stderr, logLines]).toEqual(['first\n40% there\nbroken\n', '', []]);
   });
 
   it('runs a command again with a corrected variable, and asks for what a success has removed', async () => {
@@ -144,6 +162,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     const child = await submit('--after', parent, '--delay', '1h', '--', 'true');
     const programs = await owner.enqueue('unserved', {});
     await owner.ask((client) => client.cancel(programs));
+    await cancelledGatewayJob();
     await owner.ok('wait', parent);
     expect(await owner.run('remove', parent)).toMatchObject({
       code: 2,
@@ -151,14 +170,13 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     });
     await owner.ok('cancel', child);
     await owner.ok('clean');
-    expect(JSON.parse(await owner.ok('jobs', '--json')).jobs.map(({ id }) => id)).toEqual([programs, '--their-id']);
+    expect(JSON.parse(await owner.ok('jobs', '--json')).jobs.map(({ id }) => id)).toEqual(['--their-id', programs]);
     expect(readdirSync(join(owner.places.stateDir, 'commands'))).toEqual(['claims']);
     expect(existsSync(join(owner.places.stateDir, 'output', parent))).toBe(false);
   });
 
   it('fails "wait --all" for a later job that is removed before the first one ends', async () => {
-    owner.configure('[commands]\nconcurrency = 2');
-    await owner.ok('reload');
+    await owner.up('[commands]\nconcurrency = 2');
     await owner.ok('pause');
     await submit('--', 'sh', '-c', 'until test -e gate; do sleep 0.1; done');
     const wait = owner.start('wait', '--all');

@@ -19,6 +19,8 @@ export class Capture {
   readonly #stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #log: StderrLog;
+  /** Only finds the latest line: standard output is never logged. */
+  readonly #merged = new StderrLog(() => undefined);
   readonly #warn: JobLog['warn'];
   readonly #files: OutputWriter | undefined;
   #stdoutBytes = 0;
@@ -40,9 +42,9 @@ export class Capture {
     this.job = Object.create(job, { log: { value: log } });
   }
 
-  /** The last line of standard error that is not blank. */
+  /** The last line of standard error, or of merged output, that is not blank. */
   get latestLine(): string {
-    return this.#log.latest;
+    return this.#log.latest || this.#merged.latest;
   }
 
   stdout(chunk: Buffer): void {
@@ -56,6 +58,12 @@ export class Capture {
     this.#keep('stderr', chunk);
     this.#stderrTail.feed(chunk);
     this.#log.feed(chunk);
+  }
+
+  /** Both streams from one pipe. They count as standard output. */
+  merged(chunk: Buffer): void {
+    this.stdout(chunk);
+    this.#merged.feed(chunk);
   }
 
   end(): void {

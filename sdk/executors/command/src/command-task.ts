@@ -75,7 +75,8 @@ async function runJob(
   const outcome = await runProgram(host, job, progress, launch, {
     onStdout: (chunk) => capture.stdout(chunk),
     onStderr(chunk) {
-      capture.stderr(chunk);
+      if (launch.mergeOutput === true) capture.merged(chunk);
+      else capture.stderr(chunk);
       // Output that was still in the pipe must not restart the clock of a suspended job.
       if (!isHeld) progress(progressOf(name, capture.latestLine));
     },

@@ -30,6 +30,7 @@ const KILL_AFTER_STOPPING_MS = 2_000;
 const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
 
+/** With `mergeOutput`, `onStderr` gets both streams. */
 export async function runProgram(
   host: CommandHost,
   job: TaskContext,
@@ -45,7 +46,7 @@ export async function runProgram(
   let firstWords = '';
   const onStderr = (chunk: Buffer): void => {
     if (firstWords.length < 1_000) firstWords += chunk.toString('utf8', 0, 1_000);
-    (launch.mergeOutput === true ? readers.onStdout : readers.onStderr)(chunk);
+    readers.onStderr(chunk);
   };
   let release: (() => void) | undefined;
   let isHeld = false;
