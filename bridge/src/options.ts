@@ -1,6 +1,7 @@
 /** Reads the command line. Every error message names the cure. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
+import { usageOutput } from '@reelhost/daemon/internal';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { Command, CommanderError, Option } from 'commander';
 import { ConfigError, readNamedFile } from './config-error.js';
@@ -33,6 +34,7 @@ export function readOptions(argv: readonly string[]) {
     .option('--ca-file <file>', 'additional CA certificates (PEM), added to the default ones')
     .option('--check', 'check options and the files they name, start nothing', false)
     .addOption(new Option('--log-level <level>', 'minimum log level').choices(LOG_LEVELS).default('info'))
+    .configureOutput(usageOutput('bridge'))
     .exitOverride();
   const definition = definitionOf(argv);
   definition.declare(command);

@@ -1,5 +1,6 @@
 /** The command line of the broker. `--limit NAME=VALUE` takes units, and `--limits` prints a table. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
+import { usageOutput } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import {
@@ -86,6 +87,7 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
     .option('--limits', 'print the names, defaults and ranges of all limits, then exit')
     .addHelpText('after', '\nLimits take units: --limit max_frame_bytes=2MiB --limit hello_timeout_ms=5s')
     .allowExcessArguments(false)
+    .configureOutput(usageOutput('broker'))
     .exitOverride();
   try {
     command.parse(argv, { from: 'user' });

@@ -1,5 +1,6 @@
 /** The command line of `reelhost gateway`. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
+import { usageOutput } from '@reelhost/daemon/internal';
 import { Command, InvalidArgumentError, Option } from 'commander';
 
 export type Flags = {
@@ -75,6 +76,7 @@ export function readFlags(argv: readonly string[]): Flags {
       'after',
       '\nWhile it runs:\n  reelhost gateway invite          invite a host to join\n  reelhost gateway devices         list the hosts that joined\n  reelhost gateway test            run a sample encode on a runner\n  reelhost gateway revoke DEVICE   revoke access for a host\n  reelhost gateway jobs [ID]       list, show or cancel jobs\n  reelhost gateway release RUNNER  end a quarantine\n  reelhost gateway backup FILE     copy its database; "restore FILE" puts it back',
     )
+    .configureOutput(usageOutput('gateway'))
     .exitOverride();
   command.parse([...argv], { from: 'user' });
   return command.opts<Flags>();

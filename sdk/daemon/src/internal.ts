@@ -35,4 +35,5 @@ export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { programProblem } from './platform/programs.js';
 export { systemFolders, systemPath, systemProgram } from './platform/system-folders.js';
 export { isWsl } from './platform/wsl.js';
+export { usageOutput, usageText } from './process/usage-text.js';
 export { USER_AGENT } from './user-agent.js';

@@ -84,6 +84,26 @@ describe('the command line', () => {
     }
   });
 
+  it.each([
+    'status',
+    'broker',
+    'bridge',
+    'gateway',
+    'executor ffmpeg',
+    'executor remotion',
+    'executor benchmark',
+    'executor command',
+    'argv check',
+    'conformance',
+    'runtime',
+  ])('has one form of usage error: %s', (command) => {
+    const { code, out, err } = reelhost(...command.split(' '), '--zzzzzz');
+    const lines = err.trim().split('\n');
+    expect([code, out, lines[0]]).toEqual([2, '', expect.stringMatching(/^reelhost: (unknown|required) option '--/)]);
+    expect(lines.at(-1)).toBe(`(see: reelhost ${command} --help)`);
+    expect(lines.length).toBeLessThan(4);
+  });
+
   it('prints an expected error as JSON too with --json', () => {
     const usage = reelhost('up', '--config', 'nowhere.toml', '--json');
     expect(usage.code).toBe(2); // up has no --json

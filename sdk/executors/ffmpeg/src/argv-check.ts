@@ -5,7 +5,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { listPins } from '@reelhost/daemon/internal';
+import { listPins, usageText } from '@reelhost/daemon/internal';
 import { Command, CommanderError, Option } from 'commander';
 import { judgeArgv } from './argv-judge.js';
 import type { ArgvVerdict } from './core/argv/check.js';
@@ -42,7 +42,7 @@ type Options = {
 export async function runArgvCheck(words: readonly string[], streams: ArgvCheckStreams = process): Promise<number> {
   const options = parse(words);
   if (typeof options === 'string') {
-    streams.stderr.write(options === '' ? USAGE : `${options}\n\n${USAGE}`);
+    streams.stderr.write(options === '' ? USAGE : usageText('argv check', options));
     return options === '' ? 0 : 2;
   }
   const version = options.version ?? (await installedVersion());

@@ -1,6 +1,7 @@
 /** What the process of every built-in executor does: usage, `--help`, `--check`, its log, and faults as exit codes. */
 import { createLog, exitOnCrash, type Logger, type LogLevel } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { usageText } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from './executor-unusable.js';
 import { UsageError } from './options.js';
 
@@ -21,7 +22,7 @@ export async function runExecutor<Invocation extends object>(program: ExecutorPr
     invocation = program.read();
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    process.stderr.write(`${error.message}\n\n${program.usage}`);
+    process.stderr.write(usageText(`executor ${program.name}`, error.message));
     return ExitCode.usage;
   }
   if (invocation === 'help') process.stdout.write(program.usage);

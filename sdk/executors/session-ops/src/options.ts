@@ -168,13 +168,15 @@ export function readOptions<T extends OptionTable>(
   return command.getOptionValue('check') ? 'check' : (values as OptionValues<T>);
 }
 
-const HELP_COLUMN = 27;
-
 /** The lines of `--help`. */
 export function describeOptions(table: OptionTable): string {
-  const lines = Object.entries(table).map(([name, { value, help, initial, isSwitch }]) => {
-    const preset = initial === undefined || isSwitch || help.includes('(default') ? '' : ` (default ${initial})`;
-    return `  ${`--${name} ${value}`.padEnd(HELP_COLUMN)}${help.replaceAll('\n', `\n  ${' '.repeat(HELP_COLUMN)}`)}${preset}\n`;
-  });
-  return `${lines.join('')}  ${'--check'.padEnd(HELP_COLUMN)}only check the options, start nothing\n  --help\n`;
+  const command = new Command().helpOption('-h, --help', 'print this help');
+  for (const [name, { value, help, initial, isSwitch }] of Object.entries(table)) {
+    const option = new Option(isSwitch ? `--${name}` : `--${name} <${value}>`, help.replaceAll('\n', ' '));
+    if (initial !== undefined && !isSwitch && !help.includes('(default')) option.default(initial, initial);
+    command.addOption(option);
+  }
+  const text = command.option('--check', 'only check the options, start nothing').helpInformation();
+  // Each executor has its own usage line.
+  return text.slice(text.indexOf('Options:'));
 }

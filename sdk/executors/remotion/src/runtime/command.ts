@@ -4,6 +4,7 @@ import { refused, statusOf } from '@reelhost/containers/engine';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
 import { isFromEarlierBoot, isInUse, isUseless, LABEL } from '@reelhost/containers/labels';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { usageOutput } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
@@ -40,7 +41,7 @@ export async function runRuntime(argv: string[]): Promise<number> {
     .option('--remotion <version>', 'the version of Remotion (default: the one this release was tested with)')
     .option('--yes', "accept Remotion's license without being asked")
     .addHelpText('after', ACTIONS)
-    .showHelpAfterError()
+    .configureOutput(usageOutput('runtime'))
     .exitOverride();
   try {
     command.parse(argv, { from: 'user' });
