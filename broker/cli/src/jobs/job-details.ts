@@ -32,12 +32,16 @@ export interface JobDetails {
 }
 
 /** The job to retry: this one, or the start of the chain of dependencies that failed before it. */
-export async function firstFailure(client: BrokerClient, id: string, details: JobDetails | undefined): Promise<string> {
-  const { type, details: facts } = details?.error ?? {};
+export async function firstFailure(
+  client: BrokerClient,
+  id: string,
+  details: JobDetails,
+): Promise<{ readonly id: string; readonly details: JobDetails }> {
+  const { type, details: facts } = details.error ?? {};
   const parentId = type === 'dependency_failed' ? textOf(fieldsOf(facts)['job_id']) : null;
   // An executor can report any error, so only a real dependency counts.
-  const parent = parentId !== null && details?.after.includes(parentId) && (await readDetails(client, parentId));
-  return parent ? firstFailure(client, parentId, parent) : id;
+  const parent = parentId !== null && details.after.includes(parentId) && (await readDetails(client, parentId));
+  return parent ? firstFailure(client, parentId, parent) : { id, details };
 }
 
 /** Undefined if the broker has just forgotten the job. */

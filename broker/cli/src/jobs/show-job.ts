@@ -1,5 +1,4 @@
 /** `reelhost jobs ID`: everything about one job. */
-import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry } from '../client/history.js';
@@ -18,6 +17,7 @@ import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
 import { NO_HOST, paint, stateText, tookText, withoutHost, withResult } from './job-text.js';
+import { retryAdvice } from './retry-advice.js';
 
 /** How much is shown without `--log`. */
 const LOG_LINES_SHOWN = 20;
@@ -33,11 +33,11 @@ interface ShowOptions extends PathOptions {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host, causeId } = await withBroker(options, async (client, host) => {
+  const { job, ofOps, host, cause } = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
-    const causeId = await firstFailure(client, job.id, ofOps[0]);
-    return { job: host.runs ? job : withoutHost(job), ofOps, host, causeId };
+    const cause = ofOps[0] && (await firstFailure(client, job.id, ofOps[0]));
+    return { job: host.runs ? job : withoutHost(job), ofOps, host, cause };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
@@ -99,16 +99,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     print('', 'this job has no log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
-  if (details !== undefined && job.from === 'local')
-    print('', colors.dim(retryAdvice(details, shortId({ id: causeId }))));
+  if (details !== undefined && cause !== undefined && job.from === 'local')
+    print('', colors.dim(retryAdvice(cause.id, cause.details, host.stateDir)));
   return ExitCode.done;
-}
-
-/** `retry` keeps the timeout, so it would most likely fail again. */
-function retryAdvice({ task, error }: JobDetails, id: string): string {
-  if (error?.['type'] !== 'timeout') return `Run it again: reelhost retry ${id}`;
-  if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
-  return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
 }
 
 /** The arguments of `run` and of a queued command are in a file of its user, not in the journal. */

@@ -27,6 +27,7 @@ import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { LogFollower } from './log-follower.js';
 import { ffmpegExitCode, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
+import { refusalOf } from './refusal.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
 import { type Command, newJobId, submit, unfinishedTwin } from './submit.js';
 
@@ -89,10 +90,13 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     remark('and an unfinished output stays. Do this only with media and a command that you trust.');
   }
   const ffmpeg = meantFfmpeg(words[0] ?? '');
-  return runJob(
-    { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg, ...distribution },
-    options,
-  );
+  const command = { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg, ...distribution };
+  const refusal = await refusalOf(command);
+  if (refusal === undefined) return runJob(command, options);
+  // Scripts get what the failed job would have given them, but there is no job.
+  if (options.json === true) printJson({ schema: 'reelhost.run/1', id: null, ...resultOf(refusal), sandbox: null });
+  else tell('', refusal, { kind: kindOf(command), isLogShown: false, summary: 'none' });
+  return ExitCode.unexpected;
 }
 
 async function runJob(command: Command, options: RunOptions): Promise<number> {

@@ -9,7 +9,7 @@ import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import type { CommandModel } from '../core/argv/model.js';
 import { foldedPath, parentOf } from '../core/argv/path-rules.js';
-import type { Denial } from '../core/argv/verdict.js';
+import { type Denial, localMessage } from '../core/argv/verdict.js';
 import type { Programs } from '../probe/programs.js';
 import { type LocalNames, realPath } from './local-names.js';
 import { type RenamedArgv, withTypedNames } from './names.js';
@@ -20,7 +20,8 @@ const NOT_ON_WHITELIST = /\[([\w,]+) @ \w+\] (?:\[error\] )?Format not on whitel
 const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
 /** The validator addresses engine clients, and a user knows no session. */
-export function refusal({ rule, argument, message }: Denial, renamed: RenamedArgv): TaskError {
+export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
+  const { rule, argument, message } = denial;
   if (rule === 'path.missing') {
     const name = /"([^"]*)" does not exist/.exec(message)?.[1] ?? argument;
     const typed = withTypedNames(name, renamed);
@@ -34,9 +35,7 @@ export function refusal({ rule, argument, message }: Denial, renamed: RenamedArg
     return new TaskError('input_missing', isThere ? `you may not read ${typed}` : absent);
   }
   const text =
-    rule === 'path.scheme'
-      ? 'the sandbox allows no URLs or protocols; use a local file'
-      : message.replaceAll(' of the session', '').replace(/^argv\[\d+\] | \(rule [\w.-]+\)$/g, '');
+    rule === 'path.scheme' ? 'the sandbox allows no URLs or protocols; use a local file' : localMessage(denial);
   return new TaskError('argv_not_allowed', withTypedNames(text, renamed), { details: { rule } });
 }
 

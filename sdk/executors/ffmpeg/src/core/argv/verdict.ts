@@ -60,3 +60,8 @@ export function denial(problem: Problem, index: number, argument: string): Denia
     message: `${where}: ${visible(abridged(problem.message))} (rule ${problem.rule})`,
   };
 }
+
+/** The message for the user of a local job, who knows no session and no position in the argv. */
+export function localMessage({ message }: Denial): string {
+  return message.replaceAll(' of the session', '').replace(/^argv\[\d+\] | \(rule [\w.-]+\)$/g, '');
+}

@@ -1,0 +1,28 @@
+/** What to do about a failed job. It names `retry` only where that can succeed. */
+import { isCommandTask } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import { shortId } from '../client/job-ids.js';
+import { fieldsOf, textOf } from '../client/json-fields.js';
+import type { JobDetails } from './job-details.js';
+
+/** The validator's rules that depend on files or on the host. All others refuse the same command again. */
+const CHANGEABLE_RULES =
+  /^(?:(?:content|list)\.|path\.(?:kind|symlink|special|hardlink)$|pattern\.folder$|gpu\.(?:off|missing)$|argv\.time$)/;
+
+export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir: string): string {
+  const id = shortId({ id: jobId });
+  const rule = textOf(fieldsOf(error?.['details'])['rule']) ?? '';
+  if (error?.['type'] === 'argv_not_allowed' && !CHANGEABLE_RULES.test(rule))
+    return `Correct the command of ${id}, and submit it again`;
+  if (task === LOCAL_RUN_TASK && !canRetryEncode(stateDir, jobId)) return `${id} cannot be retried; submit it again`;
+  if (error?.['type'] !== 'timeout') return `Run it again: reelhost retry ${id}`;
+  // `retry` keeps the timeout, so it would most likely fail again.
+  if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
+  return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
+}
+
+/** Its stored command expires, and its pipes end with its `run`. */
+function canRetryEncode(stateDir: string, jobId: string): boolean {
+  const order = readLocalOrder(stateDir, jobId);
+  return order !== null && order.pipes === undefined;
+}

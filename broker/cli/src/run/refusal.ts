@@ -1,0 +1,14 @@
+/** Refuses an ffmpeg command at submission if its words alone rule it out. Its files may not exist yet. */
+import type { JobOutcome } from '@reelhost/sdk';
+import type { Command } from './submit.js';
+
+/** How the command's job would end, or undefined if it may run. */
+export async function refusalOf({ argv, preset, unchecked }: Command): Promise<JobOutcome | undefined> {
+  if (unchecked === true && preset === undefined) return undefined;
+  const { checkText, localMessage } = await import('@reelhost/executor-ffmpeg/internal');
+  const denial = checkText(argv, preset === undefined ? 'typed' : 'found');
+  if (denial === undefined) return undefined;
+  const details = { rule: denial.rule };
+  const error = { type: 'argv_not_allowed', message: localMessage(denial), retryable: false, details };
+  return { state: 'discarded', error };
+}

@@ -1,0 +1,72 @@
+/**
+ * The part of the validator that needs only the words of a local command, so that a mistake is refused at submission.
+ * It must never refuse what `checkArgv` could allow: with some files, and for some release of ffmpeg.
+ */
+import { type CommandLine, EXIT_OPTIONS, type GivenFile, splitFfmpeg } from './command-line.js';
+import { Demand } from './demand.js';
+import { checkGraph } from './filter-check.js';
+import { outputKind } from './format-policy.js';
+import type { LocalMode } from './local-policy.js';
+import { checkOption, type OptionContext, type OptionPlace } from './option-check.js';
+import { extensionOf } from './path-rules.js';
+import type { SessionFiles } from './session-files.js';
+import { SessionPaths } from './session-paths.js';
+import { FILTER_VERSIONS } from './tables/filters.js';
+import { type Denial, denial } from './verdict.js';
+
+/** The executor renames files before it validates them, and a script may not exist yet. */
+const ABOUT_FILES = /^(?:path|pattern|content)\./;
+const NO_FILES: SessionFiles = { facts: () => ({ kind: 'absent' }), head: () => undefined, names: () => [] };
+
+/** Accepts every file, so that the check of a filtergraph goes on to its end. */
+class AnyPaths extends SessionPaths {
+  override input(): undefined {}
+  override folder(): undefined {}
+  override output(): undefined {}
+}
+
+/** The first mistake in an argv as the user typed it, if it has one. */
+export function checkText(argv: readonly string[], local: LocalMode): Denial | undefined {
+  // `-version` and the like may run without the validator.
+  if (argv.some((word) => word.startsWith('-') && EXIT_OPTIONS.has(word.slice(1)))) return undefined;
+  const split = splitFfmpeg(argv, true);
+  if (!split.ok) return split.denial;
+  let found: Denial | undefined;
+  for (const column of FILTER_VERSIONS.keys()) {
+    const context: OptionContext = {
+      tool: 'ffmpeg',
+      paths: new AnyPaths(NO_FILES, local),
+      demand: new Demand(),
+      columns: [column],
+      filters: new Map(),
+      scalers: 0,
+      stdout: false,
+    };
+    found = denialsOf(split.line, context).find(({ rule }) => !ABOUT_FILES.test(rule));
+    if (found === undefined) break;
+  }
+  return found;
+}
+
+function denialsOf(line: CommandLine, context: OptionContext): Denial[] {
+  const ofOptions = (options: CommandLine['global'], place: OptionPlace): Denial[] =>
+    options.map((option) => checkOption(option, place, context)).filter((checked) => 'verdict' in checked);
+  return [
+    ...ofOptions(line.global, 'global'),
+    ...line.files.flatMap((file) => [...ofOptions(file.options, file.kind), ...ofName(file, context)]),
+    ...ofOptions(line.trailing ?? [], 'output'),
+  ];
+}
+
+/** The name of a lavfi input is a filtergraph, and that of an output chooses its format. */
+function ofName({ kind, name, index, options }: GivenFile, context: OptionContext): Denial[] {
+  const format = options.findLast((option) => option.name === 'f')?.value;
+  if (kind === 'input' && format === 'lavfi') {
+    const graph = checkGraph(name, context);
+    return graph.ok ? [] : [denial(graph.problem, index, name)];
+  }
+  // Streams and URLs have other rules.
+  if (kind === 'input' || format !== undefined || extensionOf(name) === '' || name.includes(':')) return [];
+  const choice = outputKind(undefined, extensionOf(name));
+  return choice.ok ? [] : [denial(choice.problem, index, name)];
+}
