@@ -117,13 +117,11 @@ export class SnapshotReader {
     ]);
     // A job with several ops, or one that has moved on between two requests, is listed once.
     const seen = new Set<string>();
-    const isNew = ({ id }: JobRow): boolean => !seen.has(withoutDashes(id)) && seen.add(withoutDashes(id)).size > 0;
     const isQueued = ({ id, entry }: ActiveJob): boolean => !entry && queue.rows.some((row) => row.id === id);
-    const running = active
-      .filter((job) => !isQueued(job))
-      .map((job) => runningRow(job, host, opened?.get(job.id)))
-      .filter(isNew);
-    const [waiting, failed] = [queue.rows.filter(isNew), failures.filter(isNew)];
+    const started = active.filter((job) => !isQueued(job)).map((job) => runningRow(job, host, opened?.get(job.id)));
+    const running = takeUnseen(started, seen);
+    const waiting = takeUnseen(queue.rows, seen);
+    const failed = takeUnseen(failures, seen);
     const id = query.selected;
     const [selected] = id === undefined || seen.has(withoutDashes(id)) ? [] : await findEntries(client, id);
     return { running, waiting, unlisted: queue.unlisted, failed, selected: selected && rowOf(selected, host) };
@@ -144,6 +142,17 @@ export class SnapshotReader {
     }
     return this.#failures.jobs;
   }
+}
+
+/** Returns the rows whose ids are not in `seen`, and adds those ids to it. */
+function takeUnseen(rows: readonly JobRow[], seen: Set<string>): JobRow[] {
+  const unseen: JobRow[] = [];
+  for (const row of rows) {
+    const id = withoutDashes(row.id);
+    if (!seen.has(id)) unseen.push(row);
+    seen.add(id);
+  }
+  return unseen;
 }
 
 async function readQueue(
@@ -209,10 +218,17 @@ function statusOf(job: JobEntry): string {
 
 function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {
   return {
-    ...{ id: job.id, shortId: plain(shortId(job)), from: job.from },
+    id: job.id,
+    shortId: plain(shortId(job)),
+    from: job.from,
     name: inert(jobName(job, envNamesOf(stateDir, job.id))),
-    ...{ state: 'running', status: '', since: null, endedAt: null, progress: null },
-    ...{ holds: '', priority: 0 },
+    state: 'running',
+    status: '',
+    since: null,
+    endedAt: null,
+    progress: null,
+    holds: '',
+    priority: 0,
   };
 }
 
