@@ -97,9 +97,12 @@ async function removeAll(
   };
   // A dependent must go before its dependency. It is newer, but jobs of the same millisecond need another round.
   let round = jobs.toSorted(newestFirst);
-  for (let before = -1; round.length > 0 && removed.size > before; [round, needed] = [needed, []]) {
-    before = removed.size;
+  while (round.length > 0) {
+    const before = removed.size;
     await inBatches(round, removeOne);
+    if (removed.size === before) break;
+    round = needed;
+    needed = [];
   }
   return refusals;
 }
