@@ -128,7 +128,13 @@ function declareRemoval(maker: CommandMaker): void {
       '--json',
       'one JSON line per removed job',
     );
-  withFlags(maker.hostCommand('remove', 'Remove finished jobs with their output.', '  $ reelhost remove c4915e20'))
+  withFlags(
+    maker.hostCommand(
+      'remove',
+      "Remove finished jobs with their output. What they wrote to the host's log, such as a command's standard error, stays there.",
+      '  $ reelhost remove c4915e20',
+    ),
+  )
     .alias('rm')
     .argument('[id...]', 'job ids, or prefixes of them')
     .action(async (ids: string[], options: RemoveOptions) => {
@@ -137,7 +143,7 @@ function declareRemoval(maker: CommandMaker): void {
   withFlags(
     maker.hostCommand(
       'clean',
-      'Remove all finished jobs with their output.',
+      "Remove all finished jobs with their output. What they wrote to the host's log stays there.",
       '  $ reelhost clean\n  $ reelhost clean --done',
     ),
   ).action(async (options: RemoveOptions) => {
