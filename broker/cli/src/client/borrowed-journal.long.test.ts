@@ -49,6 +49,7 @@ it('a job that was interrupted more often than the default allows waits for the 
   // A host's broker settles such a job within 30 ms. On a slow machine this wait only proves less.
   await withBroker(places, () => wait(500));
   expect(await user.job(id)).toMatchObject({ state: 'waiting' });
+  expect(await user.ok('jobs', id)).toContain('it was interrupted');
   user.write('end');
   await user.start('up').says('broker.ready');
   expect((await user.run('wait', id)).code).toBe(0);

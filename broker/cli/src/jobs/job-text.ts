@@ -12,12 +12,14 @@ import { withShortIds } from '../terminal/wait-reasons.js';
 export const NO_HOST =
   'No host is running. Waiting jobs start with your next "run" or "submit", or with "up" if you have a configuration.';
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
+/** Only the next host decides whether such a job runs again. */
+const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };
 
 /** Without a host nothing runs, although the journal says so. */
 export function withoutHost(job: JobEntry): JobEntry {
   const ops = job.ops.map((op): OpEntry => {
     const holds = op.endedAt !== null || ['time', 'dependency'].includes(op.waiting?.reason ?? '');
-    return holds ? op : { ...op, state: 'waiting', waiting: FOR_HOST };
+    return holds ? op : { ...op, state: 'waiting', waiting: op.state === 'running' ? INTERRUPTED : FOR_HOST };
   });
   return { ...job, state: job.state === 'running' ? 'waiting' : job.state, ops };
 }
