@@ -126,7 +126,7 @@ function untilText(until: string | null): string {
 
 /** What a pause without `--now` means for suspended jobs. */
 function holdLines({ stateDir }: RunningHost, gate: WorkGate, wasPausedNow: boolean): string[] {
-  if (isPausedNow(gate)) return ['Suspended jobs stay suspended.'];
+  if (isPausedNow(gate)) return ['Suspended jobs stay suspended, until "reelhost resume" or "reelhost pause --wait".'];
   if (gate.holdsRunning)
     return [`The [guest] rules keep running jobs suspended: ${readGuest(stateDir)?.closed?.reason ?? gate.heldBy}.`];
   return wasPausedNow ? ['Suspended jobs continue. To suspend them again: reelhost pause --now'] : [];
