@@ -129,6 +129,16 @@ describe('connectOnce', () => {
     ).rejects.toMatchObject(refused);
   });
 
+  it('reports a broker that closes with the hello unread as unavailable', async () => {
+    const socketPath = join(home, 'tay.sock');
+    ours = createServer({ pauseOnConnect: true }, (peer) => setTimeout(() => peer.destroy(), 50));
+    await once(ours.listen(socketPath), 'listening');
+    const refused = { name: 'BrokerError', code: 'unavailable' };
+    await expect(BrokerClient.connect({ socketPath, connectOnce: true, reconnect: false })).rejects.toMatchObject(
+      refused,
+    );
+  });
+
   it('follows no link to another socket', async () => {
     await listenOurselves(join(home, 'other.sock'));
     const socketPath = join(home, 'tay.sock');

@@ -45,11 +45,15 @@ function assertTrusted(path: string, socket: Stats): void {
   if (fault !== null) throw new BrokerError('socket_forbidden', fault);
 }
 
-/** What a failed dial means: `not_running`, `socket_forbidden`, or the error as it is. */
+/** What an error of the socket means: `not_running`, `unavailable`, `socket_forbidden`, or the error as it is. */
 export function dialError(path: string, error: unknown): unknown {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   if (code === 'ENOENT' || code === 'ECONNREFUSED') {
     return new BrokerError('not_running', `no broker listens at ${path} (${code})`, { cause: error });
+  }
+  // A broker that closes with unread bytes, such as a hello, resets the connection.
+  if (code === 'ECONNRESET' || code === 'EPIPE') {
+    return new BrokerError('unavailable', `the broker closed the connection (${code})`, { cause: error });
   }
   if (code !== 'EACCES') return error;
   const message = `this user may not open ${path}${ownerOf(path)}: ask its owner, or run a broker of your own`;

@@ -97,9 +97,7 @@ export class SnapshotReader {
         this.#located = { socket: host.socket, stateDir: host.stateDir };
       const read = (client: BrokerClient): Promise<Lists> => this.#readLists(client, host, query);
       this.#lists = await askBroker(host.socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
-        // A broker that ends before it has read the hello resets the connection.
-        const isSocketError = error instanceof Error && 'syscall' in error;
-        if (error instanceof BrokerError || isSocketError) return this.#lists;
+        if (error instanceof BrokerError) return this.#lists;
         throw error;
       });
     }
