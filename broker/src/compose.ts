@@ -29,7 +29,8 @@ import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
 import type { BrokerOptions } from './options.js';
 import { ExecutorSockets, firstPolicy, readPolicyFile } from './policy-file.js';
-import { connectionLimit, SocketServer } from './socket/server.js';
+import { PeerLookups } from './socket/peer-lookups.js';
+import { connectionLimit, PRIVATE_MODE, SocketServer } from './socket/server.js';
 import { CommandOrders } from './state/command-orders.js';
 import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
@@ -127,13 +128,20 @@ export async function serveLocked(
     },
     onBroken,
   });
-  const serverAt = (path?: string): SocketServer =>
+  const lookups = new PeerLookups(settings, log);
+  const serverAt = (path?: string, isPrivate = false): SocketServer =>
     new SocketServer(
       path ?? place.path,
-      options.socketMode,
+      isPrivate ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
-      (socket, isForeign) => driver.accept(socket, path, isForeign),
+      (socket, mayBeForeign) => {
+        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), path, isForeign);
+        if (mayBeForeign) lookups.identify(socket, serve);
+        else serve(false);
+      },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
+      // An executor's wrapper may add `.me` to its path, whatever the mode is.
+      isPrivate || options.socketMode !== PRIVATE_MODE,
     );
   const server = serverAt();
   const isLocked = (): boolean => locks[0]?.inPlace === true;
@@ -219,6 +227,7 @@ export async function serveLocked(
     log.info({ event: 'broker.stopping', signal: ended });
     server.close();
     executorSockets.close();
+    lookups.close();
     await driver.stop();
     log.info({ event: 'broker.stopped' });
     return 0;
@@ -228,6 +237,7 @@ export async function serveLocked(
     output.close();
     server.close();
     executorSockets.close();
+    lookups.close();
     driver.abandon();
     const rescued = closeJournal(opened, journalGuard.inPlace, stampOf(new Date()));
     if (rescued !== null) log.error({ event: 'journal.rescued', path: rescued });

@@ -17,7 +17,7 @@ export function readPolicyFile(path: string | undefined, mainSocket: string): Ho
     if (fault !== null) return fault;
     const policy = readPolicy(JSON.parse(readFileSync(path, 'utf8')));
     if (typeof policy === 'string') return `${path}: ${policy}`;
-    for (const socket of socketsOf(policy)) {
+    for (const socket of socketsOf(policy).keys()) {
       // Only that folder has been checked against other users.
       if (socket === mainSocket || dirname(socket) !== dirname(mainSocket))
         return `${path}: ${socket} must be in the same folder as ${mainSocket}`;
@@ -37,30 +37,38 @@ export function firstPolicy(path: string | undefined, mainSocket: string): HostP
   return policy;
 }
 
-function socketsOf({ executors = {} }: HostPolicy): string[] {
-  return Object.values(executors).flatMap(({ socket }) => socket ?? []);
+/** Whether each socket is private, by its path. */
+function socketsOf({ executors = {} }: HostPolicy): Map<string, boolean> {
+  const sockets = new Map<string, boolean>();
+  for (const { socket, private_socket: isPrivate } of Object.values(executors)) {
+    if (socket !== undefined) sockets.set(socket, isPrivate === true);
+  }
+  return sockets;
 }
 
 /** As a chore it binds the sockets again whose files were removed. */
 export class ExecutorSockets implements Chore {
   readonly everyMs = 5000;
-  readonly #open = new Map<string, { readonly server: SocketServer; readonly guard: Chore }>();
+  readonly #open = new Map<
+    string,
+    { readonly server: SocketServer; readonly guard: Chore; readonly isPrivate: boolean }
+  >();
 
   constructor(
-    private readonly serverAt: (path: string) => SocketServer,
+    private readonly serverAt: (path: string, isPrivate: boolean) => SocketServer,
     private readonly isLocked: () => boolean,
     private readonly log: Logger,
   ) {}
 
   /** Listens at exactly the sockets of a policy. Open connections stay. @throws Refusal */
   async follow(policy: HostPolicy): Promise<void> {
-    const paths = socketsOf(policy);
-    this.close(paths);
-    const added = paths.filter((path) => !this.#open.has(path));
+    const sockets = socketsOf(policy);
+    this.close(sockets);
+    const added = [...sockets].filter(([path]) => !this.#open.has(path));
     await Promise.all(
-      added.map((path) => {
-        const server = this.serverAt(path);
-        this.#open.set(path, { server, guard: socketGuard(server, this.isLocked, this.log) });
+      added.map(([path, isPrivate]) => {
+        const server = this.serverAt(path, isPrivate);
+        this.#open.set(path, { server, guard: socketGuard(server, this.isLocked, this.log), isPrivate });
         return server.listen();
       }),
     );
@@ -70,9 +78,9 @@ export class ExecutorSockets implements Chore {
     for (const { guard } of this.#open.values()) guard.run();
   }
 
-  close(except: readonly string[] = []): void {
-    for (const [path, { server }] of this.#open) {
-      if (except.includes(path)) continue;
+  close(except: ReadonlyMap<string, boolean> = new Map()): void {
+    for (const [path, { server, isPrivate }] of this.#open) {
+      if (except.get(path) === isPrivate) continue;
       server.close();
       this.#open.delete(path);
     }

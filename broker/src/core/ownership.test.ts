@@ -174,3 +174,11 @@ it('a schedule is foreign, also after a restart, until the owner declares it', (
   };
   expect([FOREIGN, {}, FOREIGN].map(markAfter)).toEqual(['submitted', undefined, undefined]);
 });
+
+it('other users who hold every connection cannot lock the owner out', () => {
+  const h = new SharedHost({ maxConnections: 4 });
+  const connect = (name, who) => h.client({ runtime_id: name, ...who });
+  for (const name of ['a', 'b', 'c', 'd']) connect(name, FOREIGN);
+  expect(h.greetings.get(connect('owner'))).toMatchObject({ type: 'hello_ok' });
+  expect(h.events.filter(({ event }) => event === 'peer.refused')).toMatchObject([{ runtimeId: 'd' }]);
+});

@@ -34,7 +34,7 @@ export function socketGuard(server: SocketServer, isLocked: () => boolean, log: 
     run: () => {
       if (server.inPlace) {
         isLost = false;
-        if (isLocked()) server.addTwin().catch(warnOfTwin);
+        if (isLocked()) server.followMode().catch(warnOfTwin);
       } else if (isLocked()) void restore();
     },
   };

@@ -7,29 +7,52 @@ import { afterEach, expect, test } from 'vitest';
 import { socketGuard } from '../guards/socket-guard.js';
 import { SocketServer } from './server.js';
 
+/** The kernel's clock for files is this coarse at most. */
+const CTIME_STEP_MS = 20;
 const scope = new Scope();
 afterEach(() => scope.close());
 
-test('a socket that is shared with chmod gets a twin, by which the owner is known', async () => {
+async function privateServer() {
   const path = join(await scope.tempDir('twin'), 's');
-  const seen = [];
-  const accept = (socket, isForeign) => {
-    seen.push(isForeign);
-    socket.end();
+  const doubts = [];
+  const accept = (socket, mayBeForeign) => {
+    doubts.push(mayBeForeign);
+    socket.destroy();
   };
   const server = new SocketServer(path, 0o600, 8, accept, () => undefined);
-  const guard = socketGuard(server, () => true, createLog('broker', 'silent'));
   await server.listen();
   scope.defer('server', () => server.close());
-  await server.addTwin();
+  return { server, path, doubts };
+}
+
+const visit = (path) => new Promise((done) => connect(path).resume().on('close', done));
+
+test('a socket that is shared with chmod gets a twin, by which the owner is known', async () => {
+  const { server, path, doubts } = await privateServer();
+  await server.followMode();
+  await visit(path);
   expect(existsSync(`${path}.me`)).toBe(false);
   chmodSync(path, 0o660);
-  guard.run();
+  socketGuard(server, () => true, createLog('broker', 'silent')).run();
   await expect.poll(() => existsSync(`${path}.me`)).toBe(true);
-  for (const each of [path, `${path}.me`]) await new Promise((done) => connect(each).resume().on('close', done));
-  expect(seen).toEqual([true, false]);
+  for (const each of [path, `${path}.me`]) await visit(each);
+  expect(doubts).toEqual([false, true, false]);
   server.close();
   expect(existsSync(`${path}.me`)).toBe(false);
+});
+
+test('connections that were made while it was shared stay in doubt after it is private again', async () => {
+  const { server, path, doubts } = await privateServer();
+  const boundAt = statSync(path).ctimeMs;
+  await expect.poll(() => Date.now()).toBeGreaterThan(boundAt + CTIME_STEP_MS);
+  // All of this happens before the server's next turn.
+  chmodSync(path, 0o660);
+  const visits = Array.from({ length: 6 }, () => visit(path));
+  chmodSync(path, 0o600);
+  await server.followMode();
+  await Promise.all(visits);
+  expect(doubts).toEqual(Array(6).fill(true));
+  await expect.poll(() => visit(path).then(() => doubts.at(-1))).toBe(false);
 });
 
 async function sharedServer() {

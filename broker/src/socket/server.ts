@@ -4,7 +4,7 @@
  * Only the holder of the lock beside the socket binds it, at its final name and with its final mode. It replaces nothing
  * except a socket without a listener. When its file is removed, it is bound again; open connections stay.
  *
- * Node cannot ask the kernel who has connected. So a shared socket has a private twin, which only the owner can open.
+ * A shared socket has a private twin, which only the owner can open. Connections there need no lookup of their user.
  */
 import { chmodSync, lstatSync, readFileSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -13,24 +13,30 @@ import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { ownUser, type SocketPlace, socketFolderFault } from '@reelhost/protocol';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
+import { isShared, SharingWatch } from './sharing-watch.js';
 
 const PROBE_MS = 2000;
-const PRIVATE_MODE = 0o600;
+export const PRIVATE_MODE = 0o600;
 
 export class SocketServer {
   #server: Server | null = null;
   #inode = 0;
   #twin: SocketServer | undefined;
+  #sharing: SharingWatch | undefined;
 
-  /** `mode`: 0o600 or 0o660. */
+  /**
+   * @param mode 0o600 or 0o660
+   * @param onConnection gets a paused socket, and whether it may be another user's
+   */
   constructor(
     private readonly path: string,
     private readonly mode: number,
     private readonly maxConnections: number,
-    private readonly onConnection: (socket: Socket, isForeign: boolean) => void,
+    private readonly onConnection: (socket: Socket, mayBeForeign: boolean) => void,
     private readonly onRefused: () => void,
+    hasTwin: boolean = mode !== PRIVATE_MODE,
   ) {
-    if (mode !== PRIVATE_MODE) this.#twin = this.#newTwin();
+    if (hasTwin) this.#twin = this.#newTwin();
   }
 
   /** Binds. @throws Refusal when something else is at the path. */
@@ -56,9 +62,11 @@ export class SocketServer {
     return true;
   }
 
-  /** Gives a twin to a socket that was shared after its bind. @throws Refusal when something else is at that path */
-  async addTwin(): Promise<void> {
-    if (this.#twin !== undefined || !this.#isShared()) return;
+  /** Notices a `chmod`, and gives a twin to a socket that it has shared. @throws Refusal when that path is taken */
+  async followMode(): Promise<void> {
+    this.#sharing?.check();
+    if (this.#twin !== undefined) this.#twin.#sharing?.check();
+    if (this.#twin !== undefined || !isShared(this.path)) return;
     const twin = this.#newTwin();
     await twin.listen();
     if (this.#server === null) twin.close();
@@ -78,20 +86,10 @@ export class SocketServer {
     return new SocketServer(path + OWNER_SOCKET_SUFFIX, PRIVATE_MODE, maxConnections, onConnection, onRefused);
   }
 
-  /** The owner may also have shared it with chmod, or with an ACL, whose mask shows as the group's bits. */
-  #isShared(): boolean {
-    try {
-      return ((this.mode | (lstatSync(this.path, { throwIfNoEntry: false })?.mode ?? 0)) & 0o022) !== 0;
-    } catch {
-      return true;
-    }
-  }
-
   async #bind(): Promise<void> {
     const { path, mode } = this;
-    const server = createServer({ allowHalfOpen: false });
+    const server = createServer({ allowHalfOpen: false, pauseOnConnect: true });
     server.maxConnections = this.maxConnections;
-    server.on('connection', (socket) => this.onConnection(socket, this.#isShared()));
     server.on('drop', this.onRefused);
     // The mode is right from the first moment: a chmod after bind would come too late.
     const before = process.umask(0o777 & ~mode);
@@ -109,7 +107,10 @@ export class SocketServer {
       process.umask(before);
     }
     chmodSync(path, mode);
+    const sharing = new SharingWatch(path, server);
+    server.on('connection', (socket) => this.onConnection(socket, sharing.check()));
     server.on('error', () => undefined);
+    this.#sharing = sharing;
     this.#server = server;
     this.#inode = inodeOf(path) ?? 0;
   }

@@ -118,16 +118,17 @@ test('no moment with a wider mode than configured, even with umask 0', async () 
   expect(statSync(home.stateDir).mode & 0o777).toBe(0o700);
 });
 
-test('mode 0660 when it is asked for, with a private twin by which the owner is known', async () => {
+test('mode 0660 when it is asked for, with a private twin; the owner is known on both', async () => {
   await home.start(['--socket-mode', '0660']);
   expect([home.socket, `${home.socket}.me`].map((path) => statSync(path).mode & 0o777)).toEqual([0o660, 0o600]);
-  const [other, owner] = [await RawPeer.client(home.socket), await RawPeer.client(`${home.socket}.me`)];
+  const [shared, twin] = [await RawPeer.client(home.socket), await RawPeer.client(`${home.socket}.me`)];
   const id = ORDER_MARK.padStart(32, '1');
-  await other.request('enqueue', { task: 't', args: {}, options: { id } });
-  await other.request('cancel', { job_id: id });
-  expect((await other.request('retry', { job_id: id })).error.reason).toBe('owner_only');
-  expect((await owner.request('retry', { job_id: id })).type).toBe('retried');
-  await Promise.all([other.close(), owner.close()]);
+  await shared.request('enqueue', { task: 't', args: {}, options: { id } });
+  for (const peer of [shared, twin]) {
+    await peer.request('cancel', { job_id: id });
+    expect((await peer.request('retry', { job_id: id })).type).toBe('retried');
+    await peer.close();
+  }
 });
 
 test('a removed socket file is bound again, with its mode, and nobody who is connected notices', async () => {

@@ -36,6 +36,8 @@ export interface TaskPolicy {
 export interface ExecutorPolicy extends TaskPolicy {
   /** A socket beside the broker's main one. Whoever connects there is this executor. */
   readonly socket?: string | undefined;
+  /** That socket has mode 0600, also if the broker's is shared. */
+  readonly private_socket?: boolean | undefined;
   /** Overrides `max_silence_ms` of its `hello`. */
   readonly max_silence_ms?: number | undefined;
   /** Lowers `max_concurrency` of its `hello`. */
@@ -135,7 +137,16 @@ function readCapacity(counted: unknown, units: unknown): ResourceCounts | string
 const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
 const KEYS = {
   tasks: [...TASK_KEYS, 'retries'],
-  executors: [...TASK_KEYS, 'socket', 'max_silence_ms', 'max_concurrency', 'draining', 'idle_stop_ms', 'standby_tasks'],
+  executors: [
+    ...TASK_KEYS,
+    'socket',
+    'private_socket',
+    'max_silence_ms',
+    'max_concurrency',
+    'draining',
+    'idle_stop_ms',
+    'standby_tasks',
+  ],
 };
 
 /** Checks a parsed policy file. Returns a sentence if it is wrong. */

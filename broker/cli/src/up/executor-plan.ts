@@ -13,7 +13,14 @@ import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
-import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
+import {
+  Executor,
+  type ExecutorConfig,
+  hasPrivateSocket,
+  type ProcessConfig,
+  Task,
+  type TaskConfig,
+} from '../config/work-tables.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;
@@ -103,6 +110,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const base = planProcess(block, name.replaceAll(' ', '.'), host);
   const rules = {
     ...base.rules,
+    private_socket: hasPrivateSocket(block),
     uses,
     exclusive,
     ignore_pause,
@@ -181,7 +189,7 @@ function planProcess(
     ...(variables.length > 0 && { variables }),
     kind: 'executor',
     executor,
-    rules: { socket },
+    rules: { socket, private_socket: true },
     env: {
       ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
       // Otherwise Python buffers its output when it is not a terminal.

@@ -242,6 +242,7 @@ export class HostParts {
         ...part,
         rules: {
           socket: part.rules?.socket,
+          private_socket: part.rules?.private_socket,
           max_silence_ms: part.rules?.max_silence_ms,
           draining: !this.#isServing(part.name),
         },

@@ -125,7 +125,9 @@ function makeRoom(core: Core, newcomer: Peer, all: readonly Peer[], most: number
   if (all.length <= most) return true;
   const open = all.filter((peer) => !peer.leaving);
   if (open.length <= most) return true;
-  const leaver = longestIdle(core, newcomer, open) ?? newcomer;
+  // Other users of a shared socket cannot lock the owner out.
+  const stranger = newcomer.isForeign ? undefined : open.findLast((peer) => peer.isForeign);
+  const leaver = longestIdle(core, newcomer, open) ?? stranger ?? newcomer;
   hangUp(core, leaver, 'too_many_connections', `the broker serves ${most} connections, more are not allowed`);
   log(core, 'warn', 'peer.refused', { reason: 'too_many_connections', runtimeId: leaver.runtimeId });
   return leaver !== newcomer;

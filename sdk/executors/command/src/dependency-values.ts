@@ -38,7 +38,7 @@ export async function* dependencyBytes(
 ): AsyncGenerator<Uint8Array> {
   if (from.foreign !== undefined && hasCommandOrder(job.jobId) && wanted.field !== 'id' && wanted.field !== 'state') {
     const part = FOREIGN_PARTS[from.foreign] ?? 'had a part in a job before it';
-    const fix = 'if that was a program of yours, add ".me" to the path of its socket';
+    const fix = 'if that was a program of yours, check "reelhost doctor", then submit both jobs anew';
     throw invalid(from, wanted, `is not trusted: a user of the shared socket ${part}; ${fix}`);
   }
   if (wanted.field === 'stdout') yield* stdoutOf(from, wanted, job);

@@ -1,0 +1,83 @@
+/**
+ * Decides whether a connection to a shared socket is the owner's. Each lookup is a process, so few run at once, and the
+ * other connections wait in order. A failed lookup means another user. A connection that gets no turn is closed instead:
+ * it can try again, whereas the mark on another user's job is permanent.
+ */
+import type { Socket } from 'node:net';
+import type { Logger } from '@reelhost/daemon';
+import { lookUpPeer } from '@reelhost/daemon/internal';
+import type { Settings } from '../core/index.js';
+
+type Limits = Pick<Settings, 'maxPeerLookups' | 'peerLookupTimeoutMs' | 'maxConnections' | 'helloTimeoutMs'>;
+
+interface Waiter {
+  readonly socket: Socket;
+  readonly timer: NodeJS.Timeout;
+  readonly onKnown: (isForeign: boolean) => void;
+}
+
+export class PeerLookups {
+  readonly #waiting = new Set<Waiter>();
+  #running = 0;
+  #problem: string | undefined;
+  #isClosed = false;
+
+  constructor(
+    private readonly limits: Limits,
+    private readonly log: Logger,
+    private readonly lookUp: typeof lookUpPeer = lookUpPeer,
+  ) {}
+
+  /** Calls `onKnown`, or closes the connection. The socket must be paused. */
+  identify(socket: Socket, onKnown: (isForeign: boolean) => void): void {
+    socket.on('error', () => undefined);
+    const timer = setTimeout(() => this.#refuse(waiter), this.limits.helloTimeoutMs);
+    const waiter = { socket, timer, onKnown };
+    this.#waiting.add(waiter);
+    this.#startLookups();
+    if (this.#waiting.size > this.limits.maxConnections) this.#refuse(waiter);
+  }
+
+  /** Closes the connections whose user is not known yet. */
+  close(): void {
+    this.#isClosed = true;
+    for (const waiter of this.#waiting) {
+      this.#dequeue(waiter);
+      waiter.socket.destroy();
+    }
+  }
+
+  #startLookups(): void {
+    for (const waiter of this.#waiting) {
+      if (this.#running >= this.limits.maxPeerLookups) return;
+      this.#dequeue(waiter);
+      void this.#run(waiter);
+    }
+  }
+
+  async #run({ socket, onKnown }: Waiter): Promise<void> {
+    this.#running++;
+    const { answer, ended } = this.lookUp(socket, this.limits.peerLookupTimeoutMs);
+    const user = await answer;
+    if ('problem' in user && user.problem !== this.#problem) {
+      this.log.warn({ event: 'peer.unidentified', reason: `${user.problem}; the peer counts as another user` });
+      this.#problem = user.problem;
+    }
+    if (this.#isClosed || socket.destroyed) socket.destroy();
+    else onKnown('problem' in user || user.uid !== process.geteuid?.());
+    await ended;
+    this.#running--;
+    this.#startLookups();
+  }
+
+  #refuse(waiter: Waiter): void {
+    this.#dequeue(waiter);
+    waiter.socket.destroy();
+    this.log.warn({ event: 'peer.refused', reason: 'too_many_connections' });
+  }
+
+  #dequeue(waiter: Waiter): void {
+    this.#waiting.delete(waiter);
+    clearTimeout(waiter.timer);
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * Asks the kernel which user is at the other end of a Unix socket. Node cannot, so a fixed Perl script gets the socket
+ * as descriptor 3. It neither reads nor writes it. Every doubt ends in a problem, never in a user id.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { systemProgram } from './system-folders.js';
+
+export type PeerUser = { readonly uid: number } | { readonly problem: string };
+
+export interface PeerLookup {
+  /** Settles by the timeout at the latest, and never rejects. */
+  readonly answer: Promise<PeerUser>;
+  /** Resolves when the process has ended, which may be after a timeout. */
+  readonly ended: Promise<void>;
+}
+
+export const PEER_LOOKUP_TIMEOUT_MS = 3000;
+
+/** macOS: SOL_LOCAL and LOCAL_PEERCRED, which Perl does not name. Linux's numbers depend on the architecture. */
+const OPTION = process.platform === 'darwin' ? '0, 1' : 'Socket::SOL_SOCKET(), Socket::SO_PEERCRED()';
+/** The user id is the second field of both `ucred` (Linux) and `xucred` (macOS). */
+const SCRIPT = `require Socket; open S, "+<&=3" or die; print unpack "x4 I", getsockopt(S, ${OPTION}) || die`;
+const DEFAULT_OVERFLOW_UID = 65_534;
+const MAX_ANSWER_CHARS = 16;
+
+/**
+ * @param socket paused, and left so. `'pipe'` makes a socket whose peer is this process, for a self-test.
+ * @param perl only from the system's folders, because whoever supplies it decides who is the owner
+ */
+export function lookUpPeer(
+  socket: Socket | 'pipe',
+  timeoutMs: number = PEER_LOOKUP_TIMEOUT_MS,
+  perl: string | undefined = systemProgram('perl'),
+): PeerLookup {
+  if (perl === undefined) return failed('perl is not in a system folder');
+  let child: ChildProcess;
+  try {
+    child = spawn(perl, ['-e', SCRIPT], { cwd: '/', env: {}, stdio: ['ignore', 'pipe', 'ignore', socket] });
+  } catch (error) {
+    return failed(`${perl} cannot start: ${(error as Error).message}`);
+  } finally {
+    if (socket !== 'pipe') restoreNonBlocking(socket);
+  }
+  const ended = new Promise<void>((resolve) => {
+    child.on('exit', () => resolve());
+    child.on('close', () => resolve());
+  });
+  return { answer: answerOf(child, perl, timeoutMs), ended };
+}
+
+function failed(problem: string): PeerLookup {
+  return { answer: Promise.resolve({ problem }), ended: Promise.resolve() };
+}
+
+/** libuv may make a descriptor blocking when it passes it on, and both processes share that flag. */
+function restoreNonBlocking(socket: Socket): void {
+  const { _handle: handle } = socket as { _handle?: { setBlocking?(isBlocking: boolean): void } | null };
+  handle?.setBlocking?.(false);
+}
+
+function answerOf(child: ChildProcess, perl: string, timeoutMs: number): Promise<PeerUser> {
+  return new Promise((resolve) => {
+    let output = '';
+    child.stdout?.on('data', (chunk: Buffer) => {
+      output = `${output}${chunk}`.slice(0, MAX_ANSWER_CHARS);
+    });
+    const giveUp = (): void => {
+      resolve({ problem: `${perl} did not answer within ${timeoutMs} ms` });
+      child.kill('SIGKILL');
+      child.stdout?.destroy();
+    };
+    // After a stall of this process, an answer that has arrived meanwhile is read first.
+    const timer = setTimeout(() => setImmediate(giveUp), timeoutMs);
+    child.on('error', (error) => resolve({ problem: `${perl} cannot start: ${error.message}` }));
+    child.on('close', (code, signal) => {
+      clearTimeout(timer);
+      if (code !== 0) resolve({ problem: `${perl} failed with ${signal ?? `exit code ${code}`}` });
+      else if (!/^\d{1,10}$/.test(output)) resolve({ problem: `${perl} printed no user id` });
+      else resolve(userOf(Number(output)));
+    });
+  });
+}
+
+/** Linux reports all users that a user namespace does not map as one overflow id, so that id may name anybody. */
+function userOf(uid: number): PeerUser {
+  if (process.platform !== 'linux') return { uid };
+  const overflowUid = Number(readProc('sys/kernel/overflowuid') ?? DEFAULT_OVERFLOW_UID);
+  if (uid !== overflowUid || /^\s*0\s+0\s+4294967295\s*$/.test(readProc('self/uid_map') ?? '')) return { uid };
+  return { problem: `user id ${uid} stands for every user outside this user namespace` };
+}
+
+function readProc(name: string): string | undefined {
+  try {
+    return readFileSync(`/proc/${name}`, 'utf8');
+  } catch {
+    return undefined;
+  }
+}
