@@ -31,7 +31,7 @@ it('restarts an executor only after a removed bridge has drained', async () => {
   const steps = [];
   const bridge = new EventEmitter();
   const supervisor = {
-    parts: before.parts.map((part) => ({ ...part, state: { phase: 'starting' } })),
+    parts: before.parts.map((part) => ({ ...part, state: { phase: 'waiting' } })),
     stop(name) {
       steps.push(`stop ${name}`);
       return name === 'bridge' && once(bridge, 'drained');
