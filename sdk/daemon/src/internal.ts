@@ -2,6 +2,7 @@
 
 export { awakeClock } from '@reelhost/protocol/internal';
 export * from './contracts/command-order.js';
+export * from './contracts/fault-retry.js';
 export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/order-claims.js';

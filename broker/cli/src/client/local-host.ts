@@ -18,15 +18,16 @@ import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
 import { codeOf, connect, inspect } from './connection.js';
+import { confirmFfmpegFault, type FfmpegFault, isFfmpeg, wakeFfmpeg } from './ffmpeg-fault.js';
 import { HostLog, readHostLog } from './host-log.js';
 import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
 import { brokerAway, isUpRunning } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
-import { askUp, reloadIfChanged } from './requests.js';
+import { reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
-import { isUpAlive, isUpStopping, readUpStatus } from './status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from './status-file.js';
 import { describeGate } from './work-gate.js';
 
 const START_WITHIN_MS = 60_000;
@@ -72,7 +73,8 @@ export async function openHost(options: HostChoice, note: (text: string) => void
 /** Undefined when the host was killed meanwhile. */
 async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
   const host = runningHost(options);
-  const until = Date.now() + START_WITHIN_MS;
+  const askedAt = Date.now();
+  const until = askedAt + START_WITHIN_MS;
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
@@ -114,24 +116,21 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     }
     if (options.needsFfmpeg === false) return client;
     const state = await Promise.race([canRun(client), lost]);
-    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(host.stateDir)))) return client;
+    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(host.stateDir, 'standby')))) return client;
     if (state === 'lost') {
       await client.close();
       return undefined;
     }
-    // The host is left running: a new one might fall back to no sandbox.
-    const [fault] = Date.now() > appearsBy ? (await readBrokerStatus(host.socket)).faults : [];
-    if (fault !== undefined) {
-      await client.close();
-      throw new CommandError(ExitCode.unhealthy, `${fault.message}\n${fault.fix ?? 'see "reelhost doctor"'}`);
-    }
-    const executor = executorOf(host.stateDir);
+    const fault = await confirmFfmpegFault(client, host.stateDir, askedAt);
+    const executor = readUpStatus(host.stateDir)?.parts.find(isFfmpeg);
+    const hasFailed = executor?.phase === 'failed';
     // It may just start again, and a busy computer needs long for that.
     const limit = executor === undefined ? appearsBy : until;
-    if (executor?.isUnusable === true || starting?.end === 'failed' || Date.now() > limit) {
+    if (fault !== undefined || hasFailed || starting?.end === 'failed' || Date.now() > limit) {
       await client.close();
-      const error = executor === undefined ? withoutExecutor() : await notStarted(host.stateDir, executor.lastError);
-      if (!executor?.isUnusable || readUpStatus(host.stateDir)?.config !== LOCAL_HOST) throw error;
+      const error = await whyNoFfmpeg(host.stateDir, fault, executor);
+      // After a later fault the host is left running: a new one might fall back to no sandbox.
+      if (!(fault?.isAtStart ?? hasFailed) || readUpStatus(host.stateDir)?.config !== LOCAL_HOST) throw error;
       // Jobs of other executors must not be cut off.
       if ((await readBrokerStatus(host.socket)).executors.some(({ inFlight }) => inFlight > 0)) throw error;
       // The cure may change PATH or a variable. Only a new host sees that.
@@ -205,32 +204,6 @@ async function tryConnect(socketPath: string, command: string): Promise<Connecti
   }
 }
 
-const FFMPEG_PART = /^executor ffmpeg\b/;
-
-/**
- * A job would start the executor too, but would only wait if it cannot start. False: `up` cannot be asked, or has no
- * such part.
- */
-async function wakeFfmpeg(stateDir: string): Promise<boolean> {
-  const up = readUpStatus(stateDir);
-  const part = up?.parts.find(({ name }) => FFMPEG_PART.test(name));
-  if (up === null || part === undefined) return false;
-  if (part.phase !== 'standby') return true;
-  return askUp(stateDir, up, { type: 'wake', name: part.name }).then(
-    () => true,
-    () => false,
-  );
-}
-
-/** The ffmpeg executor that `up` keeps running. It is unusable when this computer lacks something, such as ffmpeg. */
-function executorOf(stateDir: string): { isUnusable: boolean; lastError: string | null } | undefined {
-  const part = readUpStatus(stateDir)?.parts.find(({ name }) => FFMPEG_PART.test(name));
-  if (part === undefined) return undefined;
-  const isUnusable =
-    part.phase === 'failed' || (part.phase === 'waiting' && part.lastExit?.code === ExitCode.badConfig);
-  return { isUnusable, lastError: part.lastError };
-}
-
 async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not yet' | 'lost'> {
   const answer = await inspect(client, 'runtimes').catch(() => undefined);
   if (answer === undefined) return 'lost';
@@ -267,7 +240,14 @@ function startHost({ stateDir, socket, config }: HostPaths, isLazy: boolean): St
   return started;
 }
 
-function withoutExecutor(): CommandError {
+async function whyNoFfmpeg(
+  stateDir: string,
+  fault: FfmpegFault | undefined,
+  executor: UpPartStatus | undefined,
+): Promise<CommandError> {
+  if (fault !== undefined)
+    return new CommandError(ExitCode.unhealthy, `${fault.message}\n${fault.fix ?? 'see "reelhost doctor"'}`);
+  if (executor !== undefined) return notStarted(stateDir, executor.lastError);
   const message = 'the running host has no ffmpeg executor; add [[executor]] name = "ffmpeg" to its configuration';
   return new CommandError(ExitCode.unhealthy, message);
 }

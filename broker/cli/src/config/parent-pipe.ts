@@ -1,6 +1,6 @@
 /**
- * Ends a child of `reelhost up` when `up` is gone, even after `kill -9`. `up` gives each child a pipe as standard input
- * and never writes to it. When the pipe ends, the child stops as on SIGTERM. If that takes too long, the process exits.
+ * Ends a child of `reelhost up` when `up` is gone, even after `kill -9`. `up` gives each child a pipe as standard input.
+ * When the pipe ends, the child stops as on SIGTERM. If that takes too long, the process exits.
  */
 
 /** Set in the environment of a child whose standard input is such a pipe. */

@@ -20,7 +20,7 @@ export interface RestartPolicy {
   readonly windowMs: number;
   /** Exit codes that another start would not change: wrong usage, lock held, not paired, wrong configuration. */
   readonly finalCodes: readonly number[];
-  /** Exit codes whose cause may disappear, such as a missing ffmpeg. The part is tried again every `slowPauseMs`. */
+  /** Exit codes whose cause may disappear, such as a missing folder. The part is tried again every `slowPauseMs`. */
   readonly slowCodes: readonly number[];
   readonly slowPauseMs: number;
 }
@@ -37,7 +37,7 @@ export const DEFAULT_RESTART_POLICY: RestartPolicy = {
   slowPauseMs: 30_000,
 };
 
-/** An executor that cannot work yet (exit code 78) does not end the host. It is tried again later. */
+/** A watch or a user's executor that cannot work yet (exit code 78) is tried again later. Built-in ones report a fault. */
 export function policyForExecutors(policy: RestartPolicy): RestartPolicy {
   const { badConfig } = ExitCode;
   return { ...policy, finalCodes: policy.finalCodes.filter((code) => code !== badConfig), slowCodes: [badConfig] };

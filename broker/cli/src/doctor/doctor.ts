@@ -3,12 +3,15 @@
  * failed. The only credential that it sends is the key of a Bencher runner. Changes nothing, but starts short-lived
  * containers for a configured Remotion executor or Bencher runner.
  */
+
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
+import { confirmFfmpegFault, readFfmpegFaults } from '../client/ffmpeg-fault.js';
 import { versionWarnings } from '../client/host-version.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
-import { hostPaths, type PathOptions } from '../config/paths.js';
+import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
@@ -33,6 +36,7 @@ export async function doctor(
   const places = hostPaths(options);
   const [configResult, config] = await checkConfiguration(options, places.config);
   const actual = config === undefined ? places : { ...places, stateDir: config.stateDir, socket: config.socket };
+  await retryFfmpeg(runningHost({ ...options, stateDir: actual.stateDir }));
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
   const bencher = await checkBencher(config ?? checkConfig('', places), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
@@ -76,6 +80,14 @@ export async function doctor(
     if (next !== null) print(`next: ${next}`);
   }
   return bad.length === 0 ? ExitCode.done : ExitCode.doctorFailed;
+}
+
+/** The owner may just have fixed what the executor last reported. */
+async function retryFfmpeg({ socket, stateDir }: HostPaths): Promise<void> {
+  await askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
+    const [fault] = await readFfmpegFaults(client);
+    if (fault?.triedAt !== undefined) await confirmFfmpegFault(client, stateDir, Date.now());
+  }).catch(() => undefined);
 }
 
 /** Prints checks for a person. */

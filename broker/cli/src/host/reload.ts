@@ -3,7 +3,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
-import { readBrokerStatus } from '../client/broker-status.js';
+import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../client/broker-status.js';
+import { readFfmpegFaults } from '../client/ffmpeg-fault.js';
 import { describeFailedRuns, drainPriceLines, endedNow } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -89,15 +90,21 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   }
   // Read second, so that an old process's connection is never taken for its successor's.
   const broker = await readBrokerStatus(socket);
+  const faults = await askBroker(socket, ANSWER_WITHIN_MS, readFfmpegFaults).catch(() => []);
   return up.parts
     .filter(({ name }) => names.includes(name))
-    .flatMap((part) => stateOf(part, part.executor === undefined ? broker.answers : isConnected(part, broker)) ?? []);
+    .flatMap((part) => {
+      const fault = faults.find(({ executor, isAtStart }) => isAtStart && executor === part.executor);
+      const isReady = part.executor === undefined ? broker.answers : isConnected(part, broker);
+      return stateOf(part, isReady, fault?.message) ?? [];
+    });
 }
 
-function stateOf(part: UpPartStatus, isReady: boolean): Unsettled | null {
+function stateOf(part: UpPartStatus, isReady: boolean, startFault: string | undefined): Unsettled | null {
   const { name, phase, leavesAfter = null, lastExit, lastError, reason } = part;
   if (leavesAfter?.length === 0) return { name, state: 'stopping', message: 'is stopping' };
   if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
+  if (startFault !== undefined) return { name, state: 'failed', message: `takes no work: ${startFault}` };
   if ((isReady && phase === 'running') || phase === 'standby') return null;
   if (phase !== 'failed' && lastExit === null) return { name, state: 'loading', message: 'started, not connected yet' };
   const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;

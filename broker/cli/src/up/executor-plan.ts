@@ -4,7 +4,7 @@
  * that its block names.
  */
 import { dirname, join } from 'node:path';
-import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/internal';
+import { COMMAND_TASKS, hasOrdersFolder, RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { COMMAND_FILE } from '../command-file.js';
@@ -21,6 +21,7 @@ import {
   Task,
   type TaskConfig,
 } from '../config/work-tables.js';
+import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;
@@ -130,9 +131,12 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto',
     ...base.env,
     [PARENT_PIPE_VARIABLE]: '1',
+    [RETRY_FAULTS_VARIABLE]: '1',
   };
   const knownTasks = block.name === 'ffmpeg' ? FFMPEG_TASKS : undefined;
-  return { ...part, file: process.execPath, args, env, isOurs: true, knownTasks };
+  const ours = { ...part, file: process.execPath, args, env, isOurs: true, knownTasks };
+  if (block.working_dir !== undefined) return ours;
+  return { ...ours, workingDir: '/', args: absoluteFlags(args), env: absoluteVariables(env) };
 }
 
 /** The arguments of a built-in executor that `doctor` needs too. */

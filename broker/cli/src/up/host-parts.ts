@@ -111,7 +111,7 @@ export class HostParts {
     for (const { name, executor, isOurs } of this.#around.supervisor.parts) {
       if (executor === undefined || !isOurs) continue;
       const wish = standby.wishFor(executor);
-      if (wish === 'run') this.wake(name);
+      if (wish === 'run') this.#endStandby(name);
       if (wish !== 'stop') continue;
       // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
       const strength = standby.sandboxStrengthOf(executor);
@@ -119,8 +119,13 @@ export class HostParts {
     }
   }
 
-  /** Starts a part if it is on standby. */
+  /** Starts a part if it is on standby. One that has a fault retries it now. */
   wake(name: string): void {
+    this.#around.supervisor.retryFault(name);
+    this.#endStandby(name);
+  }
+
+  #endStandby(name: string): void {
     if (!this.isStopping && !this.#leaving.has(name)) this.#wake(name);
   }
 

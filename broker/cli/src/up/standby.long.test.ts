@@ -93,12 +93,4 @@ describe.concurrent('standby', () => {
       expect((await ffmpegOf(owner)).tasks['reelbolt.video.compile.v1'].attributes.sandbox).toBe('bubblewrap');
     },
   );
-
-  test('an executor that cannot start gives run its reason', async ({ owner }) => {
-    owner.configure('[[executor]]\nname = "ffmpeg"\nargs = ["--ffmpeg", "/nowhere/ffmpeg"]\n');
-    await owner.ok('submit', '--wait', '--', 'true');
-    owner.write('in.mp4');
-    const { code, err } = await owner.run('run', '--', 'ffmpeg', '-i', 'in.mp4', 'out.mp4');
-    expect([code, err]).toEqual([4, expect.stringMatching(/the host cannot start: .*\/nowhere\/ffmpeg/)]);
-  });
 });

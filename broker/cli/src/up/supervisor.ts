@@ -4,6 +4,8 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
 import type { PartPlan, PartView } from '../config/part.js';
 import {
   beginPart,
@@ -45,6 +47,8 @@ interface Part {
   isHurried?: boolean;
   /** The process that serves it now, if it is a task. */
   shared?: SharedProcess | undefined;
+  /** The standard input of its latest process, unless it is a task. */
+  input?: Writable | null;
   /** Its time to stop is over. */
   isOverdue?: boolean;
   readonly stopped: Promise<void>;
@@ -109,6 +113,12 @@ export class Supervisor {
     if (part?.state.phase !== 'standby') return;
     part.isOverdue = false;
     this.#input(part, { type: 'needed' });
+  }
+
+  /** Has a built-in executor retry its fault now, if it has one. */
+  retryFault(name: string): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase === 'running' && RETRY_FAULTS_VARIABLE in part.plan.env) part.input?.write('\n');
   }
 
   /** Drops a part that has stopped. */
@@ -200,6 +210,7 @@ export class Supervisor {
       // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
       stdio: 'pipe',
     });
+    part.input = child.stdin;
     lowerPriority(child, plan.cpuPriority);
     this.#attend(child, plan.name, plan.executor !== undefined, (exit) => this.#ended([part], child.pid, exit));
     return child;

@@ -18,7 +18,7 @@ import { OPTIONS } from './options.js';
 import { brokenFilterText } from './probe/capabilities.js';
 import { ProbeMemory } from './probe/probe-memory.js';
 import { openToolchain, sandboxFix, sandboxReasons, type Toolchain } from './toolchain.js';
-import { programFault, type ToolchainListener, ToolchainWatch } from './toolchain-watch.js';
+import { programFault, startFault, type ToolchainListener, ToolchainWatch } from './toolchain-watch.js';
 import { isHostTaken } from './whole-host.js';
 
 /** The executor as session-ops serves it. */
@@ -38,6 +38,7 @@ export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> 
     run: (context, services) => prepare(services).then(() => runLocally(context, services)),
   },
   open,
+  faultOf: startFault,
 };
 
 /**
@@ -64,9 +65,9 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   const subject = ({ code }: ExecutorFault): string => (code === 'sandbox_unavailable' ? 'sandbox' : 'ffmpeg');
   const listener: ToolchainListener = {
     isHostTaken: () => isHostTaken(options.socket),
-    faulted(fault) {
+    faulted(fault, isNew) {
       const program = fault.code.replace('_unavailable', '');
-      log.error({ event: `${subject(fault)}.lost`, program, reason: fault.message });
+      if (isNew) log.error({ event: `${subject(fault)}.lost`, program, reason: fault.message });
       host.offer(undefined, fault);
     },
     reopened(toolchain, ended) {
@@ -88,7 +89,12 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
     findFault: () => watch.check(),
     prepare: () => watch.prepare(),
   };
-  return { services, ...(fault ? { fault } : { attributes: attributesOf(first, gpu) }), close: () => watch.close() };
+  return {
+    services,
+    ...(fault ? { fault } : { attributes: attributesOf(first, gpu) }),
+    retry: () => watch.check(),
+    close: () => watch.close(),
+  };
 }
 
 async function prepare(services: MediaOwnServices): Promise<void> {

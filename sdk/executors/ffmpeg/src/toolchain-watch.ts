@@ -14,6 +14,7 @@ import { sandboxAdvice } from './probe/advice.js';
 import { askFfmpeg } from './probe/capabilities.js';
 import { ProgramsMissing } from './probe/programs.js';
 import { noSandbox, type Sandbox } from './sandbox/sandbox.js';
+import { SandboxMissing } from './sandbox/select.js';
 import { openToolchain, sandboxReasons, type Toolchain, type ToolchainRequest } from './toolchain.js';
 
 /** The first check comes soon, because the start may have relied on a remembered self-test. */
@@ -27,7 +28,8 @@ const MAX_RETRY_MS = 30_000;
 export interface ToolchainListener {
   /** While true, the periodic check waits: it would disturb a benchmark. */
   isHostTaken(): Promise<boolean>;
-  faulted(fault: ExecutorFault): void;
+  /** `isNew` is false for a later reason of a fault that lasts. */
+  faulted(fault: ExecutorFault, isNew: boolean): void;
   /** `ended` is the fault that this toolchain ends, if there was one. */
   reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
 }
@@ -75,10 +77,11 @@ export class ToolchainWatch {
   }
 
   report(fault: ExecutorFault): void {
-    if (this.#fault !== undefined || this.#isClosed) return;
+    if (this.#fault?.message === fault.message || this.#isClosed) return;
+    const isNew = this.#fault === undefined;
     this.#fault = fault;
-    this.listener.faulted(fault);
-    this.#checkIn(FIRST_RETRY_MS);
+    this.listener.faulted(fault, isNew);
+    if (isNew) this.#checkIn(FIRST_RETRY_MS);
   }
 
   async close(): Promise<void> {
@@ -149,6 +152,13 @@ export class ToolchainWatch {
 export function programFault(program: 'ffmpeg' | 'ffprobe', reason: string): ExecutorFault {
   const fix = 'install ffmpeg again; work resumes automatically';
   return { code: `${program}_unavailable`, message: `${program} cannot start: ${reason}`, fix };
+}
+
+/** The fault of an executor that could not open its first toolchain. These errors say themselves what to install. */
+export function startFault(error: Error): ExecutorFault | undefined {
+  const fix = 'work resumes automatically once that is fixed; "reelhost doctor" checks it';
+  if (error instanceof ProgramsMissing) return { ...programFault('ffmpeg', error.message), fix };
+  return error instanceof SandboxMissing ? { ...sandboxFault(error.message), fix } : undefined;
 }
 
 function sandboxFault(

@@ -3,20 +3,20 @@
  * need; this file brings options, log, signals, the guardian of its child processes, transfers, and the ops that every
  * session has.
  *
- * Order of events: options → scratch folder → leftovers of a dead executor ended → guardian started → `open` of the
+ * Order of events: options → leftovers of a dead executor ended → guardian started → scratch folder → `open` of the
  * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
- * scratch folder removed.
+ * scratch folder removed. Under `reelhost up`, a scratch folder or an `open` that fails is a fault, and is retried.
  */
 
 import type { Logger } from '@reelhost/daemon';
-import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
+import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { SourceCacheFolder, stateDirOf } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { createExecutor, type Executor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
+import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
 import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';
+import { ExecutorLink } from './executor-link.js';
 import { runExecutor } from './executor-shell.js';
 import type { OpTable, Services } from './ops/op.js';
 import { describeOptions, type OptionTable, type OptionValues, readOptions, SESSION_OPTIONS } from './options.js';
@@ -46,6 +46,8 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   };
   /** Prepares what its ops need. @throws ExecutorUnusable when this computer lacks something */
   open?(host: ExecutorHost<Table>): Promise<Opened<Own>>;
+  /** The fault that an error of `open` stands for, if it is one of this executor's own. */
+  faultOf?(error: Error): ExecutorFault | undefined;
 }
 
 /** What a local task gets: never the arguments of its job, because anybody at the socket may write them. */
@@ -70,6 +72,8 @@ export interface Opened<Own extends object> {
   readonly attributes?: JsonObject;
   /** It starts with this fault, and offers its tasks later. */
   readonly fault?: ExecutorFault;
+  /** Tries now to end the fault that it has reported. Never rejects. */
+  retry?(): Promise<unknown>;
   close?(): Promise<void> | void;
 }
 
@@ -88,10 +92,7 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
     usage,
     read: () => readOptions(table, argv),
     logLevel: (options: OptionValues<typeof SESSION_OPTIONS>) => options['log-level'],
-    async serve(options, log) {
-      const scratch = await openScratch(executor.name);
-      await serve(executor, options, log, scratch).finally(() => removeTree(scratch));
-    },
+    serve: (options, log) => serve(executor, options, log),
   });
 }
 
@@ -99,7 +100,6 @@ async function serve<Own extends object, Table extends OptionTable>(
   definition: SessionExecutor<Own, Table>,
   values: OptionValues<typeof SESSION_OPTIONS & Table>,
   log: Logger,
-  scratch: string,
 ): Promise<void> {
   const options: OptionValues<typeof SESSION_OPTIONS> = values;
   const owner = ownerMarker();
@@ -116,26 +116,41 @@ async function serve<Own extends object, Table extends OptionTable>(
         `refused the object store ${store}: it has no public address, or uses plain http`,
       ),
   });
-  let executor: Executor | undefined;
+  const executor = createExecutor({
+    socketPath: options.socket,
+    runtimeId: options['runtime-id'],
+    maxConcurrency: options.concurrency,
+    software: `reelhost-executor-${definition.name}/${ownVersion(import.meta.url)}`,
+    keepOutput: false,
+    onEvent: (event, fields) => log.debug({ event, ...fields }),
+  });
+  const link = new ExecutorLink(executor, log);
+  let scratch: string | undefined;
   let opened: Opened<Own> | undefined;
   const taskKeys = [...definition.tasks, ...(definition.local ? [definition.local.task] : [])];
   const hold = new WorkHold();
   const unfollow = hold.follow(options['state-dir']);
-  let hasFault = false;
+  let defineAll: ((attributes: JsonObject) => Record<string, TaskDefinition>) | undefined;
   const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
-    if (hasFault) executor?.removeTask(EXECUTOR_FAULT_TASK);
-    if (fault !== undefined) executor?.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
-    hasFault = fault !== undefined;
     // What is offered first comes from the answer of `open`.
-    if (executor === undefined) return;
+    if (defineAll === undefined) return;
+    link.setFault(fault);
     const tasks = attributes === undefined ? {} : defineAll(attributes);
     for (const task of taskKeys) if (!(task in tasks)) executor.removeTask(task);
     for (const [task, made] of Object.entries(tasks)) executor.setTask(task, made);
   };
-  let defineAll: (attributes: JsonObject) => Record<string, TaskDefinition> = () => ({});
+  const open = async (): Promise<void> => {
+    if (scratch !== undefined) await removeTree(scratch);
+    scratch = await openScratch(definition.name);
+    opened = await definition.open?.({ options: values, log, scratch, nextMarker, offer });
+  };
   try {
     await guardian.start();
-    opened = await definition.open?.({ options: values, log, scratch, nextMarker, offer });
+    const isOpen = await link.untilOpen(
+      open,
+      (error) => definition.faultOf?.(error) ?? startFault(definition.name, error),
+    );
+    if (!isOpen) return;
     // The executor may change its own services while it runs, so its object is extended and not copied.
     const services = Object.assign(opened?.services ?? ({} as Own), {
       transport,
@@ -166,25 +181,23 @@ async function serve<Own extends object, Table extends OptionTable>(
       ...(local && { [local.task]: localDefinition(local, services, log) }),
     });
     const attributes = opened?.attributes ?? {};
-    hasFault = false;
-    executor = createExecutor({
-      socketPath: options.socket,
-      runtimeId: options['runtime-id'],
-      maxConcurrency: options.concurrency,
-      software: `reelhost-executor-${definition.name}/${ownVersion(import.meta.url)}`,
-      keepOutput: false,
-      onEvent: (event, fields) => log.debug({ event, ...fields }),
-      tasks: defineAll(attributes),
-    });
-    if (opened?.fault !== undefined) offer(undefined, opened.fault);
+    offer(opened?.fault === undefined ? attributes : undefined, opened?.fault);
     const facts = Object.entries(attributes).filter(([, value]) => typeof value !== 'object');
-    await untilStopped(executor, log, { concurrency: options.concurrency, ...Object.fromEntries(facts) });
+    await link.untilStopped({ concurrency: options.concurrency, ...Object.fromEntries(facts) }, () =>
+      opened?.retry?.(),
+    );
   } finally {
     unfollow();
     await opened?.close?.();
     transport.close();
     await guardian.stop();
+    if (scratch !== undefined) await removeTree(scratch);
   }
+}
+
+function startFault(name: string, { message }: Error): ExecutorFault {
+  const fix = 'check that the temporary folder exists and has free space; work resumes automatically';
+  return { code: 'executor_unavailable', message: `executor ${name} cannot start: ${message}`, fix };
 }
 
 function sourceCacheOf(
@@ -259,29 +272,5 @@ async function logged(
   } catch (error) {
     settled({ error });
     throw error;
-  }
-}
-
-/** Resolves when a signal has ended the executor. Rejects when the broker refuses it for good. */
-async function untilStopped(executor: Executor, log: Logger, facts: object): Promise<void> {
-  let stopping: Promise<void> | undefined;
-  const endSignals = onStopSignal((signal) => {
-    if (stopping) {
-      log.warn({ event: 'executor.forced', signal }, 'second signal: stopping now');
-      void executor.stop({ graceMs: 0 });
-      return;
-    }
-    log.info({ event: 'executor.stopping', signal });
-    stopping = executor.stop();
-  });
-  try {
-    executor.start().then(
-      () => log.info({ event: 'executor.ready', ...facts }),
-      () => undefined,
-    );
-    await executor.finished;
-    await stopping;
-  } finally {
-    endSignals();
   }
 }

@@ -1,0 +1,77 @@
+/** What keeps the ffmpeg executor from working now, and not at its last attempt, which may be 30 s old. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import type { RetriedFault } from '@reelhost/daemon/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { inspect } from './connection.js';
+import { textOf } from './json-fields.js';
+import { askUp } from './requests.js';
+import { readUpStatus, type UpPartStatus } from './status-file.js';
+
+/** An executor that nobody can ask gets this long to retry by itself. */
+const OWN_RETRY_MS = 10_000;
+/** An attempt starts ffmpeg several times, which takes long on a busy host. */
+const ASKED_RETRY_MS = 60_000;
+const LOOK_EVERY_MS = 50;
+
+/** `triedAt` is missing unless `up` started the executor. */
+export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
+  readonly executor: string;
+  readonly triedAt: number | undefined;
+};
+
+/** The fault that remains after an attempt that began at `since` or later. */
+export async function confirmFfmpegFault(
+  client: BrokerClient,
+  stateDir: string,
+  since: number,
+): Promise<FfmpegFault | undefined> {
+  let until: number | undefined;
+  for (;;) {
+    const [fault] = await readFfmpegFaults(client);
+    if (fault === undefined || (fault.triedAt ?? 0) >= since) return fault;
+    if (until === undefined) {
+      const isAsked = fault.triedAt !== undefined && (await wakeFfmpeg(stateDir, 'running'));
+      until = Date.now() + (isAsked ? ASKED_RETRY_MS : OWN_RETRY_MS);
+    }
+    if (Date.now() > until) return fault;
+    await wait(LOOK_EVERY_MS);
+  }
+}
+
+/** As the executors last reported them. None if the broker does not answer. */
+export async function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
+  const answer = await inspect(client, 'runtimes').catch(() => undefined);
+  return (answer?.data ?? []).flatMap(({ name, runtime_id, software, tasks }) => {
+    const { code, message, fix, triedAt, isAtStart } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
+    if (typeof code !== 'string' || !software?.startsWith('reelhost-executor-ffmpeg/')) return [];
+    return {
+      code,
+      message: textOf(message) ?? code,
+      fix: textOf(fix),
+      executor: name || runtime_id,
+      triedAt: typeof triedAt === 'number' ? triedAt : undefined,
+      isAtStart: isAtStart === true,
+    };
+  });
+}
+
+/**
+ * Asks `up` to wake the ffmpeg executors in this phase: one on standby starts, a running one retries its fault.
+ * False: `up` cannot be asked, or has no such executor.
+ */
+export async function wakeFfmpeg(stateDir: string, phase: 'standby' | 'running'): Promise<boolean> {
+  const up = readUpStatus(stateDir);
+  const parts = up?.parts.filter(isFfmpeg) ?? [];
+  if (up === null || parts.length === 0) return false;
+  try {
+    for (const part of parts) if (part.phase === phase) await askUp(stateDir, up, { type: 'wake', name: part.name });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function isFfmpeg({ name }: UpPartStatus): boolean {
+  return /^executor ffmpeg\b/.test(name);
+}

@@ -1,0 +1,98 @@
+/** Built-in executors under `up`: what they lack at a start is a fault that ends by itself, and no folder matters. */
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect } from 'vitest';
+import { eventually, type Owner, test } from '../../tests/owner.js';
+
+const FFMPEG = '[[executor]]\nname = "ffmpeg"\n';
+const REAL = process.env['REELHOST_FFMPEG'] ?? '';
+
+function draw(owner: Owner, file: string) {
+  return owner.run('run', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'color', '-frames:v', '1', file);
+}
+
+async function expectDrawn(owner: Owner, file: string) {
+  expect(await draw(owner, file)).toMatchObject({ code: 0 });
+  expect(existsSync(join(owner.dir, file))).toBe(true);
+}
+
+function ffmpegIs(owner: Owner, expected: object) {
+  return eventually(async () =>
+    expect((await owner.status()).up?.parts.find(({ name }) => name === 'executor ffmpeg')).toMatchObject(expected),
+  );
+}
+
+function hasTroubles(owner: Owner, ...codes: string[]) {
+  return eventually(async () => expect((await owner.status()).troubles.map(({ code }) => code)).toEqual(codes));
+}
+
+describe.concurrent('a built-in executor', () => {
+  test('reports a missing ffmpeg at a wake, and the first run after the cure works', async ({ owner }) => {
+    const link = join(owner.dir, 'ffmpeg');
+    symlinkSync(REAL, link);
+    await owner.up(`idle_stop_sec = 1\n${FFMPEG}args = ["--ffmpeg", "${link}"]\n`);
+    await ffmpegIs(owner, { phase: 'standby' });
+    rmSync(link);
+    expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringContaining('does not exist') });
+    await hasTroubles(owner, 'ffmpeg_unavailable');
+    await ffmpegIs(owner, { phase: 'running', restarts: 0 });
+    expect(await owner.run('up', '--check')).toMatchObject({ code: 0 });
+    expect(await owner.run('restart', 'ffmpeg')).toMatchObject({ code: 4, out: expect.stringContaining(link) });
+
+    mkdirSync(link);
+    expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringContaining('is not a file') });
+    rmSync(link, { recursive: true });
+    symlinkSync(REAL, link);
+    await expectDrawn(owner, 'a.png');
+  });
+
+  test('tells run what is wrong now, not what was wrong when it lost its ffmpeg', async ({ owner }) => {
+    const install = () => owner.write('ffmpeg', `#!/bin/sh\nexec '${REAL}' "$@"\n`, 0o700);
+    install();
+    await owner.up(`${FFMPEG}args = ["--ffmpeg", "${owner.dir}/ffmpeg", "--sandbox", "off"]\n`);
+    await expectDrawn(owner, 'a.png');
+    owner.remove('ffmpeg');
+    await draw(owner, 'b.png');
+    await hasTroubles(owner, 'ffmpeg_unavailable');
+    owner.write('ffmpeg');
+    expect(await draw(owner, 'b.png')).toMatchObject({ code: 4, err: expect.stringContaining('chmod +x') });
+    owner.remove('ffmpeg');
+    install();
+    await expectDrawn(owner, 'b.png');
+  });
+
+  test('outlasts a missing temporary folder', async ({ owner }) => {
+    const keys = `env = { TMPDIR = "${owner.dir}/tmp" }\n`;
+    const remotion = `[[executor]]\nname = "remotion"\nargs = ["--engine", "${owner.dir}/no-engine.sock"]\n`;
+    await owner.up(`[restart]\nmax_deaths = 0\n${FFMPEG}${keys}${remotion}${keys}`);
+    await hasTroubles(owner, 'executor_unavailable', 'executor_unavailable');
+    const pids = await owner.pids();
+    mkdirSync(join(owner.dir, 'tmp'));
+    await eventually(async () => expect((await owner.status()).broker.executors).toHaveLength(2));
+    await hasTroubles(owner);
+    await expectDrawn(owner, 'a.png');
+    expect(await owner.pids()).toEqual(pids);
+  });
+
+  test('keeps its relative paths, and works after the folder of up is gone', async ({ owner }) => {
+    symlinkSync(REAL, join(owner.dir, 'ffmpeg'));
+    mkdirSync(join(owner.dir, 'tmp'));
+    mkdirSync(join(owner.dir, 'x'));
+    owner.configure(`idle_stop_sec = 1\n${FFMPEG}args = ["--ffmpeg=../ffmpeg"]\nenv = { TMPDIR = "../tmp" }\n`);
+    await owner.spawn('sh', '-c', 'cd x && exec reelhost up').says('executor.ready');
+    rmSync(join(owner.dir, 'x'), { recursive: true });
+    await ffmpegIs(owner, { phase: 'standby' });
+    await expectDrawn(owner, 'a.png');
+    await owner.ok('submit', '--wait', '--', 'true');
+    await owner.ok('restart', 'broker');
+    await expectDrawn(owner, 'b.png');
+  });
+
+  test('on a host started on demand gives run its reason, and the next run its own variables', async ({ owner }) => {
+    Object.assign(owner.env, { REELHOST_FFMPEG: '/nowhere/ffmpeg' });
+    expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringContaining('/nowhere/ffmpeg') });
+    await owner.ok('submit', '--wait', '--', 'true');
+    Object.assign(owner.env, { REELHOST_FFMPEG: REAL });
+    await expectDrawn(owner, 'a.png');
+  });
+});

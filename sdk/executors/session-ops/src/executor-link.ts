@@ -1,0 +1,118 @@
+/**
+ * A session executor's connection to the broker: its start, its fault and its stop. Under `reelhost up` it connects even
+ * if the executor cannot open, and reports why until it can.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Logger } from '@reelhost/daemon';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
+import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/internal';
+import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import type { Executor } from '@reelhost/sdk';
+
+/** Between two attempts to open. It doubles up to MAX_RETRY_MS. */
+const FIRST_RETRY_MS = 1_000;
+const MAX_RETRY_MS = 30_000;
+
+interface Connection {
+  /** False if the executor ended before it had registered. */
+  readonly isRegistered: Promise<boolean>;
+  /** Resolves when a signal has ended the executor. Rejects when the broker refuses it for good. */
+  readonly ended: Promise<void>;
+}
+
+export class ExecutorLink {
+  readonly #executor: Executor;
+  readonly #log: Logger;
+  readonly #isRetried = process.env[RETRY_FAULTS_VARIABLE] === '1';
+  #fault: ExecutorFault | undefined;
+  #connection: Connection | undefined;
+
+  constructor(executor: Executor, log: Logger) {
+    this.#executor = executor;
+    this.#log = log;
+  }
+
+  /** Undefined ends the fault. */
+  setFault(fault: ExecutorFault | undefined, triedAt = Date.now(), isAtStart = false): void {
+    if (fault !== undefined) {
+      const attributes: ExecutorFault | RetriedFault = this.#isRetried ? { ...fault, triedAt, isAtStart } : fault;
+      this.#executor.setTask(EXECUTOR_FAULT_TASK, { attributes, handler: () => fault });
+    } else if (this.#fault !== undefined) {
+      this.#executor.removeTask(EXECUTOR_FAULT_TASK);
+    }
+    this.#fault = fault;
+  }
+
+  /**
+   * Calls `open` until it succeeds.
+   * @returns false if a signal has ended the executor before
+   * @throws the first failure, unless `up` started this process
+   */
+  async untilOpen(open: () => Promise<void>, faultOf: (error: Error) => ExecutorFault): Promise<boolean> {
+    for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(MAX_RETRY_MS, delayMs * 2)) {
+      const pause = new AbortController();
+      const ignoreRequests = this.#onRetryRequest(() => pause.abort());
+      const triedAt = Date.now();
+      try {
+        await open();
+        return true;
+      } catch (error) {
+        if (!this.#isRetried) throw error;
+        const fault = faultOf(error as Error);
+        if (fault.code !== this.#fault?.code)
+          this.#log.error({ event: 'executor.unusable', code: (error as Error).name, reason: fault.message });
+        this.setFault(fault, triedAt, true);
+        const paused = sleep(delayMs, undefined, { signal: pause.signal }).catch(() => undefined);
+        const hasEnded = await Promise.race([this.#connect().ended.then(() => true), paused]);
+        if (hasEnded) return false;
+      } finally {
+        pause.abort();
+        ignoreRequests();
+      }
+    }
+  }
+
+  /**
+   * Resolves when a signal has ended the executor. Rejects when the broker refuses it for good.
+   * @param facts for the line that says it is ready
+   * @param retry called when `up` asks for it during a fault
+   */
+  async untilStopped(facts: object, retry: () => Promise<unknown> | undefined): Promise<void> {
+    const { isRegistered, ended } = this.#connect();
+    void isRegistered.then((isReady) => isReady && this.#log.info({ event: 'executor.ready', ...facts }));
+    const ignoreRequests = this.#onRetryRequest(async () => {
+      if (this.#fault === undefined) return;
+      const triedAt = Date.now();
+      await retry();
+      this.setFault(this.#fault, triedAt);
+    });
+    await ended.finally(ignoreRequests);
+  }
+
+  #connect(): Connection {
+    if (this.#connection !== undefined) return this.#connection;
+    const executor = this.#executor;
+    let stopping: Promise<void> | undefined;
+    const endSignals = onStopSignal((signal) => {
+      if (stopping) {
+        this.#log.warn({ event: 'executor.forced', signal }, 'second signal: stopping now');
+        void executor.stop({ graceMs: 0 });
+        return;
+      }
+      this.#log.info({ event: 'executor.stopping', signal });
+      stopping = executor.stop();
+    });
+    const isRegistered = executor.start().then(
+      () => true,
+      () => false,
+    );
+    this.#connection = { isRegistered, ended: executor.finished.then(() => stopping).finally(endSignals) };
+    return this.#connection;
+  }
+
+  #onRetryRequest(listener: () => void): () => void {
+    if (!this.#isRetried) return () => undefined;
+    process.stdin.on('data', listener);
+    return () => process.stdin.off('data', listener);
+  }
+}
