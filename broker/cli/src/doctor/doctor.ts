@@ -26,6 +26,7 @@ import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
+import { checkSharedSocket } from './shared-socket-check.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
 import { checkTimeZones } from './zone-checks.js';
 
@@ -51,6 +52,7 @@ export async function doctor(
     await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
     ...(await checkBroker(actual)),
+    ...(await checkSharedSocket(actual.socket, config?.broker.args)),
     ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
     ...(bencher.length > 0 && ffmpeg === undefined ? executors.map(withOptionalFfmpeg) : executors),
     await checkDevice(config?.bridge),
