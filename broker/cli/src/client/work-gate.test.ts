@@ -16,17 +16,22 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 const stored = (): object => ({ ...JSON.parse(readHostFile(dir, 'bridgeControl')), requestedAt: undefined });
 
-it('a repeated pause changes only what it names', () => {
+it('a pause replaces the one in force', () => {
+  writePause(dir, { now: true, note: 'editing', forMs: HOUR_MS });
+  writePause(dir, {});
+  expect(readGate(dir)).toEqual(PLAIN);
+});
+
+it('a pause that inherits keeps the end and the note that it does not name', () => {
   writePause(dir, { now: true, note: 'editing', forMs: HOUR_MS });
   const first = stored();
   const { until } = readGate(dir);
-  writePause(dir, {});
+  writePause(dir, { inherits: true, now: true });
   expect(stored()).toEqual(first);
-  writePause(dir, { note: 'gaming' });
-  expect(stored()).toEqual({ ...first, note: 'gaming' });
-  writePause(dir, { now: false, note: '' });
-  expect(readGate(dir)).toEqual({ ...PLAIN, until });
-  writePause(dir, { forMs: 2 * HOUR_MS });
+  writePause(dir, { inherits: true, note: 'gaming' });
+  expect(readGate(dir)).toEqual({ ...PLAIN, note: 'gaming', until });
+  writePause(dir, { inherits: true, forMs: 2 * HOUR_MS });
+  expect(readGate(dir).note).toBe('gaming');
   expect(Date.parse(readGate(dir).until ?? '') - Date.parse(until ?? '')).toBeGreaterThanOrEqual(HOUR_MS);
 });
 
@@ -36,6 +41,6 @@ it.each([
   ['of `leave`', [{ note: LEAVE_NOTE, forMs: HOUR_MS }]],
 ])('a pause takes nothing over from one %s', (_, earlier) => {
   for (const change of earlier) writePause(dir, change);
-  writePause(dir, {});
+  writePause(dir, { inherits: true });
   expect(readGate(dir)).toEqual(PLAIN);
 });

@@ -7,13 +7,14 @@ import { formatMoment } from '../terminal/amounts.js';
 /** Marks the pause that `leave` sets for its own drain, and ends. */
 export const LEAVE_NOTE = 'reelhost leave';
 
-/** What is left out stays as the pause in force has it. */
+/** It replaces the pause in force. */
 export interface PauseChange {
   /** Whether the pause suspends running jobs, or hands them back. */
   readonly now?: boolean | undefined;
-  /** An empty one removes the note. */
   readonly note?: string | undefined;
   readonly forMs?: number | undefined;
+  /** Take over the end and the note of the pause in force, unless this one has its own. */
+  readonly inherits?: boolean | undefined;
 }
 
 /** `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
@@ -24,12 +25,12 @@ export function describeGate({ isOpen, code, note, until }: WorkGate): string {
   return `paused${end}${why === null ? '' : `: ${why}`}`;
 }
 
-/** Sets or changes the owner's pause; null ends it. @throws the error of the file system */
+/** Sets the owner's pause; null ends it. @throws the error of the file system */
 export function writePause(stateDir: string, change: PauseChange | null): void {
   const control: BridgeControlFile = {
     schema: 'reelhost.bridge-control/1',
     paused: change !== null,
-    ...(change !== null && changed(pauseInForce(stateDir), change)),
+    ...(change !== null && fieldsOf(change, change.inherits ? pauseInForce(stateDir) : {})),
     requestedAt: new Date().toISOString(),
   };
   writeHostFile(stateDir, 'bridgeControl', control);
@@ -37,12 +38,12 @@ export function writePause(stateDir: string, change: PauseChange | null): void {
 
 type PauseFields = Pick<BridgeControlFile, 'now' | 'note' | 'until' | 'untilUptimeSec'>;
 
-function changed(earlier: PauseFields, change: PauseChange): PauseFields {
-  const { now = earlier.now, note = earlier.note, forMs } = change;
+function fieldsOf(change: PauseChange, earlier: PauseFields): PauseFields {
+  const { now, note = earlier.note, forMs } = change;
   const { until, untilUptimeSec } = forMs === undefined ? earlier : pauseEndIn(forMs);
   return {
     ...(now === true && { now }),
-    ...(note && { note }),
+    ...(note !== undefined && { note }),
     ...(until !== undefined && { until }),
     ...(untilUptimeSec !== undefined && { untilUptimeSec }),
   };

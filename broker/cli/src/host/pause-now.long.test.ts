@@ -85,12 +85,23 @@ describe.runIf(requires('linux'))('pause --now', () => {
     await job.becomes('running');
   });
 
-  it('keeps its jobs, end and note when it is repeated, and `pause --wait` lets the jobs finish', async () => {
+  it('ends with a plain pause, which lets the job finish and says what it has replaced', async () => {
+    const job = await start('replaced');
+    await pauseNow(' --for 1h --note editing');
+    await job.becomes('stopped');
+    const { out } = await host.reelhost('pause');
+    expect(out).toContain('This replaces the pause until');
+    expect(out).toContain('Suspended jobs continue');
+    expect(await work()).toMatchObject({ code: 'owner', until: null, note: null, holdsRunning: false });
+    job.end();
+    await job.becomes('gone');
+  });
+
+  it('keeps its end and note with --wait, and `pause --wait` lets the jobs finish', async () => {
     const job = await start('twice');
     const first = await pauseNow(' --for 1h --note editing');
     const kept = { code: 'owner', until: first.until, note: 'editing' };
     expect(await pauseNow(' --wait')).toMatchObject({ until: first.until });
-    expect((await host.reelhost('pause')).out).toContain('Suspended jobs stay suspended');
     expect(await work()).toMatchObject({ ...kept, holdsRunning: true });
     expect(job.states()).toBe('stopped');
     job.end();
@@ -106,6 +117,7 @@ describe.runIf(requires('linux'))('pause --now', () => {
     writeHostFile(host.path('h/state'), 'guestStatus', guest);
     await job.becomes('stopped');
     job.end();
+    await pauseNow();
     expect((await host.reelhost('pause')).out).toContain('keep running jobs suspended: somebody uses this computer');
     expect(await work()).toMatchObject({ code: 'owner', holdsRunning: true, heldBy: 'in_use' });
     expect(JSON.parse((await host.reelhost('resume --json')).out).closedBy).toEqual(['guest']);

@@ -6,7 +6,7 @@ import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
 import { versionWarnings } from '../client/host-version.js';
 import { OLDER_BRIDGE } from '../client/owner-endings.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
-import { describeGate } from '../client/work-gate.js';
+import { describeGate, LEAVE_NOTE, type PauseChange } from '../client/work-gate.js';
 import type { PathOptions, RunningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
@@ -55,9 +55,8 @@ export async function pause(options: PauseOptions): Promise<number> {
 
 async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<number> {
   const waits = options.wait === true;
-  const wasPausedNow = isPausedNow(readGate(host.stateDir));
-  // `--wait` asks for the end of the jobs, which would never come while the owner's own `--now` holds them.
-  const heard = await requestPause(host, { now: waits ? false : undefined, note: options.note, forMs: options.for });
+  const earlier = readGate(host.stateDir);
+  const heard = await requestPause(host, changeOf(options));
   const gate = readGate(host.stateDir);
   const until = endOfPause(gate);
   const exempt = exemptions(host);
@@ -67,7 +66,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
     return answer(options, { paused: true, heard, until, running: jobs, exempt }, '');
   }
   const code = answer(options, { paused: true, heard, until }, `no new work ${untilText(until)}`);
-  print(...holdLines(host, gate, wasPausedNow));
+  print(...droppedEndLines(earlier, until), ...holdLines(host, gate, isPausedNow(earlier)));
   if (waits) await untilNothingRuns(host);
   const { jobs, first } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
@@ -82,7 +81,8 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   const waits = options.wait === true;
   const since = Date.now();
   const remote = await readRemoteWork(host);
-  const heard = await requestPause(host, { now: true, note: options.note, forMs: options.for });
+  const earlier = readGate(host.stateDir);
+  const heard = await requestPause(host, changeOf(options));
   const until = endOfPause(readGate(host.stateDir));
   const exempt = exemptions(host);
   const seen = await awaitEffect(host, remote, options.json === true && waits);
@@ -91,6 +91,7 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   const answered = { paused: true, heard, until, running, exempt, now: true, ...effect } as const;
   const code = answer(options, answered, `paused ${untilText(until)}`);
   if (options.json === true) return code;
+  print(...droppedEndLines(earlier, until));
   print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
   if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined)) remark(OLDER_BRIDGE);
   if (running > 0) await warnOfOlderHost(host);
@@ -115,6 +116,11 @@ export async function resume(options: PathOptions & { json?: boolean }): Promise
   return answer(options, { paused: false, heard, until: null, closedBy: [...others.keys()] }, text);
 }
 
+/** Somebody who only wants to wait must not make a timed pause endless. */
+function changeOf({ now, note, for: forMs, wait }: PauseOptions): PauseChange {
+  return { now, note, forMs, inherits: wait };
+}
+
 /** A very short pause may be over already. */
 function endOfPause({ code, until }: WorkGate): string | null {
   return code === 'owner' ? until : new Date().toISOString();
@@ -124,9 +130,13 @@ function untilText(until: string | null): string {
   return until === null ? 'until "reelhost resume"' : `until ${formatMoment(new Date(until))}`;
 }
 
+function droppedEndLines(earlier: WorkGate, until: string | null): string[] {
+  if (earlier.code !== 'owner' || earlier.note === LEAVE_NOTE || earlier.until === null || until !== null) return [];
+  return [`This replaces the pause ${untilText(earlier.until)}. To set an end, add --for.`];
+}
+
 /** What a pause without `--now` means for suspended jobs. */
 function holdLines({ stateDir }: RunningHost, gate: WorkGate, wasPausedNow: boolean): string[] {
-  if (isPausedNow(gate)) return ['Suspended jobs stay suspended, until "reelhost resume" or "reelhost pause --wait".'];
   if (gate.holdsRunning)
     return [`The [guest] rules keep running jobs suspended: ${readGuest(stateDir)?.closed?.reason ?? gate.heldBy}.`];
   return wasPausedNow ? ['Suspended jobs continue. To suspend them again: reelhost pause --now'] : [];

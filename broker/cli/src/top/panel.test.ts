@@ -55,10 +55,9 @@ describe('keys', () => {
     expect(shown('P')).toMatch(/hands 1 job back .* A workflow run fails unless you resume before .*10:42\. \[y/);
   });
 
-  it('leave the end and the note of a pause to the command', () => {
+  it('keep a pause, with its end and note', () => {
     const work = { isOpen: false, code: 'owner', until: new Date(NOW + 90_000).toISOString(), note: '-x y' };
-    expect(play({ host: { ...HOST, work } }, ['P', 'y']).commands).toEqual(['pause --now']);
-    expect(play({ host: { ...HOST, work } }, ['p']).commands).toEqual(['pause']);
+    expect(play({ host: { ...HOST, work } }, ['p', 'P', 'y']).commands).toEqual(['pause --now --for=90s --note=-x y']);
   });
 
   it('ask with both ends of a long name', () => {

@@ -124,15 +124,25 @@ function press(panel: Panel, key: Key): Step {
     return { panel: { ...panel, output: null } };
   if (key === 'q' || key === 'Q') return { panel, effect: 'quit' };
   if (key === 'escape') return { panel: { ...panel, selection: null, lists: panel.snapshot } };
+  // A second `pause` would continue suspended jobs.
+  if (key === 'p' && panel.snapshot.host.work.code === 'owner')
+    return refuse(panel, 'The host is paused already; u resumes it.');
   if (key === 'p') return run(panel, { name: 'pause', args: [], subject: HOST });
   if (key === 'u') return run(panel, { name: 'resume', args: [], subject: HOST });
   if (key === 'P') {
-    const command: Command = { name: 'pause', args: ['--now'], subject: HOST };
+    const command: Command = { name: 'pause', args: ['--now', ...keptPauseFlags(panel.snapshot)], subject: HOST };
     return confirm(panel, pauseQuestion(panel.snapshot.host), command);
   }
   if (!['o', 'enter', 'c', 'r', '+', '-'].includes(key)) return { panel };
   const job = selectedJob(panel);
   return job === undefined ? refuse(panel, 'Select a job first, with ↑ or ↓.') : pressOnJob(panel, job, key);
+}
+
+/** A pause replaces the one before it, so its end and note must be given again. */
+function keptPauseFlags({ at, host: { work } }: Snapshot): string[] {
+  if (work.code !== 'owner') return [];
+  const leftSec = Math.ceil((Date.parse(work.until ?? '') - at) / 1_000);
+  return [...(leftSec > 0 ? [`--for=${leftSec}s`] : []), ...(work.note ? [`--note=${work.note}`] : [])];
 }
 
 function pressOnJob(panel: Panel, job: JobRow, key: Key): Step {
