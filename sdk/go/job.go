@@ -113,7 +113,7 @@ func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cm
 }
 
 // DaemonCommand is Command for a program that starts a daemon. A process that starts its own session, as with setsid,
-// outlives the job and the executor.
+// outlives the job and the executor. So does an orphan that has left the process group.
 func (j *Job) DaemonCommand(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return j.command(ctx, true, name, args)
 }

@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// psRow matches the pid, the group and the command of a process that is no zombie.
-var psRow = regexp.MustCompile(`(?m)^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$`)
+// psRow matches the pid, the parent, the group and the command of a process that is no zombie.
+var psRow = regexp.MustCompile(`(?m)^ *(\d+) +(\d+) +(\d+) [^Z\s]\S* +(.*)$`)
 
 type member struct {
-	pid, group int
-	name       string
+	pid, parent, group int
+	name               string
 	// listed is the command with its environment, if ps has listed the process.
 	listed []byte
 }
@@ -58,12 +58,13 @@ func listProcesses() (found []member, isListed bool) {
 // listedByPs asks the ps of macOS, where -E appends the environment to the command. Linux's rejects it.
 func listedByPs() (found []member, isListed bool) {
 	// The column ucomm would not escape a newline.
-	text, err := ps("-A", "-E", "-o", "pid=,pgid=,state=,command=")
+	text, err := ps("-A", "-E", "-o", "pid=,ppid=,pgid=,state=,command=")
 	for _, row := range psRow.FindAllSubmatch(text, -1) {
 		pid, _ := strconv.Atoi(string(row[1]))
-		group, _ := strconv.Atoi(string(row[2]))
-		program, _, _ := bytes.Cut(row[3], []byte(" "))
-		found = append(found, member{pid, group, path.Base(string(program)), row[3]})
+		parent, _ := strconv.Atoi(string(row[2]))
+		group, _ := strconv.Atoi(string(row[3]))
+		program, _, _ := bytes.Cut(row[4], []byte(" "))
+		found = append(found, member{pid, parent, group, path.Base(string(program)), row[4]})
 	}
 	return found, err == nil
 }
@@ -81,6 +82,7 @@ func readMember(pid int) (process member, isAlive bool) {
 	if len(fields) < 3 || fields[0] == "Z" || fields[0] == "X" {
 		return member{}, false
 	}
+	parent, _ := strconv.Atoi(fields[1])
 	group, _ := strconv.Atoi(fields[2])
-	return member{pid: pid, group: group, name: string(stat[bytes.IndexByte(stat, '(')+1 : end])}, true
+	return member{pid: pid, parent: parent, group: group, name: string(stat[bytes.IndexByte(stat, '(')+1 : end])}, true
 }

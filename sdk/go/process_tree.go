@@ -17,8 +17,10 @@ const (
 type processTree struct {
 	group  int
 	marker string
-	// keepsDaemons leaves out the processes of other sessions. Programs start in the session of the executor.
+	// keepsDaemons counts only a step outside the group.
 	keepsDaemons bool
+	// stepGroups are known to belong to steps. SIGTERM may end the parents of a step before the step.
+	stepGroups []int
 	// leader is in the group, but does not count.
 	leader int
 	// endLeader kills and collects the leader, so that a signal to the group tells whether it has other members.
@@ -31,8 +33,11 @@ func (t processTree) members() []member {
 	if !isListed {
 		return t.wholeGroup()
 	}
-	return slices.DeleteFunc(all, func(process member) bool {
-		return process.pid <= 1 || process.pid == t.leader || !(t.inGroup(process) || t.hasMarker(process))
+	return slices.DeleteFunc(slices.Clone(all), func(process member) bool {
+		if process.pid <= 1 || process.pid == t.leader || !(t.inGroup(process) || t.hasMarker(process)) {
+			return true
+		}
+		return t.keepsDaemons && !t.isStep(process, all)
 	})
 }
 
@@ -53,10 +58,23 @@ func (t processTree) wholeGroup() []member {
 func (t processTree) inGroup(process member) bool { return t.group != 0 && process.group == t.group }
 
 func (t processTree) hasMarker(process member) bool {
-	if t.keepsDaemons && getsid(process.pid) != getsid(0) {
+	return t.marker != "" && process.hasVariable("REELHOST_OWNER="+t.marker)
+}
+
+// isStep tells whether the parents of a process lead to the group, as under timeout. A daemon has another session than
+// the executor, or is an orphan.
+func (t processTree) isStep(process member, all []member) bool {
+	if t.inGroup(process) {
+		return true
+	}
+	if getsid(process.pid) != getsid(0) {
 		return false
 	}
-	return t.marker != "" && process.hasVariable("REELHOST_OWNER="+t.marker)
+	if slices.Contains(t.stepGroups, process.group) {
+		return true
+	}
+	above := slices.IndexFunc(all, func(other member) bool { return other.pid == process.parent && other.pid > 1 })
+	return above >= 0 && t.isStep(all[above], all)
 }
 
 // getsid is missing from package syscall on Linux. It returns -1 if the process has ended.
@@ -69,13 +87,14 @@ func getsid(pid int) int {
 }
 
 // terminate sends each process one SIGTERM.
-func (t processTree) terminate() {
+func (t *processTree) terminate() {
 	members := t.members()
 	if t.group != 0 {
 		syscall.Kill(-t.group, syscall.SIGTERM)
 	}
 	for _, process := range members {
 		if !t.inGroup(process) {
+			t.stepGroups = append(t.stepGroups, process.group)
 			syscall.Kill(process.pid, syscall.SIGTERM)
 		}
 	}

@@ -112,6 +112,10 @@ func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (str
 func (g *group) terminate(program int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if program != 0 {
+		// A program such as timeout leaves the group for one of its own.
+		g.tree.stepGroups = append(g.tree.stepGroups, program)
+	}
 	if !g.killAt.IsZero() || g.isGone {
 		return
 	}

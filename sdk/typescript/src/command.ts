@@ -30,8 +30,8 @@ export interface CommandOptions {
   /** More standard output fails the job; default 64 MiB. */
   readonly maxOutputBytes?: number | undefined;
   /**
-   * A process that starts its own session, as with `setsid`, outlives the job and the executor. Default:
-   * whether `REELHOST_KEEP_DAEMONS` is 1.
+   * A process that starts its own session, as with `setsid`, outlives the job and the executor. So does an orphan
+   * that has left the program's process group. Default: whether `REELHOST_KEEP_DAEMONS` is 1.
    */
   readonly keepDaemons?: boolean | undefined;
 }

@@ -57,12 +57,13 @@ function ps(...args: string[]): string {
 function living(pid: number): ListedProcess | undefined {
   const stat = read(pid, 'stat');
   const end = stat.lastIndexOf(')');
-  const [state, , group, session] = stat.slice(end + 2).split(' ');
+  const [state, parent, group, session] = stat.slice(end + 2).split(' ');
   if (stat === '' || state === 'Z' || state === 'X') return undefined;
   const name = stat.slice(stat.indexOf('(') + 1, end);
   return {
     pid,
     group: Number(group),
+    parent: Number(parent),
     session: Number(session),
     name,
     hasVariable: (beginning) => read(pid, 'environ').includes(beginning),

@@ -13,20 +13,21 @@ export class ProcessTree {
   readonly #group: number;
   readonly #marker: string;
   readonly #keepDaemons: boolean;
-  /** Groups that were seen in the program's session. On macOS the parents that showed it may have ended since. */
-  readonly #sessionGroups: Set<number>;
+  /** The program's group, and those of the steps that got a signal: it may end their parents first. */
+  readonly #ownGroups: Set<number>;
 
-  /** The group's leader also leads a session. With `keepDaemons`, a process that leaves the session leaves the tree. */
+  /** The group's leader also leads a session. With `keepDaemons`, only a step counts outside the group. */
   constructor(group: number, marker: string, keepDaemons = false) {
     this.#group = group;
     this.#marker = marker;
     this.#keepDaemons = keepDaemons;
-    this.#sessionGroups = new Set([group]);
+    this.#ownGroups = new Set([group]);
   }
 
   /** Sends each process the signal once. Returns the pids that it found. */
   send(signal: NodeJS.Signals): number[] {
     const members = this.#members();
+    for (const { group } of members) this.#ownGroups.add(group);
     const outsiders = members.filter(({ group }) => group !== this.#group).map(({ pid }) => pid);
     for (const pid of [-this.#group, ...outsiders]) orElse(() => process.kill(pid, signal), false);
     return members.map(({ pid }) => pid);
@@ -58,18 +59,15 @@ export class ProcessTree {
     const marked = all.filter(
       ({ group, hasVariable }) => group === this.#group || hasVariable(`REELHOST_OWNER=${this.#marker}`),
     );
-    if (!this.#keepDaemons) return marked;
-    const members = marked.filter((listed) => this.#isInSession(listed, all));
-    for (const { group } of members) this.#sessionGroups.add(group);
-    return members;
+    return this.#keepDaemons ? marked.filter((listed) => this.#isStep(listed, all)) : marked;
   }
 
-  /** A process that leads no session is in that of its parent. An orphan whose session is unknown counts as a daemon. */
-  #isInSession({ group, session, parent }: ListedProcess, all: readonly ListedProcess[]): boolean {
-    if (session !== undefined) return session === this.#group;
-    if (this.#sessionGroups.has(group)) return true;
+  /** Whether its parents lead to the group, as under `timeout`. A daemon has another session, or is an orphan. */
+  #isStep({ group, session = this.#group, parent }: ListedProcess, all: readonly ListedProcess[]): boolean {
+    if (session !== this.#group) return false;
+    if (this.#ownGroups.has(group)) return true;
     const above = all.find(({ pid }) => pid === parent && pid > 1);
-    return above !== undefined && this.#isInSession(above, all);
+    return above !== undefined && this.#isStep(above, all);
   }
 
   #wholeGroup(): ListedProcess[] {

@@ -14,8 +14,8 @@ test('all SDKs have the same script', () => {
 });
 
 describe.runIf(requires('linux')).each(['sh', 'bash'])('when its input ends, %s', (shell) => {
-  // Only its group gives `member` away, and only their environment `daemon` and `step`.
-  const script = `env -i /bin/sh -c 'echo member $$; exec /bin/sleep 60' & setsid sh -c 'echo daemon $$; exec sleep 60' & timeout 60 sh -c 'echo step $$; exec sleep 60' & wait`;
+  // Only its group gives `member` away, and only their environment `daemon`, `step` and `orphan`.
+  const script = `env -i /bin/sh -c 'echo member $$; exec /bin/sleep 60' & setsid sh -c 'echo daemon $$; exec sleep 60' & timeout 60 sh -c 'echo step $$; exec sleep 60' & (timeout 60 sh -c 'echo orphan $$; exec sleep 60' &); echo; wait`;
   const isAlive = (pid) => {
     try {
       return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
@@ -27,15 +27,15 @@ describe.runIf(requires('linux')).each(['sh', 'bash'])('when its input ends, %s'
   test.for([
     ['kills the whole tree', 'GROUP\n', true, []],
     ['finds the group of a program that it was not told of', '', true, []],
-    ['keeps daemons if asked', 'GROUP GROUP\n', true, ['daemon']],
-    ['kills nothing without a marker and a group', '', false, ['daemon', 'member', 'step']],
+    ['keeps daemons if asked', 'GROUP GROUP\n', true, ['daemon', 'orphan']],
+    ['kills nothing without a marker and a group', '', false, ['daemon', 'member', 'orphan', 'step']],
   ] as const)('%s', async ([, input, hasMarker, survivors]) => {
     const marker = `${crypto.randomUUID()}:`;
     const { PATH } = process.env;
     const program = spawn('sh', ['-c', script], { env: { PATH, REELHOST_OWNER: marker }, detached: true });
     onTestFinished(() => new ProcessTree(program.pid, marker).kill());
     let lines = '';
-    while (lines.split('\n').length < 4) lines += (await once(program.stdout, 'data'))[0];
+    while (lines.split('\n').length < 6) lines += (await once(program.stdout, 'data'))[0];
     const pids = [...lines.matchAll(/(\w+) (\d+)/g)].map(([, name, pid]) => ({ name, pid }));
     const guard = spawn(shell, ['-c', GUARD_SCRIPT], { env: { PATH, marker: hasMarker ? marker : '' } });
     guard.stdin.end(input.replaceAll('GROUP', String(program.pid)));

@@ -14,7 +14,7 @@ SCRIPT = r"""#!/bin/sh
 # Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
 trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
 echo
-# With a session, daemons are kept: the marker counts only within that session.
+# With a session, daemons are kept: the marker counts only for the steps that the group still runs.
 read -r group session && read -r _
 if [ -e /proc/self ]; then
   read -r self _ </proc/self/stat
@@ -36,22 +36,24 @@ marked() {
     for file in /proc/[0-9]*/environ; do tr '\000' ' ' <"$file" | grep -qF "$1" && echo "$file"; done
   fi
 }
-in_session() {
+is_step() { # Do its parents lead to the group, within the session?
   if [ -e /proc/self ]; then
-    grep -qs ") . [0-9]* [0-9]* $session [^)]*$" "/proc/$1/stat"
-  else # ps names no session. Follow the parents up to the group, unless one of them leads a session.
-    /bin/ps -p "$1" -o ppid=,pgid=,state= | {
-      read -r parent pgid state || exit
-      [ "$pgid" != "$group" ] || exit 0
-      case $state in *s*) exit 1 ;; esac
-      in_session "$parent"
-    }
+    stat=$(tr '\n' ' ' <"/proc/$1/stat") || return
+    row=${stat##*) }
+  else
+    row=$(/bin/ps -p "$1" -o state=,ppid=,pgid=) || return
   fi
+  echo "$row" | {
+    read -r state parent pgid sid _
+    [ "$pgid" != "$group" ] || exit 0
+    case $state in *s*) exit 1 ;; esac # ps names no session, but marks the leader of one.
+    [ "${sid:-$session}" = "$session" ] && [ "$parent" -gt 1 ] && is_step "$parent"
+  }
 }
 members() {
   for file in $(marked "REELHOST_OWNER=$marker"); do
     pid=${file#/proc/} && pid=${pid%/*}
-    if [ -z "$session" ] || in_session "$pid"; then echo "$pid"; fi
+    if [ -z "$session" ] || is_step "$pid"; then echo "$pid"; fi
   done
 }
 scans=0 empty=0

@@ -139,7 +139,8 @@ class Job:
         `asyncio.to_thread`. Its standard error also goes to the job's output.
 
         With `keep_daemons`, a process that starts its own session, as with `setsid`, outlives the job and the
-        executor. The default is whether `REELHOST_KEEP_DAEMONS` is 1.
+        executor. So does an orphan that has left the program's process group. The default is whether
+        `REELHOST_KEEP_DAEMONS` is 1.
         """
         return command.run(
             self,

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 _POLL_INTERVAL = 0.05
 _KILL_WITHIN = 4.0
@@ -22,6 +22,7 @@ _MAX_NAMES_SHOWN = 10
 @dataclass(frozen=True)
 class _Process:
     pid: int
+    parent: int
     group: int
     name: str
     command: bytes | None = None
@@ -30,17 +31,20 @@ class _Process:
 
 @dataclass(frozen=True)
 class ProcessTree:
-    """The group's leader also leads a session. With `keep_daemons`, a process that leaves it leaves the tree."""
+    """The group's leader also leads a session. With `keep_daemons`, only a step counts outside the group."""
 
     group: int
     marker: str
     keep_daemons: bool = False
     reap_leader: Callable[[], object] = lambda: None
     """Collects the group's leader if it has ended. On Linux a signal also reaches a zombie."""
+    _signalled_groups: set[int] = field(default_factory=set, init=False)
+    """A signal may end the parents of a step before the step."""
 
     def send(self, number: int) -> list[int]:
         """Sends each process the signal once. Returns the pids that it found."""
         members = self._members()
+        self._signalled_groups.update(member.group for member in members)
         for pid in (-self.group, *(member.pid for member in members if member.group != self.group)):
             with contextlib.suppress(OSError):
                 os.kill(pid, number)
@@ -70,14 +74,18 @@ class ProcessTree:
         living = _list_processes()
         if living is None:
             return self._whole_group()
-        return [process for process in living if self._is_member(process)]
+        marked = [process for process in living if process.group == self.group or self._has_marker(process)]
+        return [process for process in marked if not self.keep_daemons or self._is_step(process, living)]
 
-    def _is_member(self, process: _Process) -> bool:
+    def _is_step(self, process: _Process, living: list[_Process]) -> bool:
+        """Whether its parents lead to the group, as under `timeout`. A daemon has another session, or is an orphan."""
         if process.group == self.group:
             return True
-        if self.keep_daemons and _session_of(process.pid) != self.group:
+        if _session_of(process.pid) != self.group:
             return False
-        return self._has_marker(process)
+        if process.group in self._signalled_groups:
+            return True
+        return any(above.pid == process.parent and self._is_step(above, living) for above in living)
 
     def _whole_group(self) -> list[_Process]:
         self.reap_leader()
@@ -85,7 +93,7 @@ class ProcessTree:
             os.kill(-self.group, 0)
         except OSError:  # macOS answers EPERM for a group of zombies.
             return []
-        return [_Process(-self.group, self.group, f"process group {self.group}")]
+        return [_Process(-self.group, 0, self.group, f"process group {self.group}")]
 
     def _has_marker(self, process: _Process) -> bool:
         variable = f"REELHOST_OWNER={self.marker}".encode()
@@ -112,14 +120,15 @@ def _list_processes() -> list[_Process] | None:
 
 def _listed_by_ps() -> list[_Process] | None:
     """Asks the ps of macOS, where `-E` appends the environment to the command. Linux's rejects it."""
-    text = _ps("-A", "-E", "-o", "pid=,pgid=,state=,command=")  # The column `ucomm` would not escape a newline.
+    text = _ps("-A", "-E", "-o", "pid=,ppid=,pgid=,state=,command=")  # The column `ucomm` would not escape a newline.
     if text is None:
         return None
-    rows = re.findall(rb"^ *(\d+) +(\d+) [^Z\s]\S* +(.*)$", text, re.MULTILINE)
-    return [
-        _Process(int(pid), int(group), os.path.basename(command.split(b" ")[0]).decode(errors="replace"), command)
-        for pid, group, command in rows
-    ]
+    rows = re.findall(rb"^ *(\d+) +(\d+) +(\d+) [^Z\s]\S* +(.*)$", text, re.MULTILINE)
+    found = []
+    for pid, parent, group, command in rows:
+        name = os.path.basename(command.split(b" ")[0]).decode(errors="replace")
+        found.append(_Process(int(pid), int(parent), int(group), name, command))
+    return found
 
 
 def _after_arguments(pid: int, command: bytes) -> bytes:
@@ -143,7 +152,7 @@ def _living(pid: int) -> _Process | None:
     fields = tail.split()
     if len(fields) < 3 or fields[0] in (b"Z", b"X"):
         return None
-    return _Process(pid, int(fields[2]), head.partition(b"(")[2].decode(errors="replace"))
+    return _Process(pid, int(fields[1]), int(fields[2]), head.partition(b"(")[2].decode(errors="replace"))
 
 
 def _read(pid: int, name: str) -> bytes:
