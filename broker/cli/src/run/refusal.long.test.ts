@@ -2,6 +2,13 @@
 import { expect } from 'vitest';
 import { test } from '../../tests/owner.js';
 
+test('a plain run of a mistake is a failed job', { timeout: 240_000 }, async ({ owner }) => {
+  const { code, out } = await owner.run('run', '--json', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'sinne', 'a.wav');
+  const { id, error } = JSON.parse(out);
+  expect([code, id, error.details.rule]).toEqual([1, expect.any(String), 'filter.unknown']);
+  expect(await owner.job(id)).toMatchObject({ state: 'failed' });
+});
+
 test('a mistake in a chain is refused at once, but no file is required yet', { timeout: 240_000 }, async ({
   owner,
 }) => {

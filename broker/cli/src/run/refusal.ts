@@ -4,9 +4,9 @@ import type { Command } from './submit.js';
 
 /** How the command's job would end, or undefined if it may run. */
 export async function refusalOf({ argv, preset, unchecked }: Command): Promise<JobOutcome | undefined> {
-  if (unchecked === true && preset === undefined) return undefined;
+  if (unchecked === true || preset !== undefined) return undefined;
   const { checkText, localMessage } = await import('@reelhost/executor-ffmpeg/internal');
-  const denial = checkText(argv, preset === undefined ? 'typed' : 'found');
+  const denial = checkText(argv);
   if (denial === undefined) return undefined;
   const details = { rule: denial.rule };
   const error = { type: 'argv_not_allowed', message: localMessage(denial), retryable: false, details };

@@ -91,7 +91,9 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   }
   const ffmpeg = meantFfmpeg(words[0] ?? '');
   const command = { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg, ...distribution };
-  const refusal = await refusalOf(command);
+  // Any other run reports the executor's own refusal, as a failed job.
+  const isDeferred = options.detach === true || options.after !== undefined;
+  const refusal = isDeferred ? await refusalOf(command) : undefined;
   if (refusal === undefined) return runJob(command, options);
   // Scripts get what the failed job would have given them, but there is no job.
   if (options.json === true) printJson({ schema: 'reelhost.run/1', id: null, ...resultOf(refusal), sandbox: null });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { checkText } from './text-check.js';
 
-const ruleOf = (line: string) => checkText(line.split(' '), 'typed')?.rule;
+const ruleOf = (line: string) => checkText(line.split(' '))?.rule;
 
 test.for([
   ["-i a.mp4 -vf subtitles=it's.srt b.mp4", 'graph.syntax'],

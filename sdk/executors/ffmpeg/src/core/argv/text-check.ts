@@ -6,7 +6,6 @@ import { type CommandLine, EXIT_OPTIONS, type GivenFile, splitFfmpeg } from './c
 import { Demand } from './demand.js';
 import { checkGraph } from './filter-check.js';
 import { outputKind } from './format-policy.js';
-import type { LocalMode } from './local-policy.js';
 import { checkOption, type OptionContext, type OptionPlace } from './option-check.js';
 import { extensionOf } from './path-rules.js';
 import type { SessionFiles } from './session-files.js';
@@ -26,7 +25,7 @@ class AnyPaths extends SessionPaths {
 }
 
 /** The first mistake in an argv as the user typed it, if it has one. */
-export function checkText(argv: readonly string[], local: LocalMode): Denial | undefined {
+export function checkText(argv: readonly string[]): Denial | undefined {
   // `-version` and the like may run without the validator.
   if (argv.some((word) => word.startsWith('-') && EXIT_OPTIONS.has(word.slice(1)))) return undefined;
   const split = splitFfmpeg(argv, true);
@@ -35,7 +34,7 @@ export function checkText(argv: readonly string[], local: LocalMode): Denial | u
   for (const column of FILTER_VERSIONS.keys()) {
     const context: OptionContext = {
       tool: 'ffmpeg',
-      paths: new AnyPaths(NO_FILES, local),
+      paths: new AnyPaths(NO_FILES, 'typed'),
       demand: new Demand(),
       columns: [column],
       filters: new Map(),
