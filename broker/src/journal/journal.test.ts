@@ -213,6 +213,13 @@ test('refuses a journal of a newer release and leaves it untouched', () => {
   expect(readdirSync(directory).filter((name) => name.includes('damaged'))).toEqual([]);
 });
 
+test('has a schema that 0.4.0 refuses, which knows 7 and would misread the submitter of a job', () => {
+  const { journal } = openJournal(directory, 'normal', 'x');
+  const version = journal.database.pragma('user_version', { simple: true });
+  journal.close();
+  expect(version).toBeGreaterThan(7);
+});
+
 test('opens the journal of every release with its whole content', () => {
   const kept = fileURLToPath(new URL('../../tests/journals/', import.meta.url));
   const releases = readdirSync(kept).filter((name) => name.endsWith('.sqlite'));

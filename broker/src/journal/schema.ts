@@ -67,6 +67,8 @@ const MIGRATIONS: readonly string[] = [
      id TEXT PRIMARY KEY, execution TEXT NOT NULL, job_id TEXT NOT NULL, task TEXT NOT NULL, timeout_ms INTEGER NOT NULL) WITHOUT ROWID;`,
   `ALTER TABLE sessions ADD COLUMN runtime_identity TEXT;
    ALTER TABLE sessions ADD COLUMN runtime_mark TEXT;`,
+  // Only the version changes: 0.4.0 would take `submitter` in `terms` for a part of the job's definition.
+  '',
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */
