@@ -28,8 +28,8 @@ import { hostProcesses } from './host-processes.js';
 import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
 import type { BrokerOptions } from './options.js';
-import { ExecutorSockets, firstPolicy, readPolicyFile } from './policy-file.js';
-import { PeerLookups } from './socket/peer-lookups.js';
+import { ExecutorSockets, firstPolicy, type Privacy, readPolicyFile } from './policy-file.js';
+import { canLookUpPeers, PeerLookups } from './socket/peer-lookups.js';
 import { connectionLimit, PRIVATE_MODE, SocketServer } from './socket/server.js';
 import { CommandOrders } from './state/command-orders.js';
 import { OutputStore } from './state/output-store.js';
@@ -60,6 +60,7 @@ export async function serveLocked(
   { stopRequested, parentGone }: Stops,
 ): Promise<number> {
   const policy = firstPolicy(options.policy, place.path);
+  const lacksLookup = options.socketMode !== PRIVATE_MODE && !(await canLookUpPeers(options.settings, log));
   const { spaceReserveBytes, hostReserveBytes } = options.settings;
   const cache = new SourceCacheFolder(stateDirectory);
   const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES, () =>
@@ -129,10 +130,10 @@ export async function serveLocked(
     onBroken,
   });
   const lookups = new PeerLookups(settings, log);
-  const serverAt = (path?: string, isPrivate = false): SocketServer =>
+  const serverAt = (path?: string, privacy?: Privacy): SocketServer =>
     new SocketServer(
       path ?? place.path,
-      isPrivate ? PRIVATE_MODE : options.socketMode,
+      privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, mayBeForeign) => {
         const serve = (isForeign: boolean): void => driver.accept(socket.resume(), path, isForeign);
@@ -141,7 +142,7 @@ export async function serveLocked(
       },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
       // An executor's wrapper may add `.me` to its path, whatever the mode is.
-      isPrivate || options.socketMode !== PRIVATE_MODE,
+      privacy !== undefined || options.socketMode !== PRIVATE_MODE,
     );
   const server = serverAt();
   const isLocked = (): boolean => locks[0]?.inPlace === true;

@@ -3,7 +3,7 @@ import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import { Refusal } from '@reelhost/daemon/refusal';
-import { type HostPolicy, ownershipFault, readPolicy } from '@reelhost/protocol';
+import { type ExecutorPolicy, type HostPolicy, ownershipFault, readPolicy } from '@reelhost/protocol';
 import type { Chore } from './guards/housekeeping.js';
 import { socketGuard } from './guards/socket-guard.js';
 import type { SocketServer } from './socket/server.js';
@@ -37,11 +37,13 @@ export function firstPolicy(path: string | undefined, mainSocket: string): HostP
   return policy;
 }
 
-/** Whether each socket is private, by its path. */
-function socketsOf({ executors = {} }: HostPolicy): Map<string, boolean> {
-  const sockets = new Map<string, boolean>();
-  for (const { socket, private_socket: isPrivate } of Object.values(executors)) {
-    if (socket !== undefined) sockets.set(socket, isPrivate === true);
+export type Privacy = ExecutorPolicy['private_socket'];
+
+/** The `private_socket` of each socket, by its path. */
+function socketsOf({ executors = {} }: HostPolicy): Map<string, Privacy> {
+  const sockets = new Map<string, Privacy>();
+  for (const { socket, private_socket: privacy } of Object.values(executors)) {
+    if (socket !== undefined) sockets.set(socket, privacy);
   }
   return sockets;
 }
@@ -51,11 +53,11 @@ export class ExecutorSockets implements Chore {
   readonly everyMs = 5000;
   readonly #open = new Map<
     string,
-    { readonly server: SocketServer; readonly guard: Chore; readonly isPrivate: boolean }
+    { readonly server: SocketServer; readonly guard: Chore; readonly privacy: Privacy }
   >();
 
   constructor(
-    private readonly serverAt: (path: string, isPrivate: boolean) => SocketServer,
+    private readonly serverAt: (path: string, privacy: Privacy) => SocketServer,
     private readonly isLocked: () => boolean,
     private readonly log: Logger,
   ) {}
@@ -66,9 +68,9 @@ export class ExecutorSockets implements Chore {
     this.close(sockets);
     const added = [...sockets].filter(([path]) => !this.#open.has(path));
     await Promise.all(
-      added.map(([path, isPrivate]) => {
-        const server = this.serverAt(path, isPrivate);
-        this.#open.set(path, { server, guard: socketGuard(server, this.isLocked, this.log), isPrivate });
+      added.map(([path, privacy]) => {
+        const server = this.serverAt(path, privacy);
+        this.#open.set(path, { server, guard: socketGuard(server, this.isLocked, this.log), privacy });
         return server.listen();
       }),
     );
@@ -78,9 +80,9 @@ export class ExecutorSockets implements Chore {
     for (const { guard } of this.#open.values()) guard.run();
   }
 
-  close(except: ReadonlyMap<string, boolean> = new Map()): void {
-    for (const [path, { server, isPrivate }] of this.#open) {
-      if (except.get(path) === isPrivate) continue;
+  close(except: ReadonlyMap<string, Privacy> = new Map()): void {
+    for (const [path, { server, privacy }] of this.#open) {
+      if (except.has(path) && except.get(path) === privacy) continue;
       server.close();
       this.#open.delete(path);
     }

@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Logger } from '@reelhost/daemon';
-import { lookUpPeer } from '@reelhost/daemon/internal';
+import { lookUpPeer, peerLookupProblem } from '@reelhost/daemon/internal';
 import type { Settings } from '../core/index.js';
 
 type Limits = Pick<Settings, 'maxPeerLookups' | 'peerLookupTimeoutMs' | 'maxConnections' | 'helloTimeoutMs'>;
@@ -14,6 +14,15 @@ interface Waiter {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
   readonly onKnown: (isForeign: boolean) => void;
+}
+
+/** The answer holds until the broker ends, so a slow start of the host gets more time than one lookup. */
+export async function canLookUpPeers({ helloTimeoutMs }: Limits, log: Logger): Promise<boolean> {
+  const problem = await peerLookupProblem(helloTimeoutMs);
+  if (problem === undefined) return true;
+  const reason = `${problem}; an [[executor]] that runs as another user needs private_socket = false`;
+  log.warn({ event: 'peer.no_lookup', reason });
+  return false;
 }
 
 export class PeerLookups {

@@ -32,7 +32,7 @@ export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';
 export { flushFile, flushFolder, ignoreNotFlushable } from './platform/flush.js';
 export { NICE, niced } from './platform/nice.js';
-export { lookUpPeer } from './platform/peer-user.js';
+export { lookUpPeer, peerLookupProblem } from './platform/peer-user.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';
 export { programProblem } from './platform/programs.js';
 export { systemFolders, systemPath, systemProgram } from './platform/system-folders.js';

@@ -36,8 +36,8 @@ export interface TaskPolicy {
 export interface ExecutorPolicy extends TaskPolicy {
   /** A socket beside the broker's main one. Whoever connects there is this executor. */
   readonly socket?: string | undefined;
-  /** That socket has mode 0600, also if the broker's is shared. */
-  readonly private_socket?: boolean | undefined;
+  /** That socket has mode 0600, also if the broker's is shared. `auto`: only if the broker cannot look up users. */
+  readonly private_socket?: boolean | 'auto' | undefined;
   /** Overrides `max_silence_ms` of its `hello`. */
   readonly max_silence_ms?: number | undefined;
   /** Lowers `max_concurrency` of its `hello`. */
@@ -176,7 +176,8 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
   const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
-  const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], ...flags } = rest;
+  const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...flags } = rest;
+  if (typeof privacy !== 'boolean' && privacy !== 'auto') return 'private_socket must be true, false or "auto"';
   if (!isCount(idleMs, Number.MAX_SAFE_INTEGER)) return 'idle_stop_ms must be a whole number above 0';
   if (!Array.isArray(tasks) || !tasks.every((task) => isBoundedText(task, MAX_KEY_BYTES)))
     return 'standby_tasks must be a list of task keys';

@@ -50,7 +50,7 @@ export const Executor = z
     /** Who may encode on the GPU. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
-    /** False: its socket has the mode of the broker's, for a program that runs as another user. */
+    /** Whether only the owner can open its socket. Unset: only where the broker cannot look up users. */
     private_socket: z.boolean().optional(),
     ...Process.shape,
   })
@@ -65,13 +65,6 @@ export const Executor = z
     const message = `unknown executor "${name}" (built in: ${EXECUTOR_NAMES.join(', ')}); set command to run your own`;
     refuse(context, ['name'], message);
   });
-
-const USER_SWITCH = /\b(?:sudo|doas|su|runuser|setpriv|gosu|su-exec|chpst|systemd-run|docker|podman)\b/;
-
-/** A process of another user cannot open a private socket. A wrong match costs only a lookup of its user. */
-export function hasPrivateSocket({ private_socket, command = [] }: ExecutorConfig): boolean {
-  return private_socket ?? !command.some((word) => USER_SWITCH.test(word));
-}
 
 export const Task = z
   .strictObject({

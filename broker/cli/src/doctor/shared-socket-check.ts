@@ -1,19 +1,18 @@
 /** Checks that the broker can tell its owner from the other users of a shared socket. */
 import { existsSync, statSync } from 'node:fs';
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
-import { lookUpPeer } from '@reelhost/daemon/internal';
+import { peerLookupProblem } from '@reelhost/daemon/internal';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 
 /** Nothing for a private socket. @param brokerArgs those of the configuration, for a host that does not run */
 export async function checkSharedSocket(socket: string, brokerArgs: readonly string[] = []): Promise<CheckResult[]> {
   const isSharedNow = existsSync(socket) && ((statSync(socket, { throwIfNoEntry: false })?.mode ?? 0) & 0o022) !== 0;
   if (!isSharedNow && !/--socket-mode[ =]0660/.test(brokerArgs.join(' '))) return [];
-  const user = await lookUpPeer('pipe').answer;
-  if ('uid' in user && user.uid === process.geteuid?.())
+  const problem = await peerLookupProblem();
+  if (problem === undefined)
     return [pass('socket_user', 'the socket is shared, and the kernel names the user of each connection')];
-  const problem = 'problem' in user ? user.problem : `perl reported the wrong user id ${user.uid}`;
   const message = `${problem}, so your Tay clients and SDKs before 0.4.0 count as another user of the shared socket`;
-  return [
-    warn('socket_user', message, `install Perl, or give those programs the path ${socket}${OWNER_SOCKET_SUFFIX}`),
-  ];
+  const forClients = `install Perl, or give those programs the path ${socket}${OWNER_SOCKET_SUFFIX}`;
+  const forExecutors = 'Without the lookup, an [[executor]] that runs as another user needs private_socket = false';
+  return [warn('socket_user', message, `${forClients}. ${forExecutors}`)];
 }

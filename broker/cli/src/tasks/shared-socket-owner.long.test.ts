@@ -172,13 +172,38 @@ test.runIf(canRun && requires('mount'))(
     expect(await host.chain('own')).toMatchObject(trusted('own'));
     const onTwin = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
     expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onTwin)]).toEqual([false, true]);
-    expect(await host.doctor()).toMatchObject({ state: 'warn', message: expect.stringContaining('perl is not in') });
+    expect(await host.doctor()).toMatchObject({
+      state: 'warn',
+      message: expect.stringContaining('perl is not in'),
+      fix: expect.stringContaining('private_socket = false'),
+    });
   },
 );
 
-test.runIf(canRun)('an executor that is started as another user still connects, as that user', async () => {
-  const configOf = (old) => SHARED + executorBlock('other', [...asUser(STRANGER), ...old('serve', 'other')]);
+/** Changes the user where the configuration does not show it. */
+const AS_STRANGER = ['sh', '-c', 'exec $SWITCH "$@"', 'sh'];
+const SWITCH = `env = { SWITCH = "${asUser(STRANGER).join(' ')}" }\n`;
+
+test.runIf(canRun)("an executor or a task's program that changes its user still connects, as that user", async () => {
+  const request = JSON.stringify({ type: 'enqueue', task: 'nobody-serves', args: {}, options: {} });
+  const configOf = (old) => `${SHARED}
+${executorBlock('own', old('serve', 'own'))}
+${executorBlock('other', [...AS_STRANGER, ...old('serve', 'other')])}${SWITCH}
+[[task]]
+name = "nested"
+command = ${JSON.stringify([...asUser(STRANGER), 'sh', '-c', 'exec "$@" "$REQUEST"', 'sh', ...old('ask')])}
+env = { REQUEST = '${request}' }
+`;
   const host = await startHost(configOf, asUser(0), 0);
+  expect(await host.cli('submit', '--follow', 'nested')).toMatchObject({ out: expect.stringContaining('job_id') });
+  expect(await host.chain('own')).toMatchObject(trusted('own'));
+  expect(await host.chain('other')).toMatchObject(UNTRUSTED);
+});
+
+test.runIf(canRun && requires('mount'))('without Perl, private_socket = false admits another user', async () => {
+  const configOf = (old) =>
+    `${SHARED}${executorBlock('other', [...AS_STRANGER, ...old('serve', 'other')])}${SWITCH}private_socket = false\n`;
+  const host = await startHost(configOf, [...WITHOUT_PERL, ...asUser(0)], 0);
   expect(await host.chain('other')).toMatchObject(UNTRUSTED);
 });
 

@@ -13,14 +13,7 @@ import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
-import {
-  Executor,
-  type ExecutorConfig,
-  hasPrivateSocket,
-  type ProcessConfig,
-  Task,
-  type TaskConfig,
-} from '../config/work-tables.js';
+import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
@@ -111,7 +104,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const base = planProcess(block, name.replaceAll(' ', '.'), host);
   const rules = {
     ...base.rules,
-    private_socket: hasPrivateSocket(block),
+    // Ours choose the private twin of a shared socket themselves.
+    private_socket: block.private_socket ?? (command === undefined ? undefined : ('auto' as const)),
     uses,
     exclusive,
     ignore_pause,
@@ -193,7 +187,7 @@ function planProcess(
     ...(variables.length > 0 && { variables }),
     kind: 'executor',
     executor,
-    rules: { socket, private_socket: true },
+    rules: { socket },
     env: {
       ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
       // Otherwise Python buffers its output when it is not a terminal.

@@ -50,6 +50,13 @@ export function lookUpPeer(
   return { answer: answerOf(child, perl, timeoutMs), ended };
 }
 
+/** Tries a lookup of this process. Undefined if it works. */
+export async function peerLookupProblem(timeoutMs?: number): Promise<string | undefined> {
+  const user = await lookUpPeer('pipe', timeoutMs).answer;
+  if ('problem' in user) return user.problem;
+  return user.uid === process.geteuid?.() ? undefined : `perl reported the wrong user id ${user.uid}`;
+}
+
 function failed(problem: string): PeerLookup {
   return { answer: Promise.resolve({ problem }), ended: Promise.resolve() };
 }
