@@ -135,10 +135,10 @@ export async function serveLocked(
       path ?? place.path,
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
-      (socket, mayBeForeign) => {
+      (socket, foreignTest) => {
         const serve = (isForeign: boolean): void => driver.accept(socket.resume(), path, isForeign);
-        if (mayBeForeign) lookups.identify(socket, serve);
-        else serve(false);
+        if (foreignTest === undefined) serve(false);
+        else lookups.identify(socket, foreignTest, serve);
       },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
       // An executor's wrapper may add `.me` to its path, whatever the mode is.

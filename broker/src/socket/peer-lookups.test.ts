@@ -6,6 +6,7 @@ import { lookUpPeer } from '@reelhost/daemon/internal';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { PeerLookups } from './peer-lookups.js';
+import { isNotOwner } from './sharing-watch.js';
 
 const PATIENT = { timeout: 20_000 };
 const LIMITS = { maxPeerLookups: 2, peerLookupTimeoutMs: 60_000, maxConnections: 3, helloTimeoutMs: 60_000 };
@@ -20,7 +21,7 @@ async function serve(limits, lookUp) {
   const lookups = new PeerLookups({ ...LIMITS, ...limits }, { warn: (line) => warnings.push(line) }, lookUp);
   const server = createServer({ pauseOnConnect: true }, (socket) => {
     sockets.push(socket);
-    lookups.identify(socket, (isForeign) => {
+    lookups.identify(socket, isNotOwner, (isForeign) => {
       known.push(isForeign ? 'foreign' : 'owner');
       socket.pipe(socket);
     });
@@ -73,6 +74,14 @@ test.each([
   await Promise.all([dial(), dial()].map((client) => once(client.end('hello'), 'data')));
   expect(known).toEqual(['foreign', 'foreign']);
   expect(warnings).toEqual([{ event: 'peer.unidentified', reason: expect.stringContaining(reason) }]);
+});
+
+test('a failure that comes back after a good lookup is logged again', async () => {
+  const answers = [{ problem: 'slow' }, { uid: process.geteuid() }, { problem: 'slow' }];
+  const lookUp = () => ({ answer: Promise.resolve(answers.shift()), ended: Promise.resolve() });
+  const { known, warnings, dial } = await serve({}, lookUp);
+  for (let count = 0; count < 3; count++) await once(dial().end('hello'), 'data');
+  expect([known, warnings.length]).toEqual([['foreign', 'owner', 'foreign'], 2]);
 });
 
 test('a flood runs few lookups, waits in a bounded queue, and is closed beyond it', async () => {

@@ -1,18 +1,20 @@
 /**
  * Decides whether a connection to a shared socket is the owner's. Each lookup is a process, so few run at once, and the
- * other connections wait in order. A failed lookup means another user. A connection that gets no turn is closed instead:
+ * other connections wait in order. A connection that gets no turn is closed:
  * it can try again, whereas the mark on another user's job is permanent.
  */
 import type { Socket } from 'node:net';
 import type { Logger } from '@reelhost/daemon';
 import { lookUpPeer, peerLookupProblem } from '@reelhost/daemon/internal';
 import type { Settings } from '../core/index.js';
+import type { ForeignTest } from './sharing-watch.js';
 
 type Limits = Pick<Settings, 'maxPeerLookups' | 'peerLookupTimeoutMs' | 'maxConnections' | 'helloTimeoutMs'>;
 
 interface Waiter {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
+  readonly foreignTest: ForeignTest;
   readonly onKnown: (isForeign: boolean) => void;
 }
 
@@ -38,10 +40,10 @@ export class PeerLookups {
   ) {}
 
   /** Calls `onKnown`, or closes the connection. The socket must be paused. */
-  identify(socket: Socket, onKnown: (isForeign: boolean) => void): void {
+  identify(socket: Socket, foreignTest: ForeignTest, onKnown: (isForeign: boolean) => void): void {
     socket.on('error', () => undefined);
     const timer = setTimeout(() => this.#refuse(waiter), this.limits.helloTimeoutMs);
-    const waiter = { socket, timer, onKnown };
+    const waiter = { socket, timer, foreignTest, onKnown };
     this.#waiting.add(waiter);
     this.#startLookups();
     if (this.#waiting.size > this.limits.maxConnections) this.#refuse(waiter);
@@ -64,16 +66,17 @@ export class PeerLookups {
     }
   }
 
-  async #run({ socket, onKnown }: Waiter): Promise<void> {
+  async #run({ socket, foreignTest, onKnown }: Waiter): Promise<void> {
     this.#running++;
     const { answer, ended } = this.lookUp(socket, this.limits.peerLookupTimeoutMs);
     const user = await answer;
-    if ('problem' in user && user.problem !== this.#problem) {
-      this.log.warn({ event: 'peer.unidentified', reason: `${user.problem}; the peer counts as another user` });
-      this.#problem = user.problem;
-    }
+    const isForeign = foreignTest('uid' in user ? user.uid : undefined);
+    const problem = isForeign && 'problem' in user ? user.problem : undefined;
+    if (problem !== undefined && problem !== this.#problem)
+      this.log.warn({ event: 'peer.unidentified', reason: `${problem}; the peer counts as another user` });
+    this.#problem = problem;
     if (this.#isClosed || socket.destroyed) socket.destroy();
-    else onKnown('problem' in user || user.uid !== process.geteuid?.());
+    else onKnown(isForeign);
     await ended;
     this.#running--;
     this.#startLookups();

@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createLog } from '@reelhost/daemon';
@@ -9,20 +9,23 @@ import { SocketServer } from './server.js';
 
 /** The kernel's clock for files is this coarse at most. */
 const CTIME_STEP_MS = 20;
+const STRANGER = process.geteuid() + 1;
 const scope = new Scope();
 afterEach(() => scope.close());
 
 async function privateServer() {
   const path = join(await scope.tempDir('twin'), 's');
   const doubts = [];
-  const accept = (socket, mayBeForeign) => {
-    doubts.push(mayBeForeign);
+  const tests = [];
+  const accept = (socket, foreignTest) => {
+    doubts.push(foreignTest?.(STRANGER) === true);
+    tests.push(foreignTest);
     socket.destroy();
   };
   const server = new SocketServer(path, 0o600, 8, accept, () => undefined);
   await server.listen();
   scope.defer('server', () => server.close());
-  return { server, path, doubts };
+  return { server, path, doubts, tests };
 }
 
 const visit = (path) => new Promise((done) => connect(path).resume().on('close', done));
@@ -53,6 +56,25 @@ test('connections that were made while it was shared stay in doubt after it is p
   await Promise.all(visits);
   expect(doubts).toEqual(Array(6).fill(true));
   await expect.poll(() => visit(path).then(() => doubts.at(-1))).toBe(false);
+});
+
+test('a chmod that shares nothing demotes neither root nor a peer whose lookup fails', async () => {
+  const { path, tests } = await privateServer();
+  const boundAt = statSync(path).ctimeMs;
+  await expect.poll(() => Date.now()).toBeGreaterThan(boundAt + CTIME_STEP_MS);
+  chmodSync(path, 0o600);
+  await visit(path);
+  expect([process.geteuid(), 0, undefined, STRANGER].map(tests[0])).toEqual([false, false, false, true]);
+});
+
+test('a private file in the place of a shared socket does not vouch for those who still reach it', async () => {
+  const { server, path, tests } = await privateServer();
+  chmodSync(path, 0o660);
+  await server.followMode();
+  renameSync(path, `${path}2`);
+  writeFileSync(path, '', { mode: 0o600 });
+  for (let count = 0; count < 5; count++) await visit(`${path}2`);
+  expect(tests.map((isForeign) => isForeign?.(STRANGER) && isForeign(undefined))).toEqual(Array(5).fill(true));
 });
 
 async function sharedServer() {

@@ -13,7 +13,7 @@ import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { ownUser, type SocketPlace, socketFolderFault } from '@reelhost/protocol';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
-import { isShared, SharingWatch } from './sharing-watch.js';
+import { type ForeignTest, isShared, SharingWatch } from './sharing-watch.js';
 
 const PROBE_MS = 2000;
 export const PRIVATE_MODE = 0o600;
@@ -26,13 +26,13 @@ export class SocketServer {
 
   /**
    * @param mode 0o600 or 0o660
-   * @param onConnection gets a paused socket, and whether it may be another user's
+   * @param onConnection gets a paused socket, and a test if it may be another user's
    */
   constructor(
     private readonly path: string,
     private readonly mode: number,
     private readonly maxConnections: number,
-    private readonly onConnection: (socket: Socket, mayBeForeign: boolean) => void,
+    private readonly onConnection: (socket: Socket, foreignTest: ForeignTest | undefined) => void,
     private readonly onRefused: () => void,
     hasTwin: boolean = mode !== PRIVATE_MODE,
   ) {

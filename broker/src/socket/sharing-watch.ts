@@ -7,9 +7,18 @@ import { type BigIntStats, lstatSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
+/** Whether the peer with this user id is foreign. The id is undefined if the lookup has failed. */
+export type ForeignTest = (uid: number | undefined) => boolean;
+
+/** The test for a shared socket. */
+export const isNotOwner: ForeignTest = (uid) => uid === undefined || uid !== process.geteuid?.();
+
 export class SharingWatch {
-  /** The state of the private file at which no connection of another user was waiting. */
-  #clean: string | undefined;
+  readonly #inode: bigint | undefined;
+  /** The ctime of the private file at which no connection of another user was waiting. */
+  #cleanAt: bigint | undefined;
+  /** It was seen to be shared, and the backlog has not been empty since it is private. */
+  #wasShared: boolean;
   #arrivals = 0;
   #isSettling = false;
 
@@ -18,21 +27,31 @@ export class SharingWatch {
     private readonly path: string,
     server: Server,
   ) {
-    this.#clean = privateState(path);
+    const entry = entryAt(path);
+    this.#inode = entry?.ino;
+    this.#cleanAt = entry?.ctimeNs;
+    this.#wasShared = isShared(path);
     for (const event of ['connection', 'drop', 'error']) server.on(event, () => this.#arrivals++);
   }
 
-  /** Whether a connection that is accepted now may be another user's. Each call helps to end a doubt. */
-  check(): boolean {
-    const state = privateState(this.path);
-    if (state !== undefined && state === this.#clean) return false;
-    this.#clean = undefined;
-    if (state !== undefined && !this.#isSettling) void this.#settle(state);
-    return true;
+  /** How to judge a connection that is accepted now. Undefined: it is the owner's. Each call helps to end a doubt. */
+  check(): ForeignTest | undefined {
+    const entry = entryAt(this.path);
+    // Another file at the path says nothing about this socket, which a link or a bind mount may still reach.
+    const own = entry?.ino === this.#inode ? entry : undefined;
+    if (own !== undefined) {
+      if (admitsOthers(own)) this.#wasShared = true;
+      else if (!this.#wasShared && own.ctimeNs === this.#cleanAt) return undefined;
+      else if (!this.#isSettling) void this.#settle(own.ctimeNs);
+    }
+    if (this.#wasShared) return isNotOwner;
+    // The change may have been a mere `touch`. So only a user who cannot open the private file is foreign.
+    const admitted = [process.geteuid?.(), 0, Number(own?.uid)];
+    return (uid) => uid !== undefined && !admitted.includes(uid);
   }
 
   /** The event loop polls between two of its turns. If that brings no connection, the backlog is empty. */
-  async #settle(state: string): Promise<void> {
+  async #settle(ctimeNs: bigint): Promise<void> {
     this.#isSettling = true;
     await nextTurn();
     let before: number;
@@ -40,23 +59,29 @@ export class SharingWatch {
       before = this.#arrivals;
       await nextTurn();
     } while (this.#arrivals !== before);
-    this.#clean = state;
+    if (entryAt(this.path)?.ctimeNs === ctimeNs) {
+      this.#cleanAt = ctimeNs;
+      this.#wasShared = false;
+    }
     this.#isSettling = false;
   }
 }
 
-/** Whether other users can open the socket now. The mask of an ACL shows as the group's bits. */
+/** Whether other users may be able to open the socket now. */
 export function isShared(path: string): boolean {
-  return privateState(path) === undefined;
+  const entry = entryAt(path);
+  return entry === undefined || admitsOthers(entry);
 }
 
-/** Changes with each `chmod`. Undefined unless the file is there and private. */
-function privateState(path: string): string | undefined {
-  let entry: BigIntStats;
+/** The mask of an ACL shows as the group's bits. */
+function admitsOthers({ mode }: BigIntStats): boolean {
+  return (mode & 0o022n) !== 0n;
+}
+
+function entryAt(path: string): BigIntStats | undefined {
   try {
-    entry = lstatSync(path, { bigint: true });
+    return lstatSync(path, { bigint: true });
   } catch {
     return undefined;
   }
-  return (entry.mode & 0o022n) === 0n ? `${entry.ino} ${entry.ctimeNs}` : undefined;
 }
