@@ -24,7 +24,7 @@ export interface BrokerOptions {
   readonly logLevel: LogLevel;
   /** Only say whether a broker could start with these options. */
   readonly check: boolean;
-  /** Serves one command while no host runs: takes no work, settles no job, and yields to a host. See state/borrowers.ts. */
+  /** Serves one command while no host runs: takes no work, applies no limit, and yields to a host. See state/borrowers.ts. */
   readonly borrow?: boolean;
   readonly settings: Settings;
 }

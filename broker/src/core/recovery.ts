@@ -8,8 +8,8 @@
  */
 
 import { link } from './jobs/dependencies.js';
-import { beginExecution } from './jobs/executions.js';
-import { interrupt, jobDue, makeReady } from './jobs/settlement.js';
+import { beginExecution, hasEnded } from './jobs/executions.js';
+import { interrupt, jobDue, makeReady, restartsForFree } from './jobs/settlement.js';
 import { awaitSecrets } from './jobs/submission.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
@@ -98,7 +98,9 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
   // With neither, no executor can prove that it is the process which never received the job.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
-  if (!extension && !core.isBorrowed) return interrupt(core, execution);
+  // A borrower does not know the host's `max_interruptions`, and does not stay to wait for an executor.
+  const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
+  if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
 }

@@ -112,7 +112,7 @@ export class Core {
   /** Monotonic ms of the start. */
   readonly startedAt: number;
   draining = false;
-  /** It serves one command while no host runs. Only that command may change a job. */
+  /** It serves one command while no host runs. It decides nothing that depends on the host's limits. */
   isBorrowed = false;
   degraded: Degraded | null = null;
   /** Free space on the disk of the state directory, null before it is measured. `low`: less than the host's reserve. */

@@ -1,4 +1,4 @@
-/** A broker that is started for one command leaves every decision to the next host. */
+/** A broker that is started for one command leaves to the next host what depends on that host's limits. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { processMark } from '@reelhost/daemon/processes';
@@ -15,6 +15,10 @@ args = ["--limit", "max_interruptions=100"]
 name = "again"
 idempotent = true
 command = ["sh", "-c", "echo >> ~/runs; touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
+
+[[task]]
+name = "once"
+command = ["sh", "-c", "echo >> ~/runs; touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
 `;
 const PATIENTLY = { timeoutMs: 90_000 };
 
@@ -27,13 +31,13 @@ afterEach(() => {
 }, 90_000);
 
 /** Submits a job, and kills the whole host in each of its first runs. */
-async function interruptedJob(times: number): Promise<string> {
+async function interruptedJob(times: number, task = 'again'): Promise<string> {
   user = new User(CONFIG);
   places = { stateDir: `${user.dir}/home/state`, socket: `${user.dir}/home/run/tay.sock` };
   let id: string | undefined;
   for (let run = 0; run < times; run += 1) {
     await user.start('up').says('broker.ready');
-    id ??= await user.ok('submit', 'again');
+    id ??= await user.ok('submit', task);
     await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
     rmSync(`${user.dir}/began`);
     const up = readUpStatus(places.stateDir);
@@ -61,4 +65,13 @@ it('an interrupted job, which is listed as waiting, can be reordered and cancell
   expect(await user.ok('priority', '5', id)).toContain('has priority 5');
   await user.ok('cancel', '--waiting');
   expect(await user.job(id)).toMatchObject({ state: 'cancelled' });
+}, 180_000);
+
+it('an interrupted job that may not run again has failed, and can be retried', async () => {
+  const id = await interruptedJob(1, 'once');
+  expect(await user.job(id)).toMatchObject({ state: 'failed' });
+  expect(await user.run('wait', id)).toMatchObject({ code: 1, err: expect.stringContaining('executor_lost') });
+  user.write('end');
+  await user.ok('retry', '--failed', '--wait');
+  expect(readFileSync(`${user.dir}/runs`, 'utf8')).toBe('\n'.repeat(2));
 }, 180_000);

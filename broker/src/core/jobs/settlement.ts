@@ -264,8 +264,13 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
   return phase === 'stopping' ? afterTimeout(core, job) : afterInterruption(core, execution);
 }
 
+/** Whether an interruption costs the job no attempt. Only `max_interruptions` then limits how often it runs. */
+export function restartsForFree({ job, session, idempotent, extension }: Execution): boolean {
+  return session?.state !== 'lost' && (idempotent || (!extension && job.definition.sessionId === null));
+}
+
 function afterInterruption(core: Core, execution: Execution): Fate {
-  const { job, session, idempotent, extension, terms, cause } = execution;
+  const { job, extension, terms, cause } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
   if (terms.excused || execution.isGivenUp) {
     // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
@@ -273,7 +278,7 @@ function afterInterruption(core: Core, execution: Execution): Fate {
     const text = `${executor} was stopped while the job ran; it is not idempotent and has no retries, so it does not run again`;
     return { to: 'discarded', error: brokerError('executor_lost', text) };
   }
-  const isFree = session?.state !== 'lost' && (idempotent || (!extension && job.definition.sessionId === null));
+  const isFree = restartsForFree(execution);
   const why = cause === null ? undefined : `${executor} ${cause}`;
   const error = brokerError('executor_lost', why);
   if (!isFree && job.attempt >= lastAttempt(job)) return { to: 'discarded', error };
