@@ -50,13 +50,8 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
   if (up.stopping === undefined) {
     throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
   }
-  const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
+  const file = send(stateDir, up, request);
   try {
-    writeFileSync(file, JSON.stringify(request));
-    // The host's user must be able to read a request of root.
-    chmodSync(file, 0o644);
-    renameSync(file, `${file}.request`);
-    signalUp(up, 'SIGUSR2');
     for (const until = Date.now() + REPLY_WITHIN_MS; Date.now() < until; await wait(LOOK_EVERY_MS)) {
       const wasAlive = isUpAlive(up);
       if (existsSync(`${file}.reply`)) {
@@ -68,8 +63,28 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
     }
     throw new CommandError(ExitCode.unhealthy, `reelhost up (process ${up.pid}) does not answer; see: reelhost logs`);
   } finally {
-    for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
+    withdraw(file);
   }
+}
+
+/** @returns the path of the request and its reply, without an ending */
+function send(stateDir: string, up: UpStatus, request: UpRequest): string {
+  const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
+  try {
+    writeFileSync(file, JSON.stringify(request));
+    // The host's user must be able to read a request of root.
+    chmodSync(file, 0o644);
+    renameSync(file, `${file}.request`);
+    signalUp(up, 'SIGUSR2');
+    return file;
+  } catch (error) {
+    withdraw(file);
+    throw error;
+  }
+}
+
+function withdraw(file: string): void {
+  for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
 }
 
 /**
@@ -85,7 +100,9 @@ export async function askToStop(
   if (isUpStopping(readUpStatus(stateDir))) return false;
   if (request.type === 'drain' || up.takesStop === true) {
     try {
-      await askUp(stateDir, up, request);
+      // Like a signal, a plain stop needs no reply, and stays pending while `up` is frozen. The next start removes it.
+      if (request.type === 'stop') send(stateDir, up, request);
+      else await askUp(stateDir, up, request);
       return true;
     } catch (error) {
       if (error instanceof CommandError && error.code === ExitCode.notRunning) return false;

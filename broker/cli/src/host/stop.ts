@@ -10,7 +10,7 @@ import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
-import { print, printJson } from '../terminal/terminal.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
 import { askWhatRuns } from './work-left.js';
 
@@ -41,6 +41,8 @@ export async function stop(options: StopOptions): Promise<number> {
   else if (!wasStopping) signalUp(up, 'SIGINT');
   const until = Date.now() + HEARD_WITHIN_MS;
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
+  if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
+    remark(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
   if (patience === 'none') signalUp(up, 'SIGTERM');
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
