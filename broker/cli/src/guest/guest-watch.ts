@@ -30,6 +30,7 @@ export async function watchGuest(config: UpConfig, log: UpLog): Promise<GuestWat
   let current: GuestRules | undefined;
   let endLooks = (): void => {};
   let hasEnded = false;
+  const hasWork = workProbe(config);
   const end = (): void => {
     hasEnded = true;
     endLooks();
@@ -40,15 +41,19 @@ export async function watchGuest(config: UpConfig, log: UpLog): Promise<GuestWat
     current = rules;
     endLooks();
     if (isDeepStrictEqual(rules, NO_GUEST)) rmSync(file, { force: true });
-    else endLooks = await keepLooking(rules, config, log);
+    else endLooks = await keepLooking(rules, config.stateDir, hasWork, log);
     if (hasEnded) end();
   };
   await setRules(config.guest);
   return { setRules, end };
 }
 
-async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Promise<() => void> {
-  const { stateDir } = config;
+async function keepLooking(
+  rules: GuestRules,
+  stateDir: string,
+  hasWork: () => Promise<boolean>,
+  log: UpLog,
+): Promise<() => void> {
   const presence = new Presence();
   const wake = new WakeHold();
   let written = '';
@@ -61,7 +66,7 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
     const [idleMs, onBattery, isBusy] = await Promise.all([
       rules.away_min > 0 ? presence.idleMs() : Number.POSITIVE_INFINITY,
       isOnBattery(),
-      rules.stay_awake ? hasWork(config) : false,
+      rules.stay_awake ? hasWork() : false,
     ]);
     if (hasEnded) return;
     // Without a name, Intl still follows a rule in TZ.
@@ -101,7 +106,12 @@ async function keepLooking(rules: GuestRules, config: UpConfig, log: UpLog): Pro
   };
 }
 
-async function hasWork({ socket, stateDir }: UpConfig): Promise<boolean> {
-  const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
-  return (stats?.in_flight ?? 0) > 0 || bridges.some(({ jobs, model }) => jobs.length + (model?.active ?? 0) > 0);
+/** Jobs go on while the broker is away, so its last answer holds until the next. */
+function workProbe({ socket, stateDir }: UpConfig): () => Promise<boolean> {
+  let hasJobs = false;
+  return async () => {
+    const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
+    if (stats !== null) hasJobs = stats.in_flight + (stats.held_slots?.length ?? 0) > 0;
+    return hasJobs || bridges.some(({ jobs, model }) => jobs.length + (model?.active ?? 0) > 0);
+  };
 }

@@ -6,9 +6,14 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readHostFile } from '@reelhost/daemon/host-files';
 import { requires } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { config, dir, isGone, REELHOST, Up } from '../../tests/host.js';
+import { eventually, Owner } from '../../tests/owner.js';
+import { readUpStatus } from '../client/status-file.js';
+import { NO_GUEST } from '../core/guest.js';
+import { watchGuest } from './guest-watch.js';
 import { isOnBattery, WakeHold } from './power.js';
 import { Presence } from './presence.js';
 
@@ -193,4 +198,26 @@ it.runIf(requires('linux'))(
     expect(jobs().find((job) => job.id === id)?.state).not.toBe('failed');
   },
   90_000,
+);
+
+it.runIf(requires('linux'))(
+  'the computer stays awake for a job while its broker is away',
+  async () => {
+    program('gnome-session-inhibit', 'exec cat');
+    const owner = new Owner();
+    onTestFinished(() => owner.leave(), 90_000);
+    const task = '[[task]]\nname = "hold"\ncommand = ["sh", "-c", "echo began > runs; exec sleep 600"]\nstop_sec = 1\n';
+    await owner.up(`${task}[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n`);
+    await owner.enqueue('hold', {}, { cwd: owner.dir });
+    await eventually(() => expect(owner.runs()).toEqual(['began']));
+    const rules = { ...NO_GUEST, stay_awake: true };
+    const guest = await watchGuest({ socket: owner.places.socket, stateDir: dir, guest: rules }, () => {});
+    onTestFinished(guest.end);
+    const { pid } = readUpStatus(owner.places.stateDir).parts.find(({ name }) => name === 'broker');
+    process.kill(pid, 'SIGKILL');
+    // New rules make it look at once.
+    await guest.setRules({ ...rules, priority: 'lowest' });
+    expect(JSON.parse(readHostFile(dir, 'guestStatus'))).toMatchObject({ keepsAwake: !(await isOnBattery()) });
+  },
+  180_000,
 );
