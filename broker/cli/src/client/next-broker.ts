@@ -2,6 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { formatDuration } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 import { isUpAlive, readUpStatus } from './status-file.js';
 
@@ -9,6 +10,7 @@ import { isUpAlive, readUpStatus } from './status-file.js';
 const NEXT_BROKER_WITHIN_MS = 60_000;
 const TELL_AFTER_MS = 2_000;
 const LOOK_EVERY_MS = 100;
+const AWAY = 'the host runs, but its broker does not answer';
 
 /** A host, and how long a command waits for its next broker. */
 export interface AskOptions extends PathOptions {
@@ -16,11 +18,13 @@ export interface AskOptions extends PathOptions {
   readonly wait?: boolean | undefined;
   /** Replaces the limit. */
   readonly brokerWithinMs?: number | undefined;
+  /** The `--timeout` of a command that waits for jobs. */
+  readonly waitTimeoutMs?: number | undefined;
 }
 
 /**
  * Asks again as long as the broker is away and `up` lives. So an answer that `isAway` means that no host runs.
- * @throws CommandError unhealthy if no broker comes in time
+ * @throws CommandError unhealthy if no broker comes in time, timedOut after `waitTimeoutMs`
  */
 export async function askAcrossRestarts<T>(
   options: AskOptions,
@@ -28,6 +32,7 @@ export async function askAcrossRestarts<T>(
   isAway: (answer: T) => boolean,
 ): Promise<T> {
   const withinMs = options.brokerWithinMs ?? (options.wait === true ? Number.POSITIVE_INFINITY : NEXT_BROKER_WITHIN_MS);
+  const { waitTimeoutMs = Number.POSITIVE_INFINITY } = options;
   const beganAt = performance.now();
   let hasTold = false;
   for (;;) {
@@ -36,8 +41,10 @@ export async function askAcrossRestarts<T>(
     if (!isAway(answer) || !isUpRunning(host.stateDir)) return answer;
     const waitedMs = performance.now() - beganAt;
     if (waitedMs >= withinMs) throw brokerAway();
+    if (waitedMs >= waitTimeoutMs)
+      throw new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(waitTimeoutMs)}; ${AWAY}`);
     if (!hasTold && waitedMs >= TELL_AFTER_MS) {
-      remark('the host runs, but its broker does not answer; waiting for it');
+      remark(`${AWAY}; waiting for it`);
       hasTold = true;
     }
     await wait(LOOK_EVERY_MS);
@@ -50,6 +57,5 @@ export function isUpRunning(stateDir: string): boolean {
 }
 
 export function brokerAway(): CommandError {
-  const message = 'cannot tell what runs: the host runs, but its broker does not answer; see: reelhost status';
-  return new CommandError(ExitCode.unhealthy, message);
+  return new CommandError(ExitCode.unhealthy, `cannot tell what runs: ${AWAY}; see: reelhost status`);
 }

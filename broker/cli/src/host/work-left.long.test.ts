@@ -51,6 +51,8 @@ describe.concurrent('what runs on a host', () => {
       const cannotTell = { code: 4, message: expect.stringContaining('cannot tell what runs') };
       await expect(askWhatRuns(hurried)).rejects.toMatchObject(cannotTell);
       await expect(withBroker(hurried, async () => 'borrowed')).rejects.toMatchObject(cannotTell);
+      for (const word of ['wait', 'follow'])
+        expect(await owner.run(word, id, '--timeout', '1s')).toMatchObject({ code: 6 });
       return [...started, submit];
     });
     expect((await cancel.ended).code).toBe(0);

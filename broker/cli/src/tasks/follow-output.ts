@@ -25,7 +25,7 @@ export interface FollowJobOptions extends PathOptions {
 
 /** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
 export async function followJob(word: string | undefined, options: FollowJobOptions): Promise<number> {
-  const host = { ...options, wait: true, brokerWithinMs: options.timeout };
+  const host = { ...options, wait: true, waitTimeoutMs: options.timeout };
   const { stateDir, job, outcome, note } = await withBroker(host, async (client, { runs }) => {
     const found = word === undefined ? await defaultJob(client, runs) : { job: await findJob(client, word), note: '' };
     return { ...(await lookUp(client, found.job, options.all === true)), note: found.note };

@@ -41,7 +41,7 @@ interface Awaited {
 
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
 export async function waitForJobs(words: readonly string[], given: WaitOptions): Promise<number> {
-  const options = { ...given, wait: true, brokerWithinMs: given.timeout };
+  const options = { ...given, wait: true, waitTimeoutMs: given.timeout };
   const filter = actionFilter(words, options);
   if (filter !== undefined) return waitForMatches(filter, options);
   const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));
