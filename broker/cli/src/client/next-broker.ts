@@ -51,9 +51,11 @@ export async function askAcrossRestarts<T>(
   }
 }
 
+/** False once its last part has stopped: `up` then only waits for its last notification, which may run a command. */
 export function isUpRunning(stateDir: string): boolean {
   const up = readUpStatus(stateDir);
-  return up !== null && isUpAlive(up);
+  if (up === null || !isUpAlive(up)) return false;
+  return up.stopping !== true || up.parts.some(({ phase }) => phase !== 'stopped');
 }
 
 export function brokerAway(): CommandError {
