@@ -150,6 +150,8 @@ test('a removed socket file is bound again, with its mode, and nobody who is con
 test('when a second broker starts on the same state, because the locks were deleted, the first one ends and takes nothing more', async () => {
   const first = await home.start();
   const client = await RawPeer.client(home.socket);
+  // Two brokers that make this file at once share its draft, and the loser refuses work for a while.
+  await expect.poll(() => readdirSync(home.stateDir), { timeout: 30_000 }).toContain('space-reserve');
   first.freeze();
   for (const name of readdirSync(home.stateDir)) if (name.includes('lock')) rmSync(join(home.stateDir, name));
   const second = await home.start(['--socket', join(home.directory, 'second.sock')]);
