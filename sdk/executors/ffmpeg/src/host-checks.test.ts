@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Scope } from '@reelhost/fixtures/harness';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { checkHost } from './host-checks.js';
 import { installHint, sandboxAdvice } from './probe/advice.js';
 
@@ -31,6 +31,17 @@ it('names the encoders and filters that an ffmpeg lacks', async () => {
     decoders: { state: 'pass' },
     filters: { state: 'warn', message: expect.stringMatching(/lacks subtitles .*, zscale \(for HDR/) },
   });
+});
+
+it('reports a temporary folder that is gone', async () => {
+  const gone = join(await system({}), 'gone');
+  vi.stubEnv('TMPDIR', gone);
+  try {
+    const [check] = await checkHost(process.env);
+    expect(check).toMatchObject({ state: 'fail', message: expect.stringContaining(`temporary folder ${gone} is not`) });
+  } finally {
+    vi.unstubAllEnvs();
+  }
 });
 
 it.each([

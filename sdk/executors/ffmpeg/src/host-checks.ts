@@ -128,7 +128,10 @@ async function withToolchain<T>(
   variables: Variables,
   use: (toolchain: Toolchain, nextMarker: () => string) => Promise<T>,
 ): Promise<T> {
-  const scratch = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-report-'));
+  const scratch = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-report-')).catch((cause: NodeJS.ErrnoException) => {
+    const fix = 'check that it exists and has free space, or set TMPDIR';
+    throw new ExecutorUnusable(`the temporary folder ${tmpdir()} is not usable (${cause.code}): ${fix}`);
+  });
   const nextMarker = markerSequence(ownerMarker());
   try {
     const gpu = { for: 'off', device: undefined } as const;
