@@ -33,6 +33,12 @@ it('names the encoders and filters that an ffmpeg lacks', async () => {
   });
 });
 
+it.each(['ffmpeg', 'ffprobe'])('tries the program that --%s names', async (name) => {
+  const gone = join(await system({}), name);
+  const [check] = await checkHost(process.env, [`--${name}`, gone]);
+  expect(check).toMatchObject({ state: 'fail', message: expect.stringContaining(gone) });
+});
+
 it('reports a temporary folder that is gone', async () => {
   const gone = join(await system({}), 'gone');
   vi.stubEnv('TMPDIR', gone);

@@ -4,15 +4,17 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { isWsl } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
+import { type OptionValues, readOptions, SESSION_OPTIONS, UsageError } from '@reelhost/session-ops/options';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
 import { checkGpu } from './gpu-checks.js';
+import { OPTIONS } from './options.js';
 import { installHint, sandboxAdvice } from './probe/advice.js';
 import { brokenFilterText, type Capabilities } from './probe/capabilities.js';
-import type { Programs } from './probe/programs.js';
+import type { ProgramSearch, Programs } from './probe/programs.js';
 import type { Sandbox, SandboxName } from './sandbox/sandbox.js';
 import { openToolchain, sandboxFix, sandboxReasons, type Toolchain } from './toolchain.js';
 
@@ -32,10 +34,13 @@ const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Reco
 
 /** Checks this computer for the executor, with the variables and arguments that it would get. */
 export async function checkHost(variables: Variables, args: readonly string[] = []): Promise<CheckResult[]> {
+  const options = optionsOf(args, variables);
+  const gpuSettings = { for: options?.gpu ?? 'off', device: options?.['gpu-device'] };
   try {
     const [report, gpu] = await withToolchain(
-      variables,
-      async (toolchain, nextMarker) => [reportOf(toolchain), await checkGpu(toolchain, args, nextMarker)] as const,
+      { variables, ffmpeg: locatable(options?.ffmpeg), ffprobe: locatable(options?.ffprobe) },
+      async (toolchain, nextMarker) =>
+        [reportOf(toolchain), await checkGpu(toolchain, gpuSettings, nextMarker)] as const,
     );
     const { version, warnings } = report.programs;
     const [warning] = warnings;
@@ -51,12 +56,28 @@ export async function checkHost(variables: Variables, args: readonly string[] = 
         'install ffmpeg 8.1 or newer',
       ),
     );
-    const sandbox = sandboxCheck(report, variables['REELHOST_SANDBOX'] ?? 'auto');
+    const sandbox = sandboxCheck(report, options?.sandbox ?? variables['REELHOST_SANDBOX'] ?? 'auto');
     return [program, ...lists, ...broken, sandbox, ...windowsDriveChecks(report), ...gpu];
   } catch (error) {
     if (!(error instanceof ExecutorUnusable)) throw error;
     return [fail('ffmpeg', error.message, null), skip('sandbox', 'cannot be tried without a usable ffmpeg')];
   }
+}
+
+/** The check of the configuration reports bad arguments. */
+function optionsOf(args: readonly string[], variables: Variables): OptionValues<typeof OPTIONS> | undefined {
+  try {
+    const options = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, args, variables);
+    if (typeof options === 'object') return options;
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+  }
+  return undefined;
+}
+
+/** A relative path depends on the folder in which the executor starts, which is not known here. */
+function locatable(program: string | undefined): string | undefined {
+  return program?.includes('/') && !isAbsolute(program) ? undefined : program;
 }
 
 function listCheck(kind: keyof typeof NEEDED, listed: readonly string[]): CheckResult {
@@ -108,7 +129,7 @@ export interface SandboxReport {
  * with.
  */
 export function reportSandbox(variables: Variables): Promise<SandboxReport> {
-  return withToolchain(variables, async (toolchain) => reportOf(toolchain));
+  return withToolchain({ variables }, async (toolchain) => reportOf(toolchain));
 }
 
 function reportOf(toolchain: Toolchain): SandboxReport {
@@ -125,7 +146,7 @@ function reportOf(toolchain: Toolchain): SandboxReport {
 }
 
 async function withToolchain<T>(
-  variables: Variables,
+  search: Pick<ProgramSearch, 'variables' | 'ffmpeg' | 'ffprobe'>,
   use: (toolchain: Toolchain, nextMarker: () => string) => Promise<T>,
 ): Promise<T> {
   const scratch = await mkdtemp(join(tmpdir(), 'reelhost-sandbox-report-')).catch((cause: NodeJS.ErrnoException) => {
@@ -135,7 +156,7 @@ async function withToolchain<T>(
   const nextMarker = markerSequence(ownerMarker());
   try {
     const gpu = { for: 'off', device: undefined } as const;
-    return await use(await openToolchain({ variables, nextMarker, scratch, mode: 'auto', gpu }), nextMarker);
+    return await use(await openToolchain({ ...search, nextMarker, scratch, mode: 'auto', gpu }), nextMarker);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

@@ -52,9 +52,9 @@ async function failedOp(script: string) {
   return await session.ffmpeg(line, { services: hostWith(script) });
 }
 
-function doctor(script: string, args: string[] = ['--gpu', 'local']) {
+function doctor(script: string, who: 'local' | 'off' = 'local') {
   const rest = { environment: {}, home: kit.folder, unusableSandboxes: [], unusableEncoders: [] };
-  return checkGpu({ ...hostWith(script), ...rest }, args, kit.services.nextMarker);
+  return checkGpu({ ...hostWith(script), ...rest }, { for: who, device: undefined }, kit.services.nextMarker);
 }
 
 it("a gateway's op keeps its exit code and names the sandbox, and none of its words run outside", async () => {
@@ -92,5 +92,5 @@ it('doctor tries the GPU of a Mac, unless it is switched off', async () => {
     { code: 'gpu', state: 'skip' },
     { code: 'gpu_driver', state: 'skip', message: expect.stringContaining('cannot create a session') },
   ]);
-  expect(await doctor('', ['--gpu', 'off'])).toMatchObject([{ code: 'gpu', state: 'skip' }]);
+  expect(await doctor('', 'off')).toMatchObject([{ code: 'gpu', state: 'skip' }]);
 });
