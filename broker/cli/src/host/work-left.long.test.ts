@@ -65,6 +65,19 @@ describe.concurrent('what runs on a host', () => {
     expect((await wait.ended).code).toBe(0);
   });
 
+  test('pause --wait counts the jobs that still run', async ({ owner }) => {
+    await owner.up(task('concurrency = 2'));
+    const id = await runJob(owner);
+    await owner.enqueue('hold', {}, { cwd: owner.dir });
+    await eventually(() => expect(owner.runs()).toEqual(['began', 'began']));
+    const pause = owner.start('pause', '--wait');
+    await pause.says('2 jobs  still running');
+    await owner.ok('cancel', id);
+    await pause.says('1 job  still running');
+    owner.write('end');
+    expect((await pause.ended).code).toBe(0);
+  });
+
   test('stop says that it cannot tell between two brokers, and lets the job finish', async ({ owner }) => {
     await owner.up(`${task('stop_sec = 1')}[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n`);
     await runJob(owner);

@@ -76,10 +76,14 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
 
 /** Shows how far the rest is, and returns when nothing is left. */
 export async function untilNothingRuns(options: AskOptions): Promise<void> {
-  for (let line: ProgressLine | null = null; ; await wait(LOOK_EVERY_MS)) {
+  let line: ProgressLine | undefined;
+  let shownJobs = 0;
+  for (;;) {
     const { jobs, first } = await workLeft(options);
     if (jobs === 0 || first === null) return line?.clear();
-    line ??= new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait');
-    line.show(first.percent ?? undefined, first.detail ?? undefined);
+    if (line === undefined || jobs !== shownJobs) line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait');
+    shownJobs = jobs;
+    line.show(first.percent ?? undefined, first.detail ?? 'still running');
+    await wait(LOOK_EVERY_MS);
   }
 }
