@@ -37,9 +37,13 @@ export interface PauseOptions extends PathOptions {
 
 interface Answer extends Partial<PauseEffect> {
   readonly paused: boolean;
+  /** Whether the bridge has confirmed it. `not-running`: there is no bridge, as on a host without a gateway. */
   readonly heard: Heard;
+  /** When the owner's pause ends by itself. */
   readonly until: string | null;
+  /** Jobs that have begun and not ended. With `--now`, suspended ones do not count. */
   readonly running?: number;
+  /** Executors and tasks with `ignore_pause`. */
   readonly exempt?: string[];
   readonly now?: true;
   /** After `resume`: `guest`, `operator` or `stopping`. */
