@@ -123,7 +123,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     }
     const fault = await confirmFfmpegFault(client, host.stateDir, askedAt);
     const executor = readUpStatus(host.stateDir)?.parts.find(isFfmpeg);
-    const hasFailed = executor?.phase === 'failed';
+    const hasFailed = executor !== undefined && isUnusable(executor);
     // It may just start again, and a busy computer needs long for that.
     const limit = executor === undefined ? appearsBy : until;
     if (fault !== undefined || hasFailed || starting?.end === 'failed' || Date.now() > limit) {
@@ -202,6 +202,11 @@ async function tryConnect(socketPath: string, command: string): Promise<Connecti
     const code = codeOf(error) === 'socket_forbidden' ? ExitCode.badConfig : ExitCode.unhealthy;
     throw new CommandError(code, `the broker: ${(error as Error).message}`, { cause: error });
   }
+}
+
+/** An owner's own executor of that name reports what it lacks by its exit code. */
+function isUnusable({ phase, lastExit }: UpPartStatus): boolean {
+  return phase === 'failed' || (phase === 'waiting' && lastExit?.code === ExitCode.badConfig);
 }
 
 async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not yet' | 'lost'> {

@@ -96,3 +96,14 @@ describe.concurrent('a built-in executor', () => {
     await expectDrawn(owner, 'a.png');
   });
 });
+
+test("run does not wait for the next start of an owner's ffmpeg executor that has exited with 78", async ({
+  owner,
+}) => {
+  const up = await owner.up(`${FFMPEG}command = ["sh", "-c", "exit 78"]\n`);
+  await up.says('up.part_restarts');
+  expect(await draw(owner, 'a.png')).toMatchObject({ code: 4 });
+  // A run that waits out its minute sees a second restart.
+  const part = (await owner.status()).up?.parts.find(({ name }) => name === 'executor ffmpeg');
+  expect(part?.restarts).toBeLessThan(2);
+});
