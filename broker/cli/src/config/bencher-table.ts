@@ -49,7 +49,8 @@ export function withAbsolutePaths(table: BencherConfig, absolute: (path: string)
     ...table,
     ...(table.key_file !== undefined && { key_file: absolute(table.key_file) }),
     ...(table.ca_file !== undefined && { ca_file: absolute(table.ca_file) }),
-    ...(table.engine !== undefined && !URL.canParse(table.engine) && { engine: absolute(table.engine) }),
+    // Any other relative engine is relative to the executor's working directory.
+    ...(table.engine?.startsWith('~/') && { engine: absolute(table.engine) }),
   };
 }
 

@@ -51,7 +51,7 @@ describe('the configuration of up', () => {
       checkConfig(`[bencher]\nrunner = "r"\nengine = "${engine}"`, places).bencher?.engine;
     expect(['~/d.sock', 'd.sock', 'unix:///d.sock'].map(engineOf)).toEqual([
       `${homedir()}/d.sock`,
-      '/etc/reelhost/d.sock',
+      'd.sock',
       'unix:///d.sock',
     ]);
   });
