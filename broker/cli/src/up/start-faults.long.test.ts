@@ -1,6 +1,7 @@
 /** Built-in executors under `up`: what they lack at a start is a fault that ends by itself, and no folder matters. */
 import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, test } from '../../tests/owner.js';
 
@@ -86,6 +87,18 @@ describe.concurrent('a built-in executor', () => {
     await owner.ok('submit', '--wait', '--', 'true');
     await owner.ok('restart', 'broker');
     await expectDrawn(owner, 'b.png');
+  });
+
+  test('reports a missing --ca-file at a wake, and works once it is back', async ({ owner }) => {
+    const install = () => owner.write('ca.pem', rootCertificates[0], 0o600);
+    install();
+    await owner.up(`idle_stop_sec = 1\n${FFMPEG}args = ["--ca-file", "${owner.dir}/ca.pem"]\n`);
+    await ffmpegIs(owner, { phase: 'standby' });
+    owner.remove('ca.pem');
+    expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringMatching(/ca\.pem.*restore/s) });
+    expect(await owner.run('up', '--check')).toMatchObject({ code: 78, err: expect.stringContaining('ca.pem') });
+    install();
+    await expectDrawn(owner, 'a.png');
   });
 
   test('on a host started on demand gives run its reason, and the next run its own variables', async ({ owner }) => {

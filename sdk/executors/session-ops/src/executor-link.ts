@@ -20,10 +20,15 @@ interface Connection {
   readonly ended: Promise<void>;
 }
 
+/** Whether `up` has started this process. */
+export function retriesFaults(): boolean {
+  return process.env[RETRY_FAULTS_VARIABLE] === '1';
+}
+
 export class ExecutorLink {
   readonly #executor: Executor;
   readonly #log: Logger;
-  readonly #isRetried = process.env[RETRY_FAULTS_VARIABLE] === '1';
+  readonly #isRetried = retriesFaults();
   #fault: ExecutorFault | undefined;
   #connection: Connection | undefined;
 

@@ -5,7 +5,8 @@
  *
  * Order of events: options → leftovers of a dead executor ended → guardian started → scratch folder → `open` of the
  * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
- * scratch folder removed. Under `reelhost up`, a scratch folder or an `open` that fails is a fault, and is retried.
+ * scratch folder removed. Under `reelhost up`, a `--ca-file`, a scratch folder or an `open` that fails is a fault,
+ * and is retried.
  */
 
 import type { Logger } from '@reelhost/daemon';
@@ -16,10 +17,17 @@ import { ownVersion } from '@reelhost/daemon/own-version';
 import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
 import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';
-import { ExecutorLink } from './executor-link.js';
+import { ExecutorLink, retriesFaults } from './executor-link.js';
 import { runExecutor } from './executor-shell.js';
 import type { OpTable, Services } from './ops/op.js';
-import { describeOptions, type OptionTable, type OptionValues, readOptions, SESSION_OPTIONS } from './options.js';
+import {
+  describeOptions,
+  type OptionTable,
+  type OptionValues,
+  readOptions,
+  SESSION_OPTIONS,
+  UsageError,
+} from './options.js';
 import { createGuardian } from './process/guardian.js';
 import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
@@ -87,35 +95,30 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
+  // Under `up`, a file that is missing now is no mistake in the command line. Each attempt to open reads it.
+  const isDeferred = retriesFaults() && !argv.includes('--check');
+  const first = isDeferred ? { ...table, 'ca-file': { ...table['ca-file'], read: () => '' } } : table;
+  const reread = () => readOptions(table, argv) as OptionValues<typeof table>;
   return runExecutor<OptionValues<typeof table>>({
     name: executor.name,
     usage,
-    read: () => readOptions(table, argv),
+    read: () => readOptions<typeof table>(first, argv),
     logLevel: (options: OptionValues<typeof SESSION_OPTIONS>) => options['log-level'],
-    serve: (options, log) => serve(executor, options, log),
+    serve: (options, log) => serve(executor, options, isDeferred ? reread : () => options, log),
   });
 }
 
 async function serve<Own extends object, Table extends OptionTable>(
   definition: SessionExecutor<Own, Table>,
-  values: OptionValues<typeof SESSION_OPTIONS & Table>,
+  options: OptionValues<typeof SESSION_OPTIONS>,
+  readValues: () => OptionValues<typeof SESSION_OPTIONS & Table>,
   log: Logger,
 ): Promise<void> {
-  const options: OptionValues<typeof SESSION_OPTIONS> = values;
   const owner = ownerMarker();
   const nextMarker = markerSequence(owner);
   const swept = sweepOrphans();
   if (swept > 0) log.warn({ event: 'orphans.ended', count: swept }, 'ended processes that a dead executor had left');
   const guardian = createGuardian(owner);
-  const transport = createTransport({
-    ...(options['ca-file'] === undefined ? {} : { ca: options['ca-file'] }),
-    allowStores: options['allow-store'],
-    onRefused: (store) =>
-      log.warn(
-        { event: 'store.refused', store },
-        `refused the object store ${store}: it has no public address, or uses plain http`,
-      ),
-  });
   const executor = createExecutor({
     socketPath: options.socket,
     runtimeId: options['runtime-id'],
@@ -126,6 +129,8 @@ async function serve<Own extends object, Table extends OptionTable>(
   });
   const link = new ExecutorLink(executor, log);
   let scratch: string | undefined;
+  let ca: string | undefined;
+  let transport: Services['transport'] | undefined;
   let opened: Opened<Own> | undefined;
   const taskKeys = [...definition.tasks, ...(definition.local ? [definition.local.task] : [])];
   const hold = new WorkHold();
@@ -140,6 +145,8 @@ async function serve<Own extends object, Table extends OptionTable>(
     for (const [task, made] of Object.entries(tasks)) executor.setTask(task, made);
   };
   const open = async (): Promise<void> => {
+    const values = readValues();
+    ca = (values as OptionValues<typeof SESSION_OPTIONS>)['ca-file'];
     if (scratch !== undefined) await removeTree(scratch);
     scratch = await openScratch(definition.name);
     opened = await definition.open?.({ options: values, log, scratch, nextMarker, offer });
@@ -151,6 +158,15 @@ async function serve<Own extends object, Table extends OptionTable>(
       (error) => definition.faultOf?.(error) ?? startFault(definition.name, error),
     );
     if (!isOpen) return;
+    transport = createTransport({
+      ...(ca === undefined ? {} : { ca }),
+      allowStores: options['allow-store'],
+      onRefused: (store) =>
+        log.warn(
+          { event: 'store.refused', store },
+          `refused the object store ${store}: it has no public address, or uses plain http`,
+        ),
+    });
     // The executor may change its own services while it runs, so its object is extended and not copied.
     const services = Object.assign(opened?.services ?? ({} as Own), {
       transport,
@@ -189,15 +205,17 @@ async function serve<Own extends object, Table extends OptionTable>(
   } finally {
     unfollow();
     await opened?.close?.();
-    transport.close();
+    transport?.close();
     await guardian.stop();
     if (scratch !== undefined) await removeTree(scratch);
   }
 }
 
-function startFault(name: string, { message }: Error): ExecutorFault {
-  const fix = 'check that the temporary folder exists and has free space; work resumes automatically';
-  return { code: 'executor_unavailable', message: `executor ${name} cannot start: ${message}`, fix };
+function startFault(name: string, error: Error): ExecutorFault {
+  const cure =
+    error instanceof UsageError ? 'restore that file' : 'check that the temporary folder exists and has free space';
+  const fix = `${cure}; work resumes automatically`;
+  return { code: 'executor_unavailable', message: `executor ${name} cannot start: ${error.message}`, fix };
 }
 
 function sourceCacheOf(
