@@ -14,6 +14,12 @@ interface DaemonModule {
   run(argv: string[], parentGone?: Promise<void>): Promise<number>;
 }
 
+/**
+ * Set for a child that moves to `/`, because the folder of `up` may be deleted. It starts in that folder, where Node and
+ * the loader resolve the relative paths in variables such as NODE_OPTIONS and LD_LIBRARY_PATH.
+ */
+export const LEAVE_FOLDER_VARIABLE = 'REELHOST_LEAVE_FOLDER';
+
 /** The built-in executors by name. */
 const EXECUTORS: Readonly<Record<string, () => Promise<unknown>>> = {
   ffmpeg: () => import('@reelhost/executor-ffmpeg/main'),
@@ -85,6 +91,7 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
       `reelhost ${what} does not run on Windows; use Linux, or WSL 2, which is untested`,
     );
   }
+  if (process.env[LEAVE_FOLDER_VARIABLE] === '1') process.chdir('/');
   const { socketInHome } = await import('./paths.js');
   const socket = socketInHome();
   if (socket !== undefined) {

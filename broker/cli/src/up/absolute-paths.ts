@@ -1,6 +1,6 @@
 /**
- * A built-in executor runs in `/`, because the folder in which `up` started may be gone at its next start. These make
- * the paths in its flags and variables absolute first.
+ * The folder in which a built-in executor starts may be gone later. These make the paths in its flags and variables
+ * absolute, from that folder: `from`, or else that of `up`.
  */
 import { isAbsolute } from 'node:path';
 import { expandHome } from '../config/paths.js';
@@ -25,21 +25,24 @@ const PATHS = [
 ];
 
 /** Takes both `--flag value` and `--flag=value`. */
-export function absoluteFlags(args: readonly string[]): string[] {
+export function absoluteFlags(args: readonly string[], from: string | undefined): string[] {
   return args.map((word, at) => {
-    if (!word.startsWith('-')) return absolute(args[at - 1] ?? '', word);
+    if (!word.startsWith('-')) return absolute(args[at - 1] ?? '', word, from);
     const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(word) ?? [];
-    return name === undefined ? word : `${name}=${absolute(name, value)}`;
+    return name === undefined ? word : `${name}=${absolute(name, value, from)}`;
   });
 }
 
-export function absoluteVariables(env: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(env).map(([name, value]) => [name, absolute(name, value)]));
+export function absoluteVariables(
+  env: Readonly<Record<string, string>>,
+  from: string | undefined,
+): Record<string, string> {
+  return Object.fromEntries(Object.entries(env).map(([name, value]) => [name, absolute(name, value, from)]));
 }
 
-function absolute(name: string, value: string): string {
+function absolute(name: string, value: string, from: string | undefined): string {
   // An engine may be named by a URL.
   const [, scheme = '', path = ''] = /^(unix:\/\/)?(.*)$/s.exec(value) ?? [];
   const isPath = PATHS.includes(name) || (PROGRAMS.includes(name) && path.includes('/'));
-  return isPath && path !== '' && !isAbsolute(path) && !path.includes('://') ? scheme + expandHome(path) : value;
+  return isPath && path !== '' && !isAbsolute(path) && !path.includes('://') ? scheme + expandHome(path, from) : value;
 }

@@ -11,6 +11,7 @@ import { COMMAND_FILE } from '../command-file.js';
 import { bencherExecutor } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
+import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
@@ -126,11 +127,17 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     ...base.env,
     [PARENT_PIPE_VARIABLE]: '1',
     [RETRY_FAULTS_VARIABLE]: '1',
+    ...(block.working_dir === undefined && { [LEAVE_FOLDER_VARIABLE]: '1' }),
   };
   const knownTasks = block.name === 'ffmpeg' ? FFMPEG_TASKS : undefined;
-  const ours = { ...part, file: process.execPath, args, env, isOurs: true, knownTasks };
-  if (block.working_dir !== undefined) return ours;
-  return { ...ours, workingDir: '/', args: absoluteFlags(args), env: absoluteVariables(env) };
+  return {
+    ...part,
+    file: process.execPath,
+    args: absoluteFlags(args, block.working_dir),
+    env: absoluteVariables(env, block.working_dir),
+    isOurs: true,
+    knownTasks,
+  };
 }
 
 /** The arguments of a built-in executor that `doctor` needs too. */

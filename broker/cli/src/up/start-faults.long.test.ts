@@ -101,6 +101,22 @@ describe.concurrent('a built-in executor', () => {
     await expectDrawn(owner, 'a.png');
   });
 
+  test('takes a relative path in any variable from the folder of up', async ({ owner }) => {
+    owner.write('preload.cjs', "require('node:fs').writeFileSync('preloaded', '');");
+    await owner.up(`${FFMPEG}env = { NODE_OPTIONS = "--require ./preload.cjs" }\n`);
+    await expectDrawn(owner, 'a.png');
+    expect(existsSync(join(owner.dir, 'preloaded'))).toBe(true);
+  });
+
+  test('wakes after its working_dir is gone', async ({ owner }) => {
+    symlinkSync(REAL, join(owner.dir, 'ffmpeg'));
+    mkdirSync(join(owner.dir, 'x'));
+    await owner.up(`idle_stop_sec = 1\n${FFMPEG}working_dir = "${owner.dir}/x"\nargs = ["--ffmpeg=../ffmpeg"]\n`);
+    await ffmpegIs(owner, { phase: 'standby' });
+    rmSync(join(owner.dir, 'x'), { recursive: true });
+    await expectDrawn(owner, 'a.png');
+  });
+
   test('on a host started on demand gives run its reason, and the next run its own variables', async ({ owner }) => {
     Object.assign(owner.env, { REELHOST_FFMPEG: '/nowhere/ffmpeg' });
     expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringContaining('/nowhere/ffmpeg') });

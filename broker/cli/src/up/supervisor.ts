@@ -7,6 +7,7 @@ import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
 import type { PartPlan, PartView } from '../config/part.js';
+import { isFolder } from '../config/paths.js';
 import {
   beginPart,
   type PartEffect,
@@ -203,8 +204,10 @@ export class Supervisor {
 
   #spawnOwn(part: Part): ChildProcess {
     const { plan } = part;
+    // A built-in executor has absolute paths, and works in any folder.
+    const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
     const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
-      cwd: plan.workingDir,
+      cwd: isFolderGone ? '/' : plan.workingDir,
       detached: true,
       env: { ...plan.env },
       // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
