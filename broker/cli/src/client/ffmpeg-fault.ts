@@ -39,12 +39,16 @@ export async function confirmFfmpegFault(
   }
 }
 
-/** As the executors last reported them. None if the broker does not answer. */
-export async function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
+export function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
+  return readFaults(client, 'reelhost-executor-ffmpeg/');
+}
+
+/** As the executors whose software begins with `prefix` last reported them. None if the broker does not answer. */
+export async function readFaults(client: BrokerClient, prefix = 'reelhost-executor-'): Promise<FfmpegFault[]> {
   const answer = await inspect(client, 'runtimes').catch(() => undefined);
   return (answer?.data ?? []).flatMap(({ name, runtime_id, software, tasks }) => {
     const { code, message, fix, triedAt, isAtStart } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
-    if (typeof code !== 'string' || !software?.startsWith('reelhost-executor-ffmpeg/')) return [];
+    if (typeof code !== 'string' || !software?.startsWith(prefix)) return [];
     return {
       code,
       message: textOf(message) ?? code,

@@ -4,7 +4,7 @@ import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../client/broker-status.js';
-import { readFfmpegFaults } from '../client/ffmpeg-fault.js';
+import { readFaults } from '../client/ffmpeg-fault.js';
 import { describeFailedRuns, drainPriceLines, endedNow } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -90,7 +90,7 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   }
   // Read second, so that an old process's connection is never taken for its successor's.
   const broker = await readBrokerStatus(socket);
-  const faults = await askBroker(socket, ANSWER_WITHIN_MS, readFfmpegFaults).catch(() => []);
+  const faults = await askBroker(socket, ANSWER_WITHIN_MS, (client) => readFaults(client)).catch(() => []);
   return up.parts
     .filter(({ name }) => names.includes(name))
     .flatMap((part) => {

@@ -67,6 +67,7 @@ describe.concurrent('a built-in executor', () => {
     const remotion = `[[executor]]\nname = "remotion"\nargs = ["--engine", "${owner.dir}/no-engine.sock"]\n`;
     await owner.up(`[restart]\nmax_deaths = 0\n${FFMPEG}${keys}${remotion}${keys}`);
     await hasTroubles(owner, 'executor_unavailable', 'executor_unavailable');
+    expect(await owner.run('restart', 'remotion')).toMatchObject({ code: 4, out: expect.stringContaining('ENOENT') });
     const pids = await owner.pids();
     mkdirSync(join(owner.dir, 'tmp'));
     await eventually(async () => expect((await owner.status()).broker.executors).toHaveLength(2));
