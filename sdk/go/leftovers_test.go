@@ -1,9 +1,12 @@
 package reelhost_test
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,5 +42,42 @@ func TestLeftoversMayFinishAndKilledOnesAreNamed(t *testing.T) {
 	run(`sleep 60 &`)
 	if strings.Count(log.String(), "killed ") != 1 {
 		t.Errorf("the log has %q", log.String())
+	}
+}
+
+func TestEachProgramThatLeavesTheGroupGetsSIGTERMDespiteDaemons(t *testing.T) {
+	if _, err := exec.LookPath("timeout"); err != nil {
+		t.Skip("needs timeout")
+	}
+	reelhost.SetKillAfter(30 * time.Second)
+	defer reelhost.SetKillAfter(time.Second)
+	b := sharedBroker(t)
+	executor := &reelhost.Executor{}
+	reelhost.Handle(executor, "steps", func(ctx context.Context, job *reelhost.Job, _ none) (heard string, err error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var outputs []io.Reader
+		for range 2 {
+			script := `trap 'trap "" TERM; echo TERM; exit' TERM; echo; while :; do sleep 0.1; done`
+			command := job.DaemonCommand(ctx, "timeout", "60", "sh", "-c", script)
+			output, err := command.StdoutPipe()
+			if err = cmp.Or(err, command.Start()); err != nil {
+				return "", err
+			}
+			defer command.Wait()
+			output.Read(make([]byte, 1))
+			outputs = append(outputs, output)
+		}
+		cancel()
+		text, err := io.ReadAll(io.MultiReader(outputs...))
+		return string(text), err
+	})
+	b.run(executor)
+	var heard string
+	if err := enqueue(t, b.client(), "steps", none{}, minute).Outcome(within(t), &heard); err != nil {
+		t.Fatal(err)
+	}
+	if heard != "TERM\nTERM\n" {
+		t.Errorf("the programs wrote %q", heard)
 	}
 }

@@ -100,6 +100,17 @@ func (t *processTree) terminate() {
 	}
 }
 
+// terminateOwnGroup covers a program that has left the group, as timeout does, unless terminate has found it.
+func (t *processTree) terminateOwnGroup(program int) {
+	group, _ := syscall.Getpgid(program)
+	if group != program || group == t.group || slices.Contains(t.stepGroups, group) || getsid(program) != getsid(0) {
+		return
+	}
+	own := processTree{group: group, marker: t.marker, keepsDaemons: true, stepGroups: []int{group}}
+	own.terminate()
+	t.stepGroups = append(t.stepGroups, own.stepGroups...)
+}
+
 // await polls until no process is left or isOver. It returns the names of those that still run.
 func (t processTree) await(isOver func() bool) (names []string) {
 	for wasEmpty := false; ; {

@@ -112,21 +112,22 @@ func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (str
 func (g *group) terminate(program int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if program != 0 {
-		// A program such as timeout leaves the group for one of its own.
-		g.tree.stepGroups = append(g.tree.stepGroups, program)
-	}
-	if !g.killAt.IsZero() || g.isGone {
+	if g.isGone {
 		return
 	}
-	g.killAt = time.Now().Add(killAfter)
-	if context.Cause(g.ctx) == ErrStopping {
-		g.killAt = time.Now().Add(min(killAfter, killAfterStopping))
+	if g.killAt.IsZero() {
+		g.killAt = time.Now().Add(killAfter)
+		if context.Cause(g.ctx) == ErrStopping {
+			g.killAt = time.Now().Add(min(killAfter, killAfterStopping))
+		}
+		if g.guard == nil {
+			g.tree.group = program
+		}
+		g.tree.terminate()
 	}
-	if g.guard == nil {
-		g.tree.group = program
+	if program != 0 {
+		g.tree.terminateOwnGroup(program)
 	}
-	g.tree.terminate()
 }
 
 func (g *group) state() (processTree, time.Time) {
