@@ -1,5 +1,5 @@
 /** Built-in executors under `up`: what they lack at a start is a fault that ends by itself, and no folder matters. */
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { describe, expect } from 'vitest';
@@ -136,4 +136,19 @@ test("run does not wait for the next start of an owner's ffmpeg executor that ha
   // A run that waits out its minute sees a second restart.
   const part = (await owner.status()).up?.parts.find(({ name }) => name === 'executor ffmpeg');
   expect(part?.restarts).toBeLessThan(2);
+});
+
+test('a task keeps its relative program if the folder of the configuration is gone at a wake', async ({ owner }) => {
+  const folder = join(owner.dir, 'etc');
+  mkdirSync(folder, { mode: 0o700 });
+  owner.write('etc/x.sh', '#!/bin/sh\n', 0o700);
+  owner.write('etc/c.toml', 'idle_stop_sec = 1\n[[task]]\nname = "t"\ncommand = ["./x.sh"]\n', 0o600);
+  await owner.start('up', '--config', join(folder, 'c.toml')).says('executor.ready');
+  await eventually(async () =>
+    expect((await owner.status()).up?.parts.find(({ name }) => name === 'task t')?.phase).toBe('standby'),
+  );
+  renameSync(folder, `${folder}.away`);
+  expect((await owner.ended(await owner.enqueue('t', {}))).error.message).toContain(join(folder, 'x.sh'));
+  renameSync(`${folder}.away`, folder);
+  expect((await owner.ended(await owner.enqueue('t', {}))).state).toBe('completed');
 });

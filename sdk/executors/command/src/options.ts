@@ -72,8 +72,12 @@ export interface Invocation {
   readonly options: OptionValues<typeof OPTIONS>;
 }
 
-/** @param env the task's environment @throws UsageError */
-export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv): Invocation | 'help' | 'check' {
+/** @param env the task's environment @param from what a relative program is relative to @throws UsageError */
+export function readInvocation(
+  argv: readonly string[],
+  env: NodeJS.ProcessEnv,
+  from?: string,
+): Invocation | 'help' | 'check' {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
   const flags = argv.slice(0, end);
   const command = argv.slice(end + 1);
@@ -92,7 +96,7 @@ export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv):
   const [program = '', ...templates] = command;
   const workingDir = folder === undefined ? undefined : resolve(folder);
   const task: CommandTask = {
-    program: locate(program, env['HOME'] || homedir(), workingDir),
+    program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
     templates,
     defaults,
     workingDir,

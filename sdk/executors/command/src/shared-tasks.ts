@@ -15,7 +15,7 @@ export async function serveShared(log: Logger): Promise<void> {
   async function serve({ part, argv, env, cwd }: TaskStart): Promise<number> {
     try {
       enter(cwd);
-      const invocation = readInvocation(argv, env);
+      const invocation = readInvocation(argv, env, cwd);
       if (typeof invocation === 'string') throw new UsageError(`a task cannot be started with --${invocation}`);
       const task = tasks.serve(invocation, env, log.child({ part }, { level: invocation.options['log-level'] }));
       served.set(part, task);
