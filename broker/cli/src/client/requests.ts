@@ -16,6 +16,7 @@ import {
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { processMark } from '@reelhost/daemon/processes';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { hasChanged } from '../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
@@ -71,7 +72,7 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
 function send(stateDir: string, up: UpStatus, request: UpRequest): string {
   const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
   try {
-    writeFileSync(file, JSON.stringify(request));
+    writeFileSync(file, JSON.stringify({ ...request, to: up.mark }));
     // The host's user must be able to read a request of root.
     chmodSync(file, 0o644);
     renameSync(file, `${file}.request`);
@@ -100,7 +101,7 @@ export async function askToStop(
   if (isUpStopping(readUpStatus(stateDir))) return false;
   if (request.type === 'drain' || up.takesStop === true) {
     try {
-      // Like a signal, a plain stop needs no reply, and stays pending while `up` is frozen. The next start removes it.
+      // Like a signal, a plain stop needs no reply, and stays pending while `up` is frozen.
       if (request.type === 'stop') send(stateDir, up, request);
       else await askUp(stateDir, up, request);
       return true;
@@ -125,9 +126,14 @@ export function serveRequests(stateDir: string, log: UpLog, handle: (request: Up
   const folder = join(stateDir, HOST_FILES.upRequests);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { mode: 0o700 });
+  const mark = processMark(process.pid);
   const answer = async (file: string): Promise<Reply> => {
     try {
-      return { changes: await handle(JSON.parse(readFileSync(file, 'utf8')) as UpRequest) };
+      const request = JSON.parse(readFileSync(file, 'utf8')) as UpRequest & { readonly to?: string };
+      // A slow command may write its request after the `up` that it found has been replaced.
+      if (request.to !== undefined && request.to !== mark)
+        throw new CommandError(ExitCode.notRunning, 'the host has just stopped');
+      return { changes: await handle(request) };
     } catch (error) {
       return {
         code: error instanceof CommandError ? error.code : ExitCode.unexpected,

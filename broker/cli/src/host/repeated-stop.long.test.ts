@@ -3,6 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
+import { askToStop } from '../client/requests.js';
+import { readUpStatus } from '../client/status-file.js';
 
 const CONFIG = `[[task]]
 name = "long"
@@ -52,6 +54,19 @@ it('a stop takes effect when a frozen host continues after the command has ended
   const stop = await user.run('stop').finally(() => up.child.kill('SIGCONT'));
   expect(stop).toMatchObject({ code: 0, err: expect.stringContaining('has not confirmed the stop') });
   expect((await up.ended).code).toBe(0);
+}, 180_000);
+
+it('a stop for a host that has ended meanwhile leaves the next host running', async () => {
+  const stateDir = `${user.dir}/home/state`;
+  const first = user.start('up');
+  await first.says('broker.ready');
+  const found = readUpStatus(stateDir);
+  await user.ok('stop', '--wait');
+  await user.start('up').says('broker.ready');
+  await askToStop(stateDir, found, { type: 'stop', by: 'a slow stop' });
+  await user.ok('reload');
+  await user.ok('reload');
+  expect(readUpStatus(stateDir)).toMatchObject({ stopping: false });
 }, 180_000);
 
 it('a second Ctrl-C waits for no job', async () => {
