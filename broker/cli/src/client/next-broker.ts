@@ -12,19 +12,34 @@ const TELL_AFTER_MS = 2_000;
 const LOOK_EVERY_MS = 100;
 const AWAY = 'the host runs, but its broker does not answer';
 
+/** The `--timeout` of a command that waits for jobs. It counts from the first wait, for a broker or for a job. */
+export class WaitLimit {
+  #endsAt: number | undefined;
+
+  constructor(private readonly ms: number) {}
+
+  leftMs(): number {
+    this.#endsAt ??= performance.now() + this.ms;
+    return Math.max(0, this.#endsAt - performance.now());
+  }
+
+  timedOut(detail: string): CommandError {
+    return new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(this.ms)}; ${detail}`);
+  }
+}
+
 /** A host, and how long a command waits for its next broker. */
 export interface AskOptions extends PathOptions {
   /** The command was told to wait, and so has no limit. */
   readonly wait?: boolean | undefined;
   /** Replaces the limit. */
   readonly brokerWithinMs?: number | undefined;
-  /** The `--timeout` of a command that waits for jobs. */
-  readonly waitTimeoutMs?: number | undefined;
+  readonly waitLimit?: WaitLimit | undefined;
 }
 
 /**
  * Asks again as long as the broker is away and `up` lives. So an answer that `isAway` means that no host runs.
- * @throws CommandError unhealthy if no broker comes in time, timedOut after `waitTimeoutMs`
+ * @throws CommandError unhealthy if no broker comes in time, timedOut at the end of `waitLimit`
  */
 export async function askAcrossRestarts<T>(
   options: AskOptions,
@@ -32,7 +47,6 @@ export async function askAcrossRestarts<T>(
   isAway: (answer: T) => boolean,
 ): Promise<T> {
   const withinMs = options.brokerWithinMs ?? (options.wait === true ? Number.POSITIVE_INFINITY : NEXT_BROKER_WITHIN_MS);
-  const { waitTimeoutMs = Number.POSITIVE_INFINITY } = options;
   const beganAt = performance.now();
   let hasTold = false;
   for (;;) {
@@ -41,8 +55,7 @@ export async function askAcrossRestarts<T>(
     if (!isAway(answer) || !isUpRunning(host.stateDir)) return answer;
     const waitedMs = performance.now() - beganAt;
     if (waitedMs >= withinMs) throw brokerAway();
-    if (waitedMs >= waitTimeoutMs)
-      throw new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(waitTimeoutMs)}; ${AWAY}`);
+    if (options.waitLimit?.leftMs() === 0) throw options.waitLimit.timedOut(AWAY);
     if (!hasTold && waitedMs >= TELL_AFTER_MS) {
       remark(`${AWAY}; waiting for it`);
       hasTold = true;

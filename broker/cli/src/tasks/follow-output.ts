@@ -7,6 +7,7 @@ import type { JobEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
 import { interruptSignal, untilEnd } from '../client/job-wait.js';
+import { WaitLimit } from '../client/next-broker.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
@@ -25,7 +26,8 @@ export interface FollowJobOptions extends PathOptions {
 
 /** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
 export async function followJob(word: string | undefined, options: FollowJobOptions): Promise<number> {
-  const host = { ...options, wait: true, waitTimeoutMs: options.timeout };
+  const waitLimit = options.timeout === undefined ? undefined : new WaitLimit(options.timeout);
+  const host = { ...options, wait: true, waitLimit };
   const { stateDir, job, outcome, note } = await withBroker(host, async (client, { runs }) => {
     const found = word === undefined ? await defaultJob(client, runs) : { job: await findJob(client, word), note: '' };
     return { ...(await lookUp(client, found.job, options.all === true)), note: found.note };
@@ -36,7 +38,7 @@ export async function followJob(word: string | undefined, options: FollowJobOpti
   try {
     if (outcome !== undefined) return await finish(job.id, output, outcome);
     client = await awaitHost(host, 'follow');
-    const limits = { interrupt: interruptSignal(), timeoutMs: options.timeout };
+    const limits = { interrupt: interruptSignal(), waitLimit };
     return await followLive(client, client.attach(job.id), output, limits);
   } catch (error) {
     throw asCommandError(error);
@@ -101,7 +103,7 @@ async function followLive(
   client: BrokerClient,
   handle: JobHandle,
   output: OutputFollower,
-  limits: Pick<FollowOptions, 'interrupt' | 'cancels' | 'timeoutMs'>,
+  limits: Pick<FollowOptions, 'interrupt' | 'cancels' | 'waitLimit'>,
 ): Promise<number> {
   const ends: JobOutcome[] = [];
   const tell = (_id: string, outcome: JobOutcome): void => void ends.push(outcome);

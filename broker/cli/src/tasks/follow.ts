@@ -8,10 +8,10 @@ import { codeOf, connect } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
-import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
+import { type AskOptions, askAcrossRestarts, type WaitLimit } from '../client/next-broker.js';
 import { type RunningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { count, formatDuration } from '../terminal/amounts.js';
+import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
@@ -30,7 +30,7 @@ export interface FollowOptions {
   readonly interrupt: AbortSignal;
   /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
   readonly cancels?: boolean;
-  readonly timeoutMs?: number | undefined;
+  readonly waitLimit?: WaitLimit | undefined;
   /** Prints the end of a single job, in place of its bare result. */
   readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
   readonly line?: ProgressLine;
@@ -60,7 +60,7 @@ export async function follow(
   jobs: readonly FollowedJob[],
   options: FollowOptions,
 ): Promise<number> {
-  const { asRecords, interrupt, cancels, timeoutMs, tell } = options;
+  const { asRecords, interrupt, cancels, waitLimit, tell } = options;
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
@@ -92,7 +92,7 @@ export async function follow(
     ended: all,
     interrupt,
     cancels,
-    timeoutMs,
+    timeoutMs: waitLimit?.leftMs(),
     line: bar,
     // Without `held`, `paused` is a stage like any other.
     show: ({ stage, percent, detail, held }) =>
@@ -102,8 +102,7 @@ export async function follow(
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
   const left = jobs.length - ended;
   const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
-  if (left > 0 && !interrupt.aborted)
-    throw new CommandError(ExitCode.timedOut, `timed out after ${formatDuration(timeoutMs ?? 0)}; ${rest}`);
+  if (left > 0 && !interrupt.aborted && waitLimit !== undefined) throw waitLimit.timedOut(rest);
   if (left > 0) remark(rest);
   if (tally.done === jobs.length) return ExitCode.done;
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;

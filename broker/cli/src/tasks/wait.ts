@@ -14,7 +14,7 @@ import {
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
-import type { AskOptions } from '../client/next-broker.js';
+import { type AskOptions, WaitLimit } from '../client/next-broker.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
@@ -41,12 +41,13 @@ interface Awaited {
 
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
 export async function waitForJobs(words: readonly string[], given: WaitOptions): Promise<number> {
-  const options = { ...given, wait: true, waitTimeoutMs: given.timeout };
+  const waitLimit = given.timeout === undefined ? undefined : new WaitLimit(given.timeout);
+  const options = { ...given, wait: true, waitLimit };
   const filter = actionFilter(words, options);
   if (filter !== undefined) return waitForMatches(filter, options);
   const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));
   const asRecords = options.json === true || awaited.ids.length > 1;
-  return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal(), timeoutMs: options.timeout });
+  return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal() });
 }
 
 /** Without a state it goes on until no match is unfinished, so jobs that are submitted or retried meanwhile count too. */
@@ -73,18 +74,16 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();
   const watch = isOpen && awaited.ends === undefined ? await watchFailures(filter, startedAt, options) : undefined;
-  let [code, timeoutMs]: [number, number | undefined] = [ExitCode.done, options.timeout];
-  const deadline = Date.now() + (timeoutMs ?? 0);
+  let code: number = ExitCode.done;
   try {
     while (awaited.ids.length > 0) {
-      code = (await untilEnded(awaited, options, { asRecords: true, interrupt, timeoutMs })) || code;
+      code = (await untilEnded(awaited, options, { asRecords: true, interrupt })) || code;
       if (interrupt.aborted) return INTERRUPTED;
       for (const id of awaited.ids) seen.add(id);
       if (!isOpen || awaited.ends !== undefined) break;
       const recent = { ...filter, since: startedAt };
       // A retried job keeps the time of its submission, so only its state finds it.
       awaited = await look(recent, ...(skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : []));
-      timeoutMs &&= Math.max(1, deadline - Date.now());
     }
     return watch === undefined ? code : reportRemoved(await watch.read(), seen, code);
   } finally {
@@ -127,7 +126,7 @@ async function untilEnded({ ids, ends }: Awaited, options: WaitOptions, manner: 
   const client = await awaitHost(options, 'wait');
   try {
     const jobs = ids.map((id) => ({ handle: client.attach(id) }));
-    return await follow(client, jobs, manner);
+    return await follow(client, jobs, { ...manner, waitLimit: options.waitLimit });
   } catch (error) {
     throw asCommandError(error);
   } finally {
