@@ -2,6 +2,7 @@
  * The folder in which a built-in executor starts may be gone later. These make the paths in its flags and variables
  * absolute, from that folder: `from`, or else that of `up`.
  */
+import { existsSync, realpathSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { expandHome } from '../config/paths.js';
 
@@ -44,5 +45,8 @@ function absolute(name: string, value: string, from: string | undefined): string
   // An engine may be named by a URL.
   const [, scheme = '', path = ''] = /^(unix:\/\/)?(.*)$/s.exec(value) ?? [];
   const isPath = PATHS.includes(name) || (PROGRAMS.includes(name) && path.includes('/'));
-  return isPath && path !== '' && !isAbsolute(path) && !path.includes('://') ? scheme + expandHome(path, from) : value;
+  if (!isPath || path === '' || isAbsolute(path) || path.includes('://')) return value;
+  // `..` is the parent of a link's target. Any other path keeps the link, which may be changed before the next start.
+  const needsTarget = from !== undefined && path.split('/').includes('..') && existsSync(from);
+  return scheme + expandHome(path, needsTarget ? realpathSync(from) : from);
 }

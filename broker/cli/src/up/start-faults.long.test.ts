@@ -118,6 +118,14 @@ describe.concurrent('a built-in executor', () => {
     await expectDrawn(owner, 'a.png');
   });
 
+  test('takes .. from where a linked working_dir leads', async ({ owner }) => {
+    mkdirSync(join(owner.dir, 'app/x'), { recursive: true });
+    symlinkSync(REAL, join(owner.dir, 'app/ffmpeg'));
+    symlinkSync('app/x', join(owner.dir, 'x'));
+    await owner.up(`${FFMPEG}working_dir = "${owner.dir}/x"\nargs = ["--ffmpeg=../ffmpeg"]\n`);
+    await expectDrawn(owner, 'a.png');
+  });
+
   test('on a host started on demand gives run its reason, and the next run its own variables', async ({ owner }) => {
     Object.assign(owner.env, { REELHOST_FFMPEG: '/nowhere/ffmpeg' });
     expect(await draw(owner, 'a.png')).toMatchObject({ code: 4, err: expect.stringContaining('/nowhere/ffmpeg') });
@@ -138,17 +146,28 @@ test("run does not wait for the next start of an owner's ffmpeg executor that ha
   expect(part?.restarts).toBeLessThan(2);
 });
 
-test('a task keeps its relative program if the folder of the configuration is gone at a wake', async ({ owner }) => {
+test('a task keeps its relative program and its folder if the folder of the configuration is gone at a wake', async ({
+  owner,
+}) => {
   const folder = join(owner.dir, 'etc');
   mkdirSync(folder, { mode: 0o700 });
-  owner.write('etc/x.sh', '#!/bin/sh\n', 0o700);
+  owner.write('etc/x.sh', '#!/bin/sh\ntest -e c.toml\n', 0o700);
   owner.write('etc/c.toml', 'idle_stop_sec = 1\n[[task]]\nname = "t"\ncommand = ["./x.sh"]\n', 0o600);
   await owner.start('up', '--config', join(folder, 'c.toml')).says('executor.ready');
   await eventually(async () =>
     expect((await owner.status()).up?.parts.find(({ name }) => name === 'task t')?.phase).toBe('standby'),
   );
   renameSync(folder, `${folder}.away`);
-  expect((await owner.ended(await owner.enqueue('t', {}))).error.message).toContain(join(folder, 'x.sh'));
+  expect((await owner.ended(await owner.enqueue('t', {}))).error.message).toContain(folder);
   renameSync(`${folder}.away`, folder);
   expect((await owner.ended(await owner.enqueue('t', {}))).state).toBe('completed');
+});
+
+test('a task takes .. from where a linked folder of the configuration leads', async ({ owner }) => {
+  mkdirSync(join(owner.dir, 'app/etc'), { recursive: true, mode: 0o700 });
+  symlinkSync('app/etc', join(owner.dir, 'etc'));
+  owner.write('app/x.sh', '#!/bin/sh\n', 0o700);
+  owner.write('etc/c.toml', '[[task]]\nname = "t"\ncommand = ["../x.sh"]\n', 0o600);
+  await owner.start('up', '--config', join(owner.dir, 'etc/c.toml')).says('executor.ready');
+  expect(await owner.ended(await owner.enqueue('t', {}))).toMatchObject({ state: 'completed' });
 });

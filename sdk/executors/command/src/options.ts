@@ -72,7 +72,7 @@ export interface Invocation {
   readonly options: OptionValues<typeof OPTIONS>;
 }
 
-/** @param env the task's environment @param from what a relative program is relative to @throws UsageError */
+/** @param env the task's environment @param from the folder in which the task starts @throws UsageError */
 export function readInvocation(
   argv: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -100,7 +100,7 @@ export function readInvocation(
     templates,
     defaults,
     workingDir,
-    startDir: process.cwd(),
+    startDir: from ?? process.cwd(),
     maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
     maxStdoutBytes: options['max-stdout-bytes'],
     idempotent: options.idempotent === 'true',

@@ -14,8 +14,7 @@ export async function serveShared(log: Logger): Promise<void> {
 
   async function serve({ part, argv, env, cwd }: TaskStart): Promise<number> {
     try {
-      enter(cwd);
-      const invocation = readInvocation(argv, env, cwd);
+      const invocation = readInvocation(argv, env, enter(cwd));
       if (typeof invocation === 'string') throw new UsageError(`a task cannot be started with --${invocation}`);
       const task = tasks.serve(invocation, env, log.child({ part }, { level: invocation.options['log-level'] }));
       served.set(part, task);
@@ -48,12 +47,17 @@ export async function serveShared(log: Logger): Promise<void> {
   endSignals();
 }
 
-/** Only for reading the flags: the next task may have another directory. */
-function enter(cwd: string | undefined): void {
+/**
+ * Only for reading the flags: the next task may have another directory.
+ * @returns its real path, or `cwd` if it is missing
+ */
+function enter(cwd: string | undefined): string | undefined {
   try {
     if (cwd !== undefined) process.chdir(cwd);
+    return process.cwd();
   } catch {
     // A host that was started on demand may have none.
+    return cwd;
   }
 }
 
