@@ -16,9 +16,20 @@ beforeEach(() => {
 });
 afterEach(() => vi.restoreAllMocks());
 
-it('a wrong command line prints the right ones', async () => {
-  for (const argv of [[], ['biuld'], ['build', 'now'], ['show', '--color']]) expect(await runRuntime(argv)).toBe(2);
-  expect(said).toContain('reelhost runtime build');
+it.each([
+  [[], "missing required argument 'action'"],
+  [['biuld'], 'Allowed choices are build, show, remove.'],
+  [['build', 'now'], 'too many arguments'],
+  [['show', '--color'], "unknown option '--color'"],
+])('the wrong command line %j gets its mistake and the way to the help', async (argv, mistake) => {
+  expect(await runRuntime(argv)).toBe(2);
+  expect(said).toMatch(/^reelhost: .+\n\(see: reelhost runtime --help\)\n$/);
+  expect(said).toContain(mistake);
+});
+
+it('the help lists the right command lines', async () => {
+  expect(await runRuntime(['--help'])).toBe(0);
+  for (const name of ['build', 'show', 'remove']) expect(said).toContain(`reelhost runtime ${name}`);
 });
 
 it('without an engine each command says so', async () => {
