@@ -48,13 +48,18 @@ describe('the private folder of an executor', () => {
     expect(existsSync(first)).toBe(false);
     const alive = join(second, '..', `test-${process.pid}-${startTimeOf(process.pid)}-x`);
     mkdirSync(alive);
+    const withoutStartTime = join(second, '..', `test-${process.pid}-0-x`);
+    mkdirSync(withoutStartTime);
     openAsVictim();
-    expect(existsSync(alive)).toBe(true);
+    expect([existsSync(alive), existsSync(withoutStartTime)]).toEqual([true, true]);
   });
 
-  it.runIf(requires('linux'))('stays if its executor is in another PID namespace, where it may still run', () => {
+  it.runIf(requires('linux')).each([
+    ['is in another PID namespace', '-ns1-'],
+    ['has no /proc', '-ns-'],
+  ])('stays if its executor %s, where it may still run', (_, namespace) => {
     const ended = openAsVictim();
-    const foreign = ended.replace(/-ns\d+-/, '-ns1-');
+    const foreign = ended.replace(/-ns\d+-/, namespace);
     renameSync(ended, foreign);
     openAsVictim();
     expect([existsSync(ended), existsSync(foreign)]).toEqual([false, true]);

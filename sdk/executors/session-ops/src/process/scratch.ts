@@ -12,6 +12,8 @@ import { isOtherPidNamespace, pidNamespace } from '@reelhost/daemon/internal';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 
+const UNKNOWN_START = '0';
+
 /** Makes the folder (0700). The caller removes it with `removeTree`. */
 export async function openScratch(
   name: string,
@@ -21,7 +23,9 @@ export async function openScratch(
   if (base !== undefined) await sweepScratch(base, name);
   // Without a folder of our own the random name is enough, but then nothing is ever swept.
   const [folder, prefix] = base === undefined ? [tmpdir(), `reelhost-${name}-`] : [base, `${name}-`];
-  return mkdtemp(join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? 0}-ns${pidNamespace()}-`));
+  return mkdtemp(
+    join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? UNKNOWN_START}-ns${pidNamespace()}-`),
+  );
 }
 
 /**
@@ -47,9 +51,11 @@ function privateBase(variables: Readonly<Record<string, string | undefined>>): s
 async function sweepScratch(base: string, executor: string): Promise<void> {
   if (process.platform !== 'linux') return;
   for (const name of await readdir(base)) {
-    if (isOtherPidNamespace(/-ns(\d+)-/.exec(name)?.[1])) continue;
+    // An executor without /proc names no number. Its pid means nothing here either.
+    if (isOtherPidNamespace(/-ns(\d*)-/.exec(name)?.[1])) continue;
     const [pid, started] = name.startsWith(`${executor}-`) ? name.slice(executor.length + 1).split('-') : [];
-    if (pid === undefined || started === undefined || !hasProcessEnded(Number(pid), started)) continue;
+    if (pid === undefined || started === undefined) continue;
+    if (!hasProcessEnded(Number(pid), started === UNKNOWN_START ? null : started)) continue;
     await removeTree(join(base, name)).catch(() => undefined);
   }
 }
