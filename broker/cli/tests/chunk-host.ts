@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Scope, until } from '@reelhost/fixtures/harness';
 import { beeps, differences, numberedFrames, playback, preloadFfmpeg } from '@reelhost/fixtures/media';
-import { afterAll } from 'vitest';
+import { afterAll, afterEach } from 'vitest';
 import { endLocalHost } from '../src/client/local-host.js';
 
 const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
@@ -16,6 +16,14 @@ afterAll(() => scope.close());
 const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
 export const PATIENT = { timeoutMs: 120_000 };
+
+/** What the last command that failed has said. A comparison of exit codes leaves it out of the report. */
+let lastFailure = '';
+afterEach(({ task }) => {
+  const error = task.result?.errors?.[0];
+  if (error !== undefined) error.message += lastFailure;
+  lastFailure = '';
+});
 
 export class ChunkHost {
   readonly dir = mkdtempSync(join(tmpdir(), 'rh-chunks-'));
@@ -95,7 +103,10 @@ exec '${FFMPEG}' "$@"
         process.execPath,
         [REELHOST, ...line.split(' '), ...more],
         { cwd: this.dir, env: this.env },
-        (error, out, err) => resolve({ code: error === null ? 0 : error.code, out: out.trim(), err }),
+        (error, out, err) => {
+          if (error !== null) lastFailure = `; "reelhost ${line}" exited with ${error.code}: ${err.slice(-400)}`;
+          resolve({ code: error === null ? 0 : error.code, out: out.trim(), err });
+        },
       );
     });
   }

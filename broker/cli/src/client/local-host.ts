@@ -27,7 +27,7 @@ import { brokerAway, isUpRunning } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
-import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from './status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus, type UpStatus } from './status-file.js';
 import { describeGate } from './work-gate.js';
 
 const START_WITHIN_MS = 60_000;
@@ -78,7 +78,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
-  if (up !== null && isUpAlive(up) && isUpStopping(up)) note('the host is stopping; new jobs wait for its next start');
+  if (isStopping(up)) note('the host is stopping; new jobs wait for its next start');
   let starting: StartedHost | undefined;
   let connection: Connection | undefined;
   while (connection === undefined) {
@@ -121,8 +121,16 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
       await client.close();
       return undefined;
     }
-    const fault = await confirmFfmpegFault(client, host.stateDir, askedAt);
-    const executor = readUpStatus(host.stateDir)?.parts.find(isFfmpeg);
+    const fault = await Promise.race([confirmFfmpegFault(client, host.stateDir, askedAt), lost]);
+    if (fault === 'lost') continue;
+    const current = readUpStatus(host.stateDir);
+    if (isStopping(current)) {
+      // Its executor will not come back. Unless it ends soon, the job waits at the broker.
+      if (Date.now() > appearsBy) return client;
+      await wait(LOOK_EVERY_MS);
+      continue;
+    }
+    const executor = current?.parts.find(isFfmpeg);
     const hasFailed = executor !== undefined && isUnusable(executor);
     // It may just start again, and a busy computer needs long for that.
     const limit = executor === undefined ? appearsBy : until;
@@ -140,6 +148,24 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     }
     await wait(LOOK_EVERY_MS);
   }
+}
+
+function isStopping(up: UpStatus | null): boolean {
+  return up !== null && isUpAlive(up) && isUpStopping(up);
+}
+
+/**
+ * A host may end between {@link openHost} and the request that submits a job. This starts another one then, to which
+ * `client` repeats its open requests. Call the result once the jobs are submitted.
+ */
+export function keepHost(client: BrokerClient, options: HostChoice, note: (text: string) => void): () => void {
+  const { lost, end } = untilLost(client);
+  const restart = async (): Promise<void> => {
+    const next = await openHost(options, note);
+    await next.close();
+  };
+  lost.then(restart).catch(({ message }: Error) => note(message));
+  return end;
 }
 
 /** Resolves when the host has been away for so long that it must be started again. Call `end` when nobody waits. */

@@ -63,7 +63,7 @@ withFfmpeg('pauses and stops between two chunks, and starts over with a changed 
   const id = await heldAt(1, command('out/b.mp4', 'changes.mp4'));
   await host.reelhost('pause');
   expect((await finish('pause --wait')).code).toBe(0);
-  expect((await host.reelhost('stop --drain')).code).toBe(0);
+  expect((await host.reelhost('stop --drain --wait')).code).toBe(0);
   expect(counts()).toEqual([1, 1, 0, 0]);
   host.makeVideo('changes.mp4', 2);
   await host.reelhost('resume');

@@ -15,7 +15,7 @@ import { requireStateDir } from '../client/connection.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
-import { openHost, untilLost } from '../client/local-host.js';
+import { keepHost, openHost, untilLost } from '../client/local-host.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -103,7 +103,9 @@ export async function run(words: readonly string[], options: RunOptions): Promis
 
 async function runJob(command: Command, options: RunOptions): Promise<number> {
   const isSilent = isQuiet(command.argv) && !process.stderr.isTTY;
-  let client = await openHost(options, isSilent ? () => undefined : remark);
+  const note = isSilent ? () => undefined : remark;
+  let client = await openHost(options, note);
+  const releaseHost = keepHost(client, options, note);
   let pipes: Pipes | undefined;
   try {
     const stateDir = requireStateDir(client);
@@ -118,6 +120,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
         ? client.attach(id)
         : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
     let confinement = await tellConfinement(client, command);
+    releaseHost();
     if (options.detach === true) {
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...confinement });
       else print(id);
@@ -162,6 +165,7 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
   } catch (error) {
     throw asCommandError(error);
   } finally {
+    releaseHost();
     pipes?.close();
     await client.close();
   }

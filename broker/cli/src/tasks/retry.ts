@@ -45,9 +45,10 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     remark(`no ${states.join(' or ')} job to retry`);
     return ExitCode.done;
   }
-  return withTaskHost(options, async (client) => {
+  return withTaskHost(options, async (client, releaseHost) => {
     await renewValues(client, jobs);
     const { retried, refusals } = await retryAll(client, jobs);
+    releaseHost();
     for (const [id, revived] of retried) {
       const more = revived.length === 0 ? '' : `, with ${count(revived.length, 'job')} after it`;
       if (json && !wait) printJson({ schema: 'reelhost.retry/1', id, revived }, true);

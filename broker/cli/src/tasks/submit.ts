@@ -39,7 +39,7 @@ export function submitTask(
   options: SubmitOptions,
 ): Promise<number> {
   const { jsonl, batch, json = false, wait = false } = options;
-  return withTaskHostOnDemand(options, async (openHost) => {
+  return withTaskHostOnDemand(options, async (openHost, releaseHost) => {
     const submission = await readSubmission(words, isAfterSeparator, options, openHost);
     if (submission === undefined) {
       remark('the input has no lines; no job was submitted');
@@ -61,6 +61,7 @@ export function submitTask(
         submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }), undefined, own);
       return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
     });
+    releaseHost();
     if (jobs.length === 0) throw failure;
     if (warning !== undefined) remark(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
     if (wholeOfQueue(options.queue ?? '') !== undefined) remark(PART_WARNING);

@@ -7,7 +7,7 @@ import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { inspect, isEarlierRelease, requireStateDir } from '../client/connection.js';
 import { fieldsOf, listOf } from '../client/json-fields.js';
-import { type HostChoice, openHost } from '../client/local-host.js';
+import { type HostChoice, keepHost, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
 import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -72,24 +72,34 @@ function warnOfOtherConfig(stateDir: string, wanted: string): void {
 }
 
 /** The same for the time of `use`. */
-export function withTaskHost<T>(options: HostChoice, use: (client: BrokerClient) => Promise<T>): Promise<T> {
-  return withTaskHostOnDemand(options, async (open) => use(await open()));
+export function withTaskHost<T>(
+  options: HostChoice,
+  use: (client: BrokerClient, releaseHost: () => void) => Promise<T>,
+): Promise<T> {
+  return withTaskHostOnDemand(options, async (open, releaseHost) => use(await open(), releaseHost));
 }
 
-/** Connects at the first call of `open`, so that a mistake found before starts no host. */
+/**
+ * Connects at the first call of `open`, so that a mistake found before starts no host. A host that ends is started
+ * again until `releaseHost` is called. Call that before waiting for jobs, or the wait would undo `reelhost stop`.
+ */
 export async function withTaskHostOnDemand<T>(
   options: HostChoice,
-  use: (open: () => Promise<BrokerClient>) => Promise<T>,
+  use: (open: () => Promise<BrokerClient>, releaseHost: () => void) => Promise<T>,
 ): Promise<T> {
   let client: BrokerClient | undefined;
+  let release: (() => void) | undefined;
+  const open = async (): Promise<BrokerClient> => {
+    client ??= await openTaskHost(options);
+    release ??= keepHost(client, { ...options, needsFfmpeg: false }, remark);
+    return client;
+  };
   try {
-    return await use(async () => {
-      client ??= await openTaskHost(options);
-      return client;
-    });
+    return await use(open, () => release?.());
   } catch (error) {
     throw asCommandError(error);
   } finally {
+    release?.();
     await client?.close();
   }
 }
