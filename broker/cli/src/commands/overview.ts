@@ -23,7 +23,7 @@ const GROUPS: readonly Group[] = [
       ['wait', 'Wait for jobs to end'],
       ['cancel', 'Cancel running or waiting jobs'],
       ['retry', 'Run failed or cancelled jobs again'],
-      ['rerun', 'Run a finished command again, as a new job'],
+      ['rerun', 'Run a finished job again, as a new one'],
       ['remove', 'Remove finished jobs with their output'],
       ['clean', 'Remove all finished jobs'],
       ['priority', 'Change the priority of waiting jobs'],

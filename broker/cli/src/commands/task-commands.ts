@@ -106,7 +106,7 @@ function declareRerun(maker: CommandMaker): void {
   maker
     .hostCommand(
       'rerun',
-      'Run finished commands again as new jobs, also after a success.',
+      'Run finished commands and tasks again as new jobs, also after a success.',
       '  $ reelhost rerun c4915e20 --follow\n  $ reelhost rerun c4915e20 --env RATE=0.01',
     )
     .argument('<id...>', 'job ids, or prefixes of them')

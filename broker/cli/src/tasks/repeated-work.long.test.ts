@@ -9,6 +9,11 @@ concurrency = 2
 [[task]]
 name = "send"
 command = ["sh", "-c", "test -e ~/repaired && echo sent >> ~/sent", "sh", "{file}"]
+
+[[task]]
+name = "note"
+command = ["sh", "-c", 'echo "$1 $BY" >> notes; test -e noted', "sh", "{text}"]
+allow_env = ["BY"]
 `;
 
 let user: User;
@@ -75,3 +80,19 @@ it('watch --retry counts a file as done that retry has finished', async () => {
   await user.ok(...watch, '--retry');
   expect(read('sent')).toBe('sent\n');
 }, 180_000);
+
+it('reruns the job of a task with its arguments, folder and variables, unless it cannot copy them', async () => {
+  const failed = await user.ok('submit', 'note', 'text=a b', '--env', 'BY=me');
+  await user.run('wait', failed);
+  user.write('noted');
+  const done = JSON.parse(await user.ok('rerun', failed, '--wait', '--json')).id;
+  expect(await user.run('rerun', done)).toMatchObject({ code: 2, err: expect.stringContaining('not kept') });
+  const plain = await user.ok('submit', 'note', 'text=c');
+  await user.ok('wait', plain);
+  await user.ok('rerun', plain, '--wait');
+  expect(read('notes')).toBe('a b me\na b me\nc \nc \n');
+
+  const large = await user.ok('submit', 'note', '{"text":12345678901234567891}');
+  await user.run('wait', large);
+  expect(await user.run('rerun', large)).toMatchObject({ code: 2, err: expect.stringContaining('copied exactly') });
+});

@@ -1,5 +1,5 @@
 /**
- * `reelhost rerun`: submits a finished command again as a new one, whatever its outcome. A success has removed the job's
+ * `reelhost rerun`: submits a finished job again as a new one, whatever its outcome. A success has removed the job's
  * environment and input, so this shell supplies them. What it cannot supply is an error, never an empty value.
  * Jobs that are rerun together depend on each other's new jobs.
  */
@@ -33,7 +33,8 @@ import { stdinFrom } from './job-stdin.js';
 import { type EnvFlags, namesOf, readEnvFlags } from './job-variables.js';
 import { type Order, openOrders, withOrder } from './order-writer.js';
 import { dependenciesFirst, dependenciesOf } from './rerun-dependencies.js';
-import { withTaskHost } from './task-host.js';
+import { type Repetition, repeatTask } from './rerun-task.js';
+import { lookUpTask, withTaskHost } from './task-host.js';
 
 const SESSION_VARIABLE =
   /^(?:_|OLDPWD|SHLVL|STY|WINDOW(?:ID)?|COLORTERM|TERM|TMUX)$|^(?:TERM|TMUX|SSH|XDG_SESSION|VTE|VSCODE)_/;
@@ -57,7 +58,7 @@ export interface RerunOptions extends PathOptions, RerunFlags {
 interface Rerun {
   /** Its `after` names the old jobs. */
   readonly request: EnqueueRequest;
-  readonly order: Order;
+  readonly order: Order | undefined;
   /** What differs from the first run. */
   readonly notes: readonly string[];
 }
@@ -120,48 +121,53 @@ async function planRerun(
 ): Promise<Rerun> {
   try {
     const stateDir = requireStateDir(client);
-    const command = finishedCommand(stateDir, job);
+    requireFinished(job);
     const { data: view } = await inspect(client, 'job', { id: job.id });
+    const isCommand = isCommandTask(job.task);
+    const facts = isCommand ? undefined : await lookUpTask(client, job.task);
     const { after, isComplete, notes: ofDependencies } = await dependenciesOf(client, job, view, together);
+    const { terms, order, notes } = isCommand
+      ? repeatCommand(stateDir, job.id, flags)
+      : repeatTask(stateDir, view, (flags.env ?? flags.stdin) !== undefined);
     const request: EnqueueRequest = {
+      ...terms,
       task: job.task,
-      args: {},
       queue: view.queue,
       priority: view.priority,
       uses: view.uses as EnqueueRequest['uses'],
       exclusive: view.exclusive,
       timeoutMs: flags.timeout === undefined ? view.timeout_ms : timeoutOf(client, flags.timeout),
-      retries: command.retries,
       ...(after.length > 0 && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
     };
-    const { order, notes } = orderOf(stateDir, job.id, command, flags);
     // A shorter list would give `{after.…}` another job's value.
     await requireDemands(
       client,
       { ...request, after: isComplete ? after : [] },
-      undefined,
-      order.environment.templates,
+      facts?.demands,
+      order?.environment.templates,
     );
-    await serveCommands(client, {});
-    return { request, order, notes: [...ofDependencies, ...notes] };
+    if (isCommand) await serveCommands(client, {});
+    const warnings = facts?.warning === undefined ? [] : [`warning: ${facts.warning}`];
+    return { request, order, notes: [...ofDependencies, ...notes, ...warnings] };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     throw new CommandError(error.code, `${shortId(job)} cannot run again: ${error.message}`, { cause: error });
   }
 }
 
-function finishedCommand(stateDir: string, job: JobEntry): OrderedCommand {
+function requireFinished(job: JobEntry): void {
   if (!isLocal(job)) throw usage('only the server or program that sent it can do that');
-  if (!isCommandTask(job.task)) {
-    const again = job.task === LOCAL_RUN_TASK ? 'reelhost run' : `reelhost submit ${job.task}`;
-    throw usage(`it is not a queued command; use "reelhost retry" if it failed, or else "${again}"`);
-  }
+  if (job.task === LOCAL_RUN_TASK)
+    throw usage('it is an encode; use "reelhost retry" if it failed, or else "reelhost run"');
   if (job.endedAt === null) throw usage('it has not finished');
+}
+
+function repeatCommand(stateDir: string, id: string, flags: RerunFlags): Repetition {
   openOrders(stateDir);
-  const command = readOrderedCommand(stateDir, job.id);
+  const command = readOrderedCommand(stateDir, id);
   if (command === null) throw usage('its command line is no longer kept');
   if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
-  return command;
+  return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, command, flags) };
 }
 
 function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {

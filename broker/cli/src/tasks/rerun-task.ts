@@ -1,0 +1,43 @@
+/** What `rerun` takes over from the job of a task. Whatever the journal and the job's order lack is an error. */
+import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
+import type { JobView } from '@reelhost/protocol/internal';
+import type { EnqueueRequest } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { stdinFrom } from './job-stdin.js';
+import { type Order, openOrders } from './order-writer.js';
+
+/** Any other submitter may have sent secrets, which the broker does not keep. */
+const SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
+
+export interface Repetition {
+  readonly terms: Pick<EnqueueRequest, 'args' | 'retries' | 'cwd' | 'umask'>;
+  readonly order: Order | undefined;
+  /** What differs from the first run. */
+  readonly notes: readonly string[];
+}
+
+/** @throws CommandError usage */
+export function repeatTask(stateDir: string, job: JobView, hasChanges: boolean): Repetition {
+  const refusal = (why: string): CommandError =>
+    new CommandError(
+      ExitCode.usage,
+      `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${job.task}"`,
+    );
+  if (!SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
+    throw refusal('it comes from a program, another user or an earlier release');
+  if (hasChanges) throw refusal('--env and --stdin change only a queued command');
+  if (job.args === null || hasRoundedNumber(job.args)) throw refusal('its arguments cannot be copied exactly');
+  const terms = { args: job.args as EnqueueRequest['args'], cwd: job.cwd, umask: job.umask };
+  if (!hasCommandOrder(job.id)) return { terms, order: undefined, notes: [] };
+  openOrders(stateDir);
+  const kept = readOrderedEnvironment(stateDir, job.id);
+  if (kept === null) throw refusal('variables and input are not kept after a success');
+  const { inherited, named, templates, hasStdin } = kept;
+  const stdin = hasStdin === true ? stdinFrom(orderFile(stateDir, job.id, 'stdin')) : undefined;
+  return { terms, order: { environment: { inherited, named, templates }, stdin }, notes: [] };
+}
+
+function hasRoundedNumber(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasRoundedNumber);
+}
