@@ -11,7 +11,9 @@ import {
   DEFAULT_QUEUE,
   MAX_CWD_BYTES,
   MAX_DEPENDENCIES,
+  MAX_JOB_NAME_BYTES,
   MAX_PRIORITY,
+  MAX_STEP_NAME_BYTES,
   REQUEST_LIMITS,
   type RequestLimits,
 } from './limits.js';
@@ -158,6 +160,28 @@ const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
     if (value) draft.exclusive = true;
     return undefined;
   },
+  name(draft, value) {
+    if (!isName(value, MAX_JOB_NAME_BYTES))
+      return `name must have 1 to ${MAX_JOB_NAME_BYTES} bytes without control characters`;
+    draft.name = value;
+    return undefined;
+  },
+  parent(draft, value) {
+    if (!isJobId(value)) return 'parent must be a job id of 32 lower-case hex digits';
+    draft.parent = value;
+    return undefined;
+  },
+  step(draft, value) {
+    if (!isName(value, MAX_STEP_NAME_BYTES))
+      return `step must have 1 to ${MAX_STEP_NAME_BYTES} bytes without control characters`;
+    draft.step = value;
+    return undefined;
+  },
+  fingerprint(draft, value, { maxIdBytes }) {
+    if (!isBoundedText(value, maxIdBytes)) return `fingerprint must have 1 to ${maxIdBytes} bytes without NUL`;
+    draft.fingerprint = value;
+    return undefined;
+  },
 };
 
 const EXCLUSIVE: readonly (readonly [string, string])[] = [
@@ -167,6 +191,18 @@ const EXCLUSIVE: readonly (readonly [string, string])[] = [
   ['delay_ms', 'run_at'],
   ['timeout', 'timeout_ms'],
 ];
+
+/** Whether a text can be the name of a job or a step. */
+export function isName(value: JsonValue, maxBytes: number): value is string {
+  return isBoundedText(value, maxBytes) && !/\p{Cc}/u.test(value);
+}
+
+function stepFault({ parent, step, fingerprint, queue, priority, after }: Draft): string | undefined {
+  if ((parent ?? step ?? fingerprint) === undefined) return undefined;
+  if (parent === undefined || step === undefined) return 'a step needs both parent and step';
+  if (queue !== DEFAULT_QUEUE || priority !== undefined) return 'a step takes its queue and priority from its parent';
+  return after === undefined ? undefined : 'a step cannot have after; let its parent wait for those jobs';
+}
 
 /** Reads the `options` object. Undefined and null mean no options. */
 export function readOptions(
@@ -193,5 +229,5 @@ export function readOptions(
       if (names.has(a) && names.has(b)) return `give ${a} or ${b}, not both`;
     }
   }
-  return draft;
+  return stepFault(draft) ?? draft;
 }

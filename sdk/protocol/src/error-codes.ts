@@ -86,8 +86,9 @@ export const ERROR_CODES = {
   invalid_watch: row('peer', false, false, true, 'job_ids is an array of at most 1,024 job ids'),
   invalid_inspect: row('peer', false, false, true, 'what, id, limit, cursor or state is wrong'),
   retry_rejected: row('none', false, false, true, 'the job cannot run again; reason says why'),
-  priority_rejected: row('none', false, false, true, 'the job does not wait; reason is running or finished'),
+  priority_rejected: row('none', false, false, true, 'the job does not wait; reason is running, finished or step'),
   remove_rejected: row('none', false, false, true, 'the job must be kept; reason says why'),
+  step_rejected: row('peer', false, false, true, 'the step can neither run nor be replayed; reason says why'),
   invalid_policy: row('host', false, false, true, 'the policy file is unreadable or wrong; nothing has changed'),
 } as const satisfies Record<string, ErrorRow>;
 
@@ -105,6 +106,8 @@ export const BROKER_FAILURES = {
   interrupted_too_often: { retryable: false, meaning: 'the job was interrupted too many times' },
   secrets_lost: { retryable: true, meaning: 'the secrets of the job did not come again after a restart; it never ran' },
   dependency_failed: { retryable: false, meaning: 'a job that it depends on failed or was cancelled; it never ran' },
+  deadlock: { retryable: false, meaning: 'the step could never start, or needs resources that its parent lacks' },
+  step_unfinished: { retryable: false, meaning: 'the job ended without waiting for one of its steps' },
 } as const satisfies Record<string, { readonly retryable: boolean; readonly meaning: string }>;
 
 /** A failure type set by the broker. */

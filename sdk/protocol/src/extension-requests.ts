@@ -240,6 +240,8 @@ function readInspect(envelope: Envelope): RequestResult {
   }
   if (what === 'tasks' && request.tasks === undefined)
     return refuse('invalid_inspect', 'inspecting tasks needs their keys');
+  if (what === 'steps' && request.id === undefined)
+    return refuse('invalid_inspect', 'inspecting steps needs the id of their job');
   if ((what === 'job' || what === 'session') && request.id === undefined) {
     return refuse('invalid_inspect', `inspecting a ${what} needs its id`);
   }

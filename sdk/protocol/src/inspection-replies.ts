@@ -25,6 +25,8 @@ export interface WaitingView {
   /** The jobs in its way, at most ten. */
   readonly jobs?: readonly string[];
   readonly resources?: readonly string[];
+  /** Why it cannot start while the asking client's own job waits for it. */
+  readonly endless?: string;
 }
 
 type Reader<T> = (value: unknown) => T;
@@ -109,6 +111,13 @@ const runtime = object(
   },
 );
 
+const progress = object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag });
+const waiting = object({ reason: text, message: text }, { until: number, endless: text }) as Reader<WaitingView>;
+const openStep = object(
+  { id: text, step_path: list(text), state: text },
+  { started_at: maybeNumber, progress, waiting },
+);
+
 const job = object(
   {
     ...{ id: text, task: text, state: text, queue: text, attempt: number, max_attempts: number },
@@ -122,8 +131,14 @@ const job = object(
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
     submitter: text,
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
-    progress: object({ stage: maybeText, percent: maybeNumber, detail: maybeText, coordinating: flag }),
-    waiting: object({ reason: text, message: text }, { until: number }) as Reader<WaitingView>,
+    progress,
+    waiting,
+    name: text,
+    parent: text,
+    root: text,
+    step: text,
+    step_path: list(text),
+    steps: list(openStep),
   },
 );
 
@@ -148,6 +163,7 @@ export const INSPECT_READERS = {
   ...{ stats, resources, job, jobs: list(job), runtimes: list(runtime), schedules: list(schedule) },
   sessions: list(object({ session_id: text })),
   tasks: list(text),
+  steps: list(job),
 };
 
 export type InspectReplies = Members<typeof INSPECT_READERS>;

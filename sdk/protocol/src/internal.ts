@@ -1,10 +1,17 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
+export { isName } from './enqueue-options.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export * from './job-kinds.js';
-export { OWNER_SOCKET_SUFFIX, TAY_JSON_LIMITS, TAY_VALUE_LIMITS } from './limits.js';
+export {
+  MAX_JOB_NAME_BYTES,
+  MAX_STEP_NAME_BYTES,
+  OWNER_SOCKET_SUFFIX,
+  TAY_JSON_LIMITS,
+  TAY_VALUE_LIMITS,
+} from './limits.js';
 export {
   hasCommandOrder,
   ORDER_MARK,

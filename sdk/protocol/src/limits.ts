@@ -80,6 +80,10 @@ export const MAX_PRIORITY = 1_000_000;
 export const MAX_DEPENDENCIES = 1_024;
 /** The option `cwd`. */
 export const MAX_CWD_BYTES = 4_096;
+/** The option `step`. */
+export const MAX_STEP_NAME_BYTES = 128;
+/** The option `name`. */
+export const MAX_JOB_NAME_BYTES = 255;
 /** Entries of `uses`. */
 export const MAX_USED_RESOURCES = 32;
 /** Units of one resource. */

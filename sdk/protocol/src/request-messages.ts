@@ -44,6 +44,8 @@ export interface Hello extends Base<'hello'> {
   readonly max_silence_ms?: number;
   /** The executor wants the outcomes of a job's dependencies in `execute`. */
   readonly after_results?: boolean;
+  /** The job that has started this client, and so waits for the jobs that the client watches. */
+  readonly within_job?: string;
   readonly resume?: readonly ResumeEntry[];
 }
 
@@ -93,6 +95,14 @@ export interface EnqueueOptions {
   readonly cwd?: string;
   /** Extension: the umask for the job's files. */
   readonly umask?: number;
+  /** Extension: the job's name for people. */
+  readonly name?: string;
+  /** Extension: the running job of which this is a step. */
+  readonly parent?: string;
+  /** Extension: the step's name, unique within one attempt of `parent`. */
+  readonly step?: string;
+  /** Extension: stands for whatever defines a step's work besides its task and arguments. */
+  readonly fingerprint?: string;
 }
 
 /** Asks for a job. */
@@ -186,6 +196,7 @@ export const INSPECTABLE = [
   'schedules',
   'resources',
   'tasks',
+  'steps',
 ] as const;
 /** A thing that `inspect` can show. */
 export type Inspectable = (typeof INSPECTABLE)[number];

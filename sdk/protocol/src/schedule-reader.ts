@@ -66,13 +66,14 @@ const NOT_FOR_SCHEDULES = {
   submission_id: 'every firing has a job id of its own; name the schedule by declaration_id',
   run_at: 'the schedule says when; use start_at or delay for the first firing',
   after: 'only a single job can wait for others',
+  parent: 'only a single job can be a step',
 } as const;
 
 /** The options of every firing, or a sentence about what is wrong. */
 function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits, extension: boolean): OptionsResult {
   const options = readOptions(value, limits, extension);
   if (typeof options === 'string') return options;
-  for (const name of ['id', 'submission_id', 'run_at', 'after'] as const) {
+  for (const name of ['id', 'submission_id', 'run_at', 'after', 'parent'] as const) {
     if (options[name] !== undefined) return `${name} is no option of a schedule: ${NOT_FOR_SCHEDULES[name]}`;
   }
   return options;

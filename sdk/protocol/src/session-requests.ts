@@ -2,6 +2,7 @@
 
 import { type Envelope, isBoundedText } from './envelope.js';
 import { isCount } from './host-policy.js';
+import { isJobId } from './job-ids.js';
 import { type JsonObject, type JsonValue, RawJson } from './json/raw.js';
 import {
   MAX_ATTRIBUTES_BYTES,
@@ -89,6 +90,11 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
   const afterResults = envelope.value('after_results') ?? false;
   if (typeof afterResults !== 'boolean') return invalidHello('after_results must be a boolean');
   if (afterResults) hello.after_results = true;
+  const withinJob = envelope.value('within_job') ?? null;
+  if (withinJob !== null) {
+    if (!isJobId(withinJob)) return invalidHello('within_job must be a job id');
+    hello.within_job = withinJob;
+  }
   const resume = readResume(envelope.value('resume') ?? []);
   if (resume === undefined) return invalidHello('resume must be an array of at most 1024 executions');
   if (mode === 'client' && resume.length > 0) return invalidHello('a client has nothing to resume');
