@@ -107,7 +107,7 @@ export async function serveLocked(
     running: () => new Map([...engine.view.executions].map(([id, { job }]) => [id, job.id])),
     isKept: (id: string) => journal.findJob(id) !== null,
     isRemoved: (id: string) => journal.findJob(id) === 'expired',
-    isNeeded: (id: string) => journal.dependentsOf(id).length > 0,
+    isNeeded: (id: string) => journal.dependentsOf(id).length > 0 || journal.mayBeReplayed(id),
   };
   const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);
   const housekeeping = new Housekeeping(() => engine.view.executions.size > 0 || degradation.isDegraded);

@@ -9,6 +9,7 @@ import type { Job, Secrets } from './model/job.js';
 import type { ConnectionId } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
+import type { StepRecord } from './model/step-record.js';
 import type { StoredPayload } from './ports.js';
 
 /** What the driver has to do once the records of the turn are durable, in this order. */
@@ -61,6 +62,8 @@ export interface Records {
   readonly replacedJobs: string[];
   /** Leftovers by execution id. Null: it has ended. */
   readonly holds: Map<string, Hold | null>;
+  /** By root and path. */
+  readonly steps: Map<string, StepRecord>;
   readonly sessions: Set<Session>;
   readonly schedules: Set<Schedule>;
   /** Finished jobs of which only the id is kept from now on. */
@@ -76,6 +79,7 @@ export function noRecords(): Records {
     jobs: new Set(),
     replacedJobs: [],
     holds: new Map(),
+    steps: new Map(),
     sessions: new Set(),
     schedules: new Set(),
     tombstones: [],

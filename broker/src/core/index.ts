@@ -19,6 +19,7 @@ export {
 export { allowedSilenceMs } from './model/peer.js';
 export { Schedule, type ScheduleDefinition } from './model/schedule.js';
 export { Session } from './model/session.js';
+export type { StepRecord, StepTerms } from './model/step-record.js';
 export type { Moment } from './model/timers.js';
 export type {
   Archive,

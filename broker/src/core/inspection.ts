@@ -15,6 +15,7 @@ import {
   rawJobMember,
 } from './jobs/job-view.js';
 import { nextJobs } from './jobs/start-order.js';
+import { executionsWithin } from './jobs/step-records.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
@@ -26,7 +27,9 @@ import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
+import { endlessWait } from './sharing/deadlock.js';
 import { heldSlots } from './sharing/held-slots.js';
+import { stepMembers } from './sharing/step-view.js';
 import { resourcesView, waitingView } from './sharing/waiting.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 
@@ -45,10 +48,10 @@ const WAITING = 'waiting';
 
 /** Describes an invalid filter or cursor. An empty page, or the first page again, would look like a valid reply. */
 function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | undefined {
-  if (what !== 'jobs' && what !== 'sessions') return undefined;
-  const states: readonly string[] = what === 'jobs' ? [...JOB_STATES, FAILED, WAITING] : SESSION_STATES;
+  if (what !== 'jobs' && what !== 'steps' && what !== 'sessions') return undefined;
+  const states: readonly string[] = what !== 'sessions' ? [...JOB_STATES, FAILED, WAITING] : SESSION_STATES;
   if (state !== undefined && !states.includes(state)) return `state must be one of ${states.join(', ')}`;
-  if (what === 'jobs' && cursor !== undefined && !/^\d{1,15}$/.test(cursor))
+  if (what !== 'sessions' && cursor !== undefined && !/^\d{1,15}$/.test(cursor))
     return 'cursor must be next_cursor of the page before';
   if (what === 'jobs' && state === undefined && id !== undefined && id.length < SHORTEST_ID && !findSession(core, id))
     return `id must have at least ${SHORTEST_ID} characters`;
@@ -68,6 +71,7 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
     case 'job':
       return inspectJob(core, peer, request);
     case 'jobs':
+    case 'steps':
       return answer(core, peer, request, ...jobsPage(core, request));
     case 'session': {
       const session = findSession(core, request.id ?? '');
@@ -112,9 +116,14 @@ function liveJobs(core: Core, request: Inspect): JobPage {
   return { jobs, nextCursor: found.length > jobs.length && last !== undefined ? String(last.seq) : null };
 }
 
+function findPage(core: Core, request: Inspect): JobPage {
+  if (request.what === 'steps') return core.archive.listSteps(request);
+  return isLive(request.state) ? liveJobs(core, request) : core.archive.listJobs(request);
+}
+
 /** Jobs up to the size of a frame, because errors can be long. The next page begins where this one ends. */
 function jobsPage(core: Core, request: Inspect): [string, string | null] {
-  const page = isLive(request.state) ? liveJobs(core, request) : core.archive.listJobs(request);
+  const page = findPage(core, request);
   const texts: string[] = [];
   let room = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT) - ENVELOPE_BYTES;
   let last = '';
@@ -141,9 +150,11 @@ function sessionOf(core: Core, { definition }: Job): string {
 }
 
 /** The members that say when a job may run. Defaults are left out. */
-function sharingOf(core: Core, job: Job): string {
+function sharingOf(core: Core, job: Job, endless?: string): string {
   const { after, runIf, needs, cwd, umask } = job.definition;
-  const waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
+  let waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
+  if (endless !== undefined)
+    waiting = { reason: 'dependency', message: 'the job that waits for it', ...waiting, endless };
   const terms = {
     priority: job.priority || undefined,
     after: after.length > 0 ? after : undefined,
@@ -154,7 +165,7 @@ function sharingOf(core: Core, job: Job): string {
   // A job that is still stopping has its units only in its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
   const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
-  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more });
+  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more }) + stepMembers(core, job);
 }
 
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {
@@ -168,10 +179,10 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   if (job === null) return;
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(job.error);
-  const stopping =
-    (isFinal(job.state) && [...core.executions.values()].some((run) => run.job.id === job.id)) || undefined;
+  const stopping = (isFinal(job.state) && executionsWithin(core, job).length > 0) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
-  const more = courseFields(job) + sessionOf(core, job) + sharingOf(core, job) + tries + rawJobMember('error', error);
+  const sharing = sharingOf(core, job, endlessWait(core, peer, job));
+  const more = courseFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 

@@ -3,6 +3,7 @@ import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
 import type { Session } from './model/session.js';
+import type { StepRecord } from './model/step-record.js';
 
 /** The jobs and sessions that are in the journal and not in memory. */
 export interface Archive {
@@ -12,6 +13,10 @@ export interface Archive {
   readResult(job: Job): JsonText | null;
   /** Ids of the jobs that name this one in `after` and have not succeeded, oldest first. */
   dependentsOf(id: string): string[];
+  findStep(root: string, path: string): StepRecord | null;
+  countSteps(root: string): number;
+  /** The latest job of each step of the root `id`, oldest first. */
+  listSteps(asked: PageRequest): JobPage;
   findSession(id: string): Session | null;
   /** Newest first. All jobs, those that ended in a state, or those of the session `id` or whose id begins with it. */
   listJobs(asked: PageRequest): JobPage;

@@ -10,6 +10,7 @@
 import { link } from './jobs/dependencies.js';
 import { beginExecution, hasEnded } from './jobs/executions.js';
 import { interrupt, jobDue, makeReady, restartsForFree } from './jobs/settlement.js';
+import { linkStep } from './jobs/step-records.js';
 import { awaitSecrets } from './jobs/submission.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
@@ -55,6 +56,7 @@ export function restore(core: Core, stored: StoredState): void {
   // The graph comes first, because restoring an execution can end its job.
   for (const job of stored.jobs) core.jobs.set(job.id, job);
   for (const job of stored.jobs) link(core, job);
+  for (const job of stored.jobs) linkStep(core, job);
   const waiting: Job[] = [];
   const running: Job[] = [];
   for (const job of stored.jobs) {

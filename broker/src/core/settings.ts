@@ -82,6 +82,8 @@ export const LIMITS = {
   maxInterruptions: row('count', 3, 1, 1_000, '`interrupted_too_often`', 'interruptions before a job fails'),
   queueConcurrency: row('count', 65_535, 1, 65_535, 'jobs wait', 'jobs of one queue that run at once'),
   maxLiveJobs: row('count', 200_000, 1, 10_000_000, '`capacity`', 'unfinished jobs'),
+  maxSteps: row('count', 10_000, 1, 100_000, '`step_rejected`', 'steps of one job, nested ones included'),
+  maxStepDepth: row('count', 8, 1, 32, '`step_rejected`', 'levels of steps within steps'),
   resumeWindowMs: row('ms', 15_000, 0, DAY, '`executor_lost`', 'how long a lost executor may take to come back'),
   secretsWindowMs: row('ms', 60_000, 0, DAY, '`secrets_lost`', 'how long a job waits for secrets lost by a restart'),
   maxSecretsHeld: row('bytes', 256 * MIB, 0, 16 * GIB, '`capacity`', 'secrets of all unfinished jobs, in memory'),

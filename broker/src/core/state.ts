@@ -75,6 +75,8 @@ export class Core {
   readonly coordinators = new Set<Execution>();
   /** What waiting jobs kept from later ones in the last round of dispatching. */
   claims: { readonly job: Job; readonly needs: Needs }[] = [];
+  /** Set while a search for a deadlock is planned. */
+  deadlockCheck: Timer | null = null;
   policy: Policy;
   /** The work gate is closed. */
   isPaused: boolean;

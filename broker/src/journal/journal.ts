@@ -23,13 +23,15 @@ import type {
   Schedule,
   Session,
   SessionPage,
+  StepRecord,
   StoredPayload,
   StoredState,
 } from '../core/index.js';
+import { hasFailed } from '../core/index.js';
 import { Census } from './census.js';
 import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
-import { listEnded, listJobs, listSessions } from './listing.js';
+import { listEnded, listJobs, listSessions, listSteps } from './listing.js';
 import { LogSync } from './log-sync.js';
 import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
@@ -123,6 +125,7 @@ export class Journal implements Archive {
       for (const [id, hold] of records.holds) this.#writeHold(id, hold);
       for (const job of records.jobs) this.#jobs.write(job);
       this.#jobs.finish();
+      for (const step of records.steps.values()) this.#writeStep(step);
       for (const session of records.sessions) this.#writeSession(session);
       for (const schedule of records.schedules) this.#writeSchedule(schedule);
       for (const id of records.tombstones) this.#writeTombstone(id, buried);
@@ -165,6 +168,10 @@ export class Journal implements Archive {
         timeoutMs,
       );
     }
+  }
+
+  #writeStep({ root, path, job, askedIn, askedAs }: StepRecord): void {
+    this.#sql('INSERT OR REPLACE INTO steps VALUES (?, ?, ?, ?, ?)').run(root, path, job, askedIn, askedAs);
   }
 
   #writeSession(session: Session): void {
@@ -248,6 +255,27 @@ export class Journal implements Archive {
   dependentsOf(id: string): string[] {
     const text = 'SELECT id FROM dependencies CROSS JOIN jobs ON seq = child WHERE parent = ? ORDER BY child';
     return this.#sql(text).pluck().all(id) as string[];
+  }
+
+  findStep(root: string, path: string): StepRecord | null {
+    const text =
+      'SELECT root, path, job, asked_in AS askedIn, asked_as AS askedAs FROM steps WHERE root = ? AND path = ?';
+    return (this.#sql(text).get(root, path) as StepRecord | undefined) ?? null;
+  }
+
+  countSteps(root: string): number {
+    return this.#sql('SELECT count(*) FROM steps WHERE root = ?').pluck().get(root) as number;
+  }
+
+  listSteps(asked: PageRequest): JobPage {
+    return listSteps(this.database, asked);
+  }
+
+  /** Whether a job is a step of one that may run again, and then needs its output. */
+  mayBeReplayed(id: string): boolean {
+    const root = this.#sql('SELECT root FROM steps WHERE job = ?').pluck().get(id) as string | undefined;
+    const job = root === undefined ? null : this.findJob(root);
+    return job !== null && job !== 'expired' && (job.completedAt === null || hasFailed(job));
   }
 
   findSession(id: string): Session | null {

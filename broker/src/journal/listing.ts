@@ -21,6 +21,13 @@ export function listJobs(database: Database, asked: PageRequest): JobPage {
   return pageOf(rows as JobRow[], limit);
 }
 
+/** The steps of the job `id`, oldest first. */
+export function listSteps(database: Database, { id, limit, cursor }: PageRequest): JobPage {
+  const text = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?) AND +jobs.seq > ?
+    AND ifnull(outcomes.state, 0) < ${TOMBSTONE} ORDER BY +jobs.seq LIMIT ?`;
+  return pageOf(database.prepare(text).all(id, Number(cursor ?? 0), limit) as JobRow[], limit);
+}
+
 /** A condition with one parameter for each task. It has no index, which every enqueue would pay for. */
 function ofTasks(column: string, tasks: readonly string[] | undefined): string {
   return tasks === undefined ? '' : ` AND ${column} IN (${tasks.map(() => '?').join()})`;

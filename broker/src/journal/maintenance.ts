@@ -4,7 +4,8 @@
  *
  * It never removes unfinished jobs. Jobs of an open session also stay, because the broker must still answer for their
  * ids. If the journal is too large, finished jobs of open sessions lose their large arguments. A repeated id still gets
- * the result. A dependency stays until the jobs that name it have succeeded or are gone.
+ * the result. A dependency stays until the jobs that name it have succeeded or are gone, and a step
+ * as long as its outermost job.
  */
 
 import type { Database } from 'better-sqlite3';
@@ -77,6 +78,7 @@ export class Maintenance {
         const jobs = this.#finished(before, limit);
         for (const { seq, id } of jobs) {
           removed.push(deleteJob(this.#sql, seq) as number);
+          this.#sql('DELETE FROM steps WHERE root = ?').run(id);
           this.onForgotten(id);
         }
         if (jobs.length > 0 || before === Number.MAX_SAFE_INTEGER) return jobs.length;
@@ -88,10 +90,11 @@ export class Maintenance {
     return dropped;
   }
 
-  /** The jobs that ended before a time, without dependencies and those of open sessions. */
+  /** The jobs that ended before a time, without dependencies, steps and those of open sessions. */
   #finished(before: number, limit: number): { seq: number; id: string }[] {
     const text = `SELECT outcomes.seq, jobs.id FROM outcomes CROSS JOIN jobs USING (seq) WHERE completed_at < ?
       AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
+      AND NOT EXISTS (SELECT 1 FROM steps WHERE job = jobs.id)
       AND (session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL)) ORDER BY completed_at LIMIT ?`;
     return this.#sql(text).all(before, limit) as { seq: number; id: string }[];
   }

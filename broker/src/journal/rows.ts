@@ -12,6 +12,7 @@ import {
   Schedule,
   type ScheduleDefinition,
   Session,
+  type StepTerms,
   type StoredExecution,
 } from '../core/index.js';
 
@@ -25,6 +26,8 @@ type JobTerms = Pick<
   readonly foreign?: NonNullable<Job['foreign']> | undefined;
   /** Absent before 0.5.0. */
   readonly submitter?: Submitter;
+  readonly name?: string | undefined;
+  readonly step?: StepTerms | undefined;
   readonly suspension?: NonNullable<Job['suspension']> | undefined;
 };
 
@@ -89,7 +92,7 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
 );
 
 export function termsText(job: Job): string | null {
-  const { definition, spentAttempts: spent, newPriority, foreign, suspension, submitter } = job;
+  const { definition, spentAttempts: spent, newPriority, foreign, suspension, submitter, name, step } = job;
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
   if (
@@ -98,7 +101,7 @@ export function termsText(job: Job): string | null {
     // A program's plain job is read back as such, and keeps the cheaper row.
     submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? foreign ?? suspension) === null &&
+    (newPriority ?? foreign ?? suspension ?? name ?? step) === null &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
     return null;
@@ -116,6 +119,8 @@ export function termsText(job: Job): string | null {
     foreign: foreign ?? undefined,
     suspension: suspension ?? undefined,
     submitter,
+    name: name ?? undefined,
+    step: step ?? undefined,
   } satisfies JobTerms);
 }
 
@@ -127,6 +132,8 @@ export function jobOf(row: JobRow): Job {
     foreign = null,
     suspension = null,
     submitter,
+    name = null,
+    step = null,
     ...terms
   } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
   // Definitions are compared by the keys that they have.
@@ -153,6 +160,8 @@ export function jobOf(row: JobRow): Job {
   job.foreign = foreign;
   job.suspension = suspension;
   job.submitter = submitter ?? assumedSubmitter(row.id, task, terms.cwd);
+  job.name = name;
+  job.step = step;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

@@ -17,6 +17,7 @@ import type { Database } from 'better-sqlite3';
  *
  * `dependencies` links the id of a job to the number of each job that names it in `after` and has not succeeded.
  * `holds` has the executions that may still run although their jobs have gone on without them.
+ * `steps` has the latest job of each step, under the id of its outermost job.
  */
 const MIGRATIONS: readonly string[] = [
   `CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
@@ -67,8 +68,10 @@ const MIGRATIONS: readonly string[] = [
      id TEXT PRIMARY KEY, execution TEXT NOT NULL, job_id TEXT NOT NULL, task TEXT NOT NULL, timeout_ms INTEGER NOT NULL) WITHOUT ROWID;`,
   `ALTER TABLE sessions ADD COLUMN runtime_identity TEXT;
    ALTER TABLE sessions ADD COLUMN runtime_mark TEXT;`,
-  // Only the version changes: 0.4.0 would take `submitter` in `terms` for a part of the job's definition.
-  '',
+  `CREATE TABLE steps (
+     root TEXT NOT NULL, path TEXT NOT NULL, job TEXT NOT NULL, asked_in TEXT NOT NULL, asked_as TEXT NOT NULL,
+     PRIMARY KEY (root, path)) WITHOUT ROWID;
+   CREATE INDEX steps_by_job ON steps (job);`,
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */

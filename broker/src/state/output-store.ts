@@ -21,7 +21,7 @@ export interface KnownJobs {
   isKept(jobId: string): boolean;
   /** Whether only its id is kept. */
   isRemoved?(jobId: string): boolean;
-  /** Whether a job that names it in `after` has not succeeded. */
+  /** Whether a job that names it in `after`, or whose step it is, has not succeeded. */
   isNeeded(jobId: string): boolean;
 }
 

@@ -1,14 +1,15 @@
 /** Stopping: the `cancel` request and time limits. The job's end is durable before the executor is asked to stop. */
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
-import { isFinal, type Job } from '../model/job.js';
+import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
 import { after, type Core, hostTime, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
-import { executionOf, hasEnded, runsNow, stopExecution } from './executions.js';
+import { hasEnded, runsNow, stopExecution } from './executions.js';
 import { jobText } from './job-view.js';
 import { markForeign } from './ownership.js';
-import { afterTimeout, brokerError, conclude } from './settlement.js';
+import { abort, abortSteps, afterTimeout, conclude } from './settlement.js';
+import { executionsWithin } from './step-records.js';
 
 /** Handles `cancel`. A second cancel of the same job succeeds too. */
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
@@ -22,36 +23,34 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (request.if_waiting === true && runsNow(core, job)) {
     return refuse(core, peer, request, 'cancel_rejected', 'the job is running', ',"reason":"running"');
   }
-  const execution = isFinal(job.state) ? lastExecutionOf(core, job) : executionOf(core, job);
-  const isAway = execution?.connection === null && !hasEnded(core, execution);
+  const executions = executionsWithin(core, job);
+  let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
   if (!isFinal(job.state)) {
     // The moment of a cancel decides where the output ends.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    conclude(core, job, { to: 'cancelled', error: brokerError('cancelled') });
-    if (execution !== null) stopExecution(core, execution, 'cancel');
+    abort(core, job);
   }
   // Plain Tay does not know `stopped`.
-  const answer = (stopped: boolean): void => {
-    const more = peer.extension ? `,"stopped":${stopped}` : '';
+  const answer = (): void => {
+    const more = peer.extension ? `,"stopped":${isStopped && running.size === 0}` : '';
     const fields = `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`;
     reply(core, peer, 'cancelled', requestId, fields);
   };
-  const isRunning = execution !== null && core.executions.has(execution.executionId);
-  if (!isRunning || waitMs === 0) return answer(!isRunning && !isAway);
-  const answerOnce = (stopped: boolean): void => {
+  const running = new Set(executions.filter(({ executionId }) => core.executions.has(executionId)));
+  if (running.size === 0 || waitMs === 0) return answer();
+  const onEnd = (execution: Execution, stopped: boolean): void => {
+    isStopped &&= stopped;
+    running.delete(execution);
+    if (running.size > 0) return;
     timer.cancel();
-    execution.cancels.delete(answerOnce);
-    answer(stopped);
+    answer();
   };
-  const timer = after(core, waitMs, () => answerOnce(false));
+  const timer = after(core, waitMs, () => {
+    for (const { cancels } of running) cancels.delete(onEnd);
+    answer();
+  });
   peer.outstanding.add(requestId);
-  execution.cancels.add(answerOnce);
-}
-
-/** The execution of a cancelled job that still holds its slot. */
-function lastExecutionOf(core: Core, job: Job): Execution | null {
-  for (const execution of core.executions.values()) if (execution.job === job) return execution;
-  return null;
+  for (const { cancels } of running) cancels.add(onEnd);
 }
 
 /** Gives an execution `ms` from now on. */
@@ -80,6 +79,7 @@ function timeLimitOver(core: Core, execution: Execution): void {
   if (execution.phase === 'running') {
     execution.phase = 'stopping';
     stopExecution(core, execution, 'timeout');
+    abortSteps(core, execution.job, 'its parent has timed out');
     if (execution.extension) return limitTime(core, execution, core.settings.timeoutGraceMs);
   }
   const { job } = execution;

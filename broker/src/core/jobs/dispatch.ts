@@ -14,10 +14,12 @@ import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import { Budget } from '../sharing/budget.js';
+import { checkDeadlockSoon, failStep } from '../sharing/deadlock.js';
+import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../sharing/lending.js';
 import { type Placement, place } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
 import { requestStart } from '../sharing/standby.js';
-import { pickUnits } from '../sharing/units.js';
+import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
 import { stoppingDependency } from './dependencies.js';
@@ -82,7 +84,14 @@ function runRound(core: Core): Reserved[] {
       continue;
     }
     const placement = place(core, job, lane.route, budget);
+    if (placement.obstacle === 'loan') {
+      core.lanes.drop(lane);
+      failStep(core, job, loanFault(ancestorsOf(core, job), placement.needs) as string);
+      pushHead(core, heads, lane);
+      continue;
+    }
     if (placement.obstacle !== null) {
+      if (job.step !== null) checkDeadlockSoon(core);
       claim(core, job, placement, budget);
       continue;
     }
@@ -105,8 +114,8 @@ function runRound(core: Core): Reserved[] {
     if (secrets === 'missing') awaitSecrets(core, job);
     else if (peer.extension || fitsPlainWorker(core, job, secrets)) {
       if (!awaitCopies(core, job, peer)) {
-        start(core, job, peer, secrets, needs);
-        budget.take(needs);
+        const { terms } = start(core, job, peer, secrets, needs);
+        budget.take(countedNeeds(core, terms));
       }
     } else {
       core.lanes.insert(job, { ...lane.route, large: true });
@@ -135,7 +144,7 @@ function holdBack(core: Core, job: Job): void {
  * Otherwise later jobs could take the slot and the resources in turns for ever.
  */
 function claim(core: Core, job: Job, { obstacle, needs }: Placement, budget: Budget): void {
-  if (needs === null) return;
+  if (needs === null || lendersAmong(ancestorsOf(core, job)).length > 0) return;
   if (obstacle === 'resource' || obstacle === 'host') job.isClaiming = true;
   else if (obstacle !== 'slot' && obstacle !== 'queue') return;
   if (!job.isClaiming && !needs.exclusive) return;
@@ -175,7 +184,7 @@ function sortByOp(core: Core, task: string): void {
   }
 }
 
-function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): void {
+function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): Execution {
   const { task, queue, sessionId, timeoutMs, cwd, umask } = job.definition;
   moveJob(job, 'executing');
   if (peer.isForeign) markForeign(core, job, 'served');
@@ -203,8 +212,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const clock = { since: hostTime(core), heldAt: null };
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
   execution.terms = termsOf(core, job, peer, needs);
-  const units = needs === null ? undefined : pickUnits(core, needs);
-  if (units !== undefined) execution.terms = { ...execution.terms, units };
+  if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs) };
+  const { units } = execution.terms;
   beginExecution(core, execution);
   limitTime(core, execution, timeoutMs);
   core.records.jobs.add(job);
@@ -227,4 +236,5 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     if (session !== null && mayPin(session, peer)) tail += ',"may_pin":true';
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });
+  return execution;
 }

@@ -3,6 +3,7 @@
  * what they serve and what may run again.
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
+import { sameJson } from '@reelhost/protocol';
 import type { Job, JsonText } from '../model/job.js';
 import type { Core } from '../state.js';
 
@@ -60,4 +61,10 @@ export function oneLine(reason: string): string {
     .slice(0, 2 * MAX_REASON)
     .replace(/\s+/g, ' ')
     .slice(0, MAX_REASON);
+}
+
+export function sameArgs(core: Core, job: Job, args: JsonText): boolean {
+  const stored = job.args ?? core.archive.readArgs(job);
+  // If the arguments of a finished job are no longer kept, only the rest can be compared.
+  return stored === args || stored === 'null' || sameJson(stored, args);
 }

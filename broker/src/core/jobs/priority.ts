@@ -4,18 +4,26 @@ import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
 import { runsNow } from './executions.js';
+import { countSteps, openSteps } from './step-records.js';
 
 export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_priority'>): void {
   const { job_id: id, priority } = request;
   const job = findJob(core, id);
   if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
-  if (job === 'expired' || runsNow(core, job) || isFinal(job.state)) {
+  if (job !== 'expired' && job.step !== null) {
+    const text = `it is a step; change the priority of its job ${job.step.root}`;
+    return refuse(core, peer, request, 'priority_rejected', text, ',"reason":"step"');
+  }
+  // A running job passes its priority on to its steps.
+  if (job === 'expired' || (runsNow(core, job) && countSteps(core, id) === 0) || isFinal(job.state)) {
     const reason = job !== 'expired' && job.state === 'executing' ? 'running' : 'finished';
     return refuse(core, peer, request, 'priority_rejected', `the job is ${reason}`, `,"reason":"${reason}"`);
   }
   if (priority !== job.priority) {
-    core.lanes.setPriority(job, priority);
-    core.records.jobs.add(job);
+    for (const each of [job, ...openSteps(job)]) {
+      core.lanes.setPriority(each, priority);
+      core.records.jobs.add(each);
+    }
     core.dispatchWanted = true;
   }
   reply(core, peer, 'priority_set', request.request_id, `,"job_id":"${id}","priority":${priority}`);

@@ -4,12 +4,13 @@
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork } from '@reelhost/protocol/internal';
-import { findDurableJob } from '../lookup.js';
+import { findDurableJob, rootOf } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log, type RequestOf, refuse, reply } from '../state.js';
 import { dependentsFinder } from './retry.js';
-import { recordTaskName } from './task-names.js';
+import { bury } from './settlement.js';
+import { recordedSteps } from './step-records.js';
 
 type Fault = readonly [reason: string, text: string];
 
@@ -20,11 +21,7 @@ export function removeJob(core: Core, peer: Peer, request: RequestOf<'remove'>):
   const fault = removalFault(core, peer, job);
   if (fault !== null) return refuse(core, peer, request, 'remove_rejected', fault[1], `,"reason":"${fault[0]}"`);
   if (job !== 'expired') {
-    // A job that ran before 0.5.0 may be the only evidence of its task.
-    recordTaskName(core, job);
-    core.recent.delete(id);
-    core.records.tombstones.push(id);
-    core.effects.push({ kind: 'removeJobFiles', jobId: id });
+    for (const each of [...recordedSteps(core, id), job]) bury(core, each);
     log(core, 'debug', 'job.removed', { jobId: id });
   }
   reply(core, peer, 'removed', request.request_id, `,"job_id":"${id}"`);
@@ -38,7 +35,7 @@ function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | nul
     return ['remote', 'it belongs to a session or a remote server, which may still ask for its result'];
   if (wholeOfQueue(queue) !== undefined) return ['part', 'it is a part of another job'];
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];
-  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id))
+  if ([...core.holds.values()].some(({ jobId }) => rootOf(core, jobId) === job.id))
     return ['still_running', 'its last run has not stopped yet; try again when it has'];
   for (const dependent of dependentsFinder(core)(job.id)) {
     if (!isFinal(dependent.state)) return ['needed', `the unfinished job ${dependent.id} depends on it`];

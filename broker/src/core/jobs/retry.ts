@@ -58,6 +58,7 @@ function cleanupFault(core: Core, id: string): RetryFault | null {
 
 function retryFault(core: Core, job: Job): RetryFault | null {
   if (job.definition.sessionId !== null) return { reason: 'session', text: 'a job of a session never runs again' };
+  if (job.step !== null) return { reason: 'step', text: `it is a step; retry its job ${job.step.root}` };
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
   if ([...core.holds.values()].some(({ jobId }) => jobId === job.id)) {
@@ -115,6 +116,7 @@ function replace(core: Core, old: Job): Job {
   job.newPriority = old.newPriority;
   job.foreign = foreignAfterRetry(old);
   job.submitter = old.submitter;
+  job.name = old.name;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

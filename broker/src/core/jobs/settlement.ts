@@ -26,11 +26,12 @@ import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
 import { isNeedless, unlink } from './dependencies.js';
-import { detachExecution, freeExecution, hasEnded } from './executions.js';
+import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from './executions.js';
 import { oneLine, opOf, programFailure } from './job-contents.js';
 import { isLarge, settledFields } from './job-view.js';
 import { inheritForeign } from './ownership.js';
 import { flushProgress } from './subscribers.js';
+import { recordTaskName } from './task-names.js';
 
 export type Fate =
   | { readonly to: 'completed'; readonly result: JsonText }
@@ -58,6 +59,26 @@ export function endExecution(core: Core, execution: Execution, fate: Fate, stopp
 export function conclude(core: Core, job: Job, fate: Fate): void {
   move(core, job, fate);
   if (job.dependents !== null && isFinal(job.state)) settleDependents(core, job);
+}
+
+/** Cancels an unfinished job, and asks its executor to stop. */
+export function abort(core: Core, job: Job, message?: string): void {
+  const execution = executionOf(core, job);
+  conclude(core, job, { to: 'cancelled', error: brokerError('cancelled', message) });
+  if (execution !== null) stopExecution(core, execution, 'cancel');
+}
+
+export function abortSteps(core: Core, { steps }: Job, message: string): void {
+  if (steps !== null) for (const step of [...steps]) abort(core, step, message);
+}
+
+/** Keeps only the id of a finished job. */
+export function bury(core: Core, job: Job): void {
+  // A job that ran before 0.5.0 may be the only evidence of its task.
+  recordTaskName(core, job);
+  core.recent.delete(job.id);
+  core.records.tombstones.push(job.id);
+  core.effects.push({ kind: 'removeJobFiles', jobId: job.id });
 }
 
 /** A loop and no recursion, because a chain may have any length. */
@@ -141,11 +162,25 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   core.recent.add(job);
   if (hasCommandOrder(job.id) && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
   tellSubscribers(core, job);
+  abortSteps(core, job, 'its parent has ended');
+  job.steps = null;
+  if (job.step !== null) leaveParent(core, job, core.jobs.get(job.step.parent));
   core.queuedFirings.get(job.id)?.();
   core.queuedFirings.delete(job.id);
   if (end.to === 'completed') endOutage(core, job);
   else wakeHeld(core, core.outages.leave(job));
   if (job.definition.sessionId !== null) keepInSession(core, job, job.definition.sessionId);
+}
+
+/** A parent that makes progress is not what crashes its executor, so its interruptions count anew. */
+function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
+  parent?.steps?.delete(step);
+  let ancestor = hasFailed(step) ? undefined : parent;
+  while (ancestor !== undefined) {
+    if (ancestor.interruptions > 0) core.records.jobs.add(ancestor);
+    ancestor.interruptions = 0;
+    ancestor = core.jobs.get(ancestor.step?.parent ?? '');
+  }
 }
 
 /** A success or a new job is a sign that the service of its key is back. Other waits of its jobs go on. */

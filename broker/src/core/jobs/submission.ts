@@ -6,7 +6,7 @@
  * the first answer. An id with only a tombstone never runs again.
  */
 
-import { type Enqueue, type EnqueueOptions, sameJson, submissionJobId, usesFault } from '@reelhost/protocol';
+import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
 import { submitterOf } from '@reelhost/protocol/internal';
 import { findJob, findSession } from '../lookup.js';
 import {
@@ -25,10 +25,12 @@ import { ENVELOPE_BYTES } from '../settings.js';
 import { after, type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
 import { dependencyFault, failedDependency, isNeedless, link } from './dependencies.js';
 import { DEPENDENCY_BYTES } from './dependency-results.js';
+import { sameArgs } from './job-contents.js';
 import { jobText, settledFields } from './job-view.js';
 import { isForeignSubmitter } from './ownership.js';
 import { weighSecrets } from './secret-places.js';
 import { afterDependency, brokerError, conclude, endOutage, jobDue, makeReady, SKIPPED } from './settlement.js';
+import { addStep, askForStep } from './steps.js';
 import { watchJob } from './subscribers.js';
 import { withKnownRetries, withTaskRetries } from './task-retries.js';
 
@@ -48,12 +50,16 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (definition.after.length > 0 && argsBytes + (secrets?.growth ?? 0) > room)
     return tooLarge(core, peer, request, 'args beside so many dependencies', Math.max(0, room));
   const id = idOf(core, options);
+  const step = options.parent === undefined ? undefined : askForStep(core, peer, request, id);
+  if (step?.kind === 'refused')
+    return refuse(core, peer, request, 'step_rejected', step.text, `,"reason":"${step.reason}"`);
+  if (step?.kind === 'known') return answerKnown(core, peer, request, step.job, true, secrets);
   const known = options.id === undefined && options.submission_id === undefined ? null : findJob(core, id);
   if (known === 'expired')
     return refuse(core, peer, request, 'job_expired', `job ${id} ran, but its result is no longer kept`);
   if (known !== null) {
     const asked = withKnownRetries(core, definition, options, known.definition);
-    const same = sameDefinition(known.definition, asked) && sameArgs(core, known, args);
+    const same = step === undefined && sameDefinition(known.definition, asked) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
   const fault = definitionFault(core, definition);
@@ -63,6 +69,8 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   const job = createJob(core, id, withTaskRetries(core, definition, options), args, secrets);
   job.submitter = submitterOf(peer.software);
   if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
+  job.name = options.name ?? null;
+  if (step !== undefined) addStep(core, job, step);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   admit(core, job);
@@ -109,12 +117,6 @@ function watchOrTell(core: Core, peer: Peer, job: Job): void {
 
 function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit: number): void {
   refuseFull(core, peer, request, 'args_bytes', `${what} are larger than ${limit} bytes`);
-}
-
-function sameArgs(core: Core, job: Job, args: JsonText): boolean {
-  const stored = job.args ?? core.archive.readArgs(job);
-  // If the arguments of a finished job are no longer kept, only the rest can be compared.
-  return stored === args || stored === 'null' || sameJson(stored, args);
 }
 
 function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session | null): boolean {

@@ -8,6 +8,8 @@ import { settledFields } from './job-view.js';
 /** Subscribes a connection to the end and the progress of an unfinished job. */
 export function watchJob(core: Core, peer: Peer, jobId: string): void {
   peer.watches.add(jobId);
+  // This wait may complete a deadlock of steps, which the dispatcher looks for.
+  core.dispatchWanted ||= peer.withinJob !== null;
   const subscribers = core.subscribers.get(jobId);
   if (subscribers === undefined) core.subscribers.set(jobId, new Set([peer]));
   else subscribers.add(peer);

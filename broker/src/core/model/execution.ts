@@ -32,7 +32,7 @@ export class Execution implements StoredExecution {
   /** Monotonic ms since which its executor is awaited, or null. */
   awaySince: number | null = null;
   /** Answers the `cancel` requests that wait for the end of this execution. `stopped`: it runs no more. */
-  readonly cancels = new Set<(stopped: boolean) => void>();
+  readonly cancels = new Set<(execution: Execution, stopped: boolean) => void>();
 
   /** `connection`: that of its executor; null while the executor is away. */
   constructor(
@@ -40,7 +40,7 @@ export class Execution implements StoredExecution {
     readonly runtimeId: string,
     public pid: number | null,
     readonly extension: boolean,
-    readonly idempotent: boolean,
+    public idempotent: boolean,
     readonly startedAt: number,
     public clock: RunClock,
     readonly job: Job,

@@ -3,10 +3,11 @@
  * mutable job object. The journal only reads it, at the commit of a turn.
  */
 
-import type { EnqueueOptions, JobState } from '@reelhost/protocol';
+import { type EnqueueOptions, type JobState, partsQueue } from '@reelhost/protocol';
 import type { DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
+import type { StepTerms } from './step-record.js';
 import type { Suspension } from './suspension.js';
 import type { Timer } from './timers.js';
 
@@ -58,6 +59,8 @@ export interface ExecutionTerms {
   readonly outlives: boolean;
   /** The units that its executor was told. `needs` may count more; see sharing/units.ts. */
   readonly units?: ResourceUnits | undefined;
+  /** For a step: the executions whose resources it uses, nearest first. See sharing/lending.ts. */
+  readonly lenders?: readonly string[] | undefined;
 }
 
 export const NO_TERMS: ExecutionTerms = {
@@ -121,7 +124,7 @@ export const NO_DEPENDENCIES: readonly string[] = [];
 export function definitionOf(task: string, options: EnqueueOptions, sessionId: string | null): JobDefinition {
   return {
     task,
-    queue: options.queue,
+    queue: options.parent === undefined ? options.queue : partsQueue(options.parent),
     maxAttempts: sessionId === null ? options.retries + 1 : 1,
     timeoutMs: options.timeout_ms,
     delayMs: options.delay_ms ?? null,
@@ -186,6 +189,12 @@ export class Job {
   foreign: ForeignPart | null = null;
   /** Who enqueued it first. It is no part of the definition, so another client may repeat the request. */
   submitter: Submitter = 'program';
+  /** For people. Like the submitter, it is no part of the definition. */
+  name: string | null = null;
+  /** Null unless it is a step of another job. */
+  step: StepTerms | null = null;
+  /** Its own unfinished steps. */
+  steps: Set<Job> | null = null;
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;

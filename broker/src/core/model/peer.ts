@@ -56,6 +56,8 @@ export class Peer {
   extension = false;
   /** It gets the outcomes of dependencies in `execute`. */
   wantsResults = false;
+  /** The job that waits for whatever this client watches. */
+  withinJob: string | null = null;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;

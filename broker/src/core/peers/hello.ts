@@ -38,6 +38,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.software = request.software ?? null;
   peer.silenceMs = request.max_silence_ms ?? 0;
   peer.wantsResults = request.after_results === true;
+  peer.withinJob = request.within_job ?? null;
   identify(core, peer);
   if (peer.mode !== 'client') {
     recognise(core, peer, request);

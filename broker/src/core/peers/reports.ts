@@ -6,12 +6,14 @@
 import type { Failed, FailureReport } from '@reelhost/protocol';
 import { holdTimeLimit } from '../jobs/cancellation.js';
 import { freeExecution } from '../jobs/executions.js';
-import { opOf } from '../jobs/job-contents.js';
+import { opOf, programFailure } from '../jobs/job-contents.js';
 import { afterFailure, brokerError, endExecution, interrupt } from '../jobs/settlement.js';
+import { unawaitedStep } from '../jobs/step-records.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
+import { stepTitle } from '../model/step-record.js';
 import { setSuspended } from '../model/suspension.js';
 import { coordinatorWait } from '../sharing/coordinator-wait.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
@@ -95,7 +97,11 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxResultBytes : core.settings.maxResultBytes;
   const text = `the result has ${resultBytes} bytes, ${limit} are allowed`;
-  if (resultBytes <= limit) endExecution(core, execution, { to: 'completed', result: request.result.text });
+  const open = unawaitedStep(core, execution)?.step;
+  if (open && programFailure(request.result.text) === null) {
+    const why = `it ended before its ${stepTitle(open)} did; let it wait for all its steps`;
+    endFailed(core, execution, brokerError('step_unfinished', why), true);
+  } else if (resultBytes <= limit) endExecution(core, execution, { to: 'completed', result: request.result.text });
   else endFailed(core, execution, brokerError('result_too_large', text), true);
   reply(core, peer, 'accepted', request.request_id, '');
 }
@@ -191,7 +197,11 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   holdTimeLimit(core, execution, request.progress.held === true);
   const { job } = execution;
   const suspension = setSuspended(job.suspension, saysSuspended(core, execution, request), core.now.wall);
-  if (suspension !== job.suspension) core.records.jobs.add(job);
+  if (suspension !== job.suspension) {
+    core.records.jobs.add(job);
+    // Its steps may have waited for it.
+    core.dispatchWanted ||= job.steps !== null;
+  }
   job.suspension = suspension;
   const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;
   publishProgress(core, job, JSON.stringify({ ...request.progress, waiting }));

@@ -258,6 +258,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   if (orderId !== undefined) core.world.copyOrder(orderId, id);
   const definition = withTaskRetries(core, definitionOf(task, options, null), options);
   const job = createJob(core, id, definition, orderId === undefined ? args : '{}');
+  job.name = options.name ?? null;
   job.submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
   if (schedule.definition.isForeign) job.foreign = 'submitted';
   admit(core, job);

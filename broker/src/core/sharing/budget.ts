@@ -15,6 +15,11 @@ export function hasRunningWork(core: Core): boolean {
   return core.executions.size + core.holds.size > idleCoordinators(core);
 }
 
+/** Selects running work by its execution id. */
+export type Counts = (executionId: string) => boolean;
+
+export const EVERYTHING: Counts = () => true;
+
 export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
   readonly awaited = new Set<Peer>();
@@ -24,8 +29,11 @@ export class Budget {
   readonly #reserved = new Map<string, number>();
   #isHostTaken = false;
 
-  constructor(private readonly core: Core) {
-    for (const { run } of core.holds.values()) this.take(countedNeeds(core, run.terms));
+  constructor(
+    private readonly core: Core,
+    counts = EVERYTHING,
+  ) {
+    for (const [id, { run }] of core.holds) if (counts(id)) this.take(countedNeeds(core, run.terms));
   }
 
   take(needs: Needs | null): void {

@@ -5,7 +5,10 @@
  * while the disk has its last report.
  */
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
+import { opOf } from '../jobs/job-contents.js';
 import { mayServe } from '../jobs/ownership.js';
+import { belongsTo } from '../jobs/step-records.js';
+import type { Execution } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -14,10 +17,14 @@ import type { Route } from '../model/ready-lanes.js';
 import type { Core } from '../state.js';
 import type { Budget } from './budget.js';
 import { freeSlots, takenPlaces } from './coordinators.js';
+import { type Ancestors, ancestorsOf, loanFault, stepLack } from './lending.js';
 import { isDraining, needsOn } from './policy.js';
 
-/** From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. */
-const OBSTACLES = ['executor', 'stopping', 'paused', 'capacity', 'queue', 'slot', 'host', 'resource'] as const;
+/**
+ * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
+ * parent of a step.
+ */
+const OBSTACLES = ['executor', 'loan', 'stopping', 'paused', 'capacity', 'queue', 'slot', 'host', 'resource'] as const;
 type Obstacle = (typeof OBSTACLES)[number];
 
 export type Placement = { readonly needs: Needs | null } & (
@@ -30,15 +37,19 @@ const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
 export function place(core: Core, job: Job, route: Route, budget: Budget): Placement {
   let best = UNSERVED;
   budget.advanceTo(job);
+  const ancestors = ancestorsOf(core, job);
+  const isStep = ancestors.length > 0;
   for (const peer of candidates(core, job, route)) {
     if (peer.isRetired || !mayServe(core, peer, job)) continue;
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
     const needs = needsOn(core, job, peer);
-    const mayPrefetch = needs === null && job.interruptions === 0 && !route.large && !budget.awaited.has(peer);
-    let obstacle = ruleAgainst(core, job, peer, needs, budget);
+    // A prefetched step could wait behind its own parent.
+    const mayPrefetch =
+      needs === null && job.interruptions === 0 && !route.large && !isStep && !budget.awaited.has(peer);
+    let obstacle = ruleAgainst(core, job, peer, needs, budget, ancestors);
     obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
-    obstacle ??= endsSession(job) ? null : budget.lack(needs);
+    if (!endsSession(job)) obstacle ??= isStep ? stepLack(core, ancestors, needs) : budget.lack(needs);
     if (obstacle === 'slot') budget.awaited.add(peer);
     if (obstacle === null) {
       if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
@@ -47,6 +58,12 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     }
   }
   return best;
+}
+
+/** The executors that could take a job once they have room. */
+export function serversOf(core: Core, job: Job): Peer[] {
+  const op = (core.servers.get(job.definition.task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
+  return [...candidates(core, job, { pin: null, large: false, op })].filter((peer) => mayServe(core, peer, job));
 }
 
 /** A job whose op is listed waits for those that list it, even if they are busy. Every other job goes to the rest. */
@@ -66,15 +83,29 @@ function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
-function ruleAgainst(core: Core, job: Job, peer: Peer, needs: Needs | null, budget: Budget): Obstacle | null {
+function ruleAgainst(
+  core: Core,
+  job: Job,
+  peer: Peer,
+  needs: Needs | null,
+  budget: Budget,
+  ancestors: Ancestors,
+): Obstacle | null {
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
   if (sessionId !== null) return null;
   // A reserved job has begun too, on the executor that starts for it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
-  if (!hasBegun && isDraining(core, peer)) return 'stopping';
-  if (!hasBegun && isPausedFor(core, job, peer)) return 'paused';
+  if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
+  // A drain that waits for the parent of a step needs the step too. A pause lets the parent finish, unless it suspends it.
+  if (!hasBegun && isDraining(core, peer) && !ancestors.some(({ terms }) => terms.excused)) return 'stopping';
+  if (!hasBegun && isPausedFor(core, job, peer) && (ancestors.length === 0 || ancestors.some(isSuspended)))
+    return 'paused';
   return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
+}
+
+function isSuspended({ job }: Execution): boolean {
+  return typeof job.suspension?.since === 'number';
 }
 
 export function isPausedFor(core: Core, { definition }: Job, peer: Peer | null): boolean {
@@ -92,9 +123,8 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
   const free = freeSlots(core, peer);
   if (isSuspect(job)) {
-    return (
-      free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isSuspect(other.job))
-    );
+    const isRival = (other: Job): boolean => isSuspect(other) && !belongsTo(job, other);
+    return free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isRival(other.job));
   }
   const { task, sessionId } = job.definition;
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);

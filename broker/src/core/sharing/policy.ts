@@ -70,7 +70,12 @@ export function renewTerms(core: Core, execution: Execution): void {
   if (peer === null) return;
   const needs = core.coordinators.has(execution) ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
   const renewed = termsOf(core, job, peer, needs);
-  const terms = { ...renewed, outlives: renewed.outlives || before.outlives, units: before.units };
+  const terms = {
+    ...renewed,
+    outlives: renewed.outlives || before.outlives,
+    units: before.units,
+    lenders: before.lenders,
+  };
   if (JSON.stringify(terms) === JSON.stringify(before)) return;
   execution.terms = terms;
   if (terms.needs !== null) takeHold(core, execution);

@@ -30,6 +30,7 @@ export function freeUnits(core: Core, name: string): string[] {
   const free = new Set(core.policy.units.get(name));
   let unnamed = 0;
   for (const { run } of core.holds.values()) {
+    if (lenderOf(core, run.terms) !== undefined) continue;
     const held = unitsOf(run.terms.units, name);
     for (const unit of held) free.delete(unit);
     unnamed += countOf(run.terms.needs?.uses ?? {}, name) - held.length;
@@ -46,8 +47,16 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
   return { ...needs, uses };
 }
 
+/** The execution in whose hold the resources of a step are counted. A step that outlives its lenders counts itself. */
+export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
+  return lenders?.find((id) => core.holds.has(id));
+}
+
 /** What a holder takes of the capacity that the policy has now. */
-export function countedNeeds({ policy }: Core, { needs, units }: ExecutionTerms): Needs | null {
+export function countedNeeds(core: Core, terms: ExecutionTerms): Needs | null {
+  const { policy } = core;
+  const { needs, units } = terms;
+  if (needs !== null && lenderOf(core, terms) !== undefined) return { ...needs, uses: {} };
   if (needs === null || units === undefined) return needs;
   const uses = { ...needs.uses };
   for (const [name, held] of Object.entries(units)) {

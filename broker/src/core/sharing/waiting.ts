@@ -8,9 +8,10 @@ import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
+import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from './lending.js';
 import { isPausedFor, place, queueLimit } from './placement.js';
 import { needsOn } from './policy.js';
-import { countedNeeds } from './units.js';
+import { countedNeeds, lenderOf } from './units.js';
 
 const SHOWN_JOBS = 10;
 const NAMED_JOBS = 3;
@@ -53,8 +54,10 @@ function obstacleView(core: Core, job: Job): WaitingView {
   const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
   const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
+  const ancestors = ancestorsOf(core, job);
+  const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs);
   // If slot and resource are both taken, the resource says more.
-  switch (obstacle === 'slot' ? (budget.lack(needs) ?? obstacle) : obstacle) {
+  switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
     case 'executor':
       // Some executors withdraw their tasks during a pause.
       return isPausedFor(core, job, null) ? PAUSED : { reason: 'executor', message: `an executor that serves ${task}` };
@@ -67,6 +70,8 @@ function obstacleView(core: Core, job: Job): WaitingView {
         reason: 'resource',
         message: `a change of the configuration: ${usesFault(needs?.uses ?? {}, core.policy.resources)}`,
       };
+    case 'loan':
+      return { reason: 'resource', message: 'resources that its parent does not hold' };
     case 'queue':
       return { reason: 'queue', message: `a place in queue ${queue}, which runs ${queueLimit(core, queue)} at once` };
     case 'host':
@@ -75,7 +80,14 @@ function obstacleView(core: Core, job: Job): WaitingView {
         ...rivals(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
       };
     case 'resource': {
-      const resources = budget.scarce(needs as Needs);
+      const resources =
+        ancestors.length > 0 ? scarceForStep(core, ancestors, needs as Needs) : budget.scarce(needs as Needs);
+      if (lendersAmong(ancestors).length > 0)
+        return {
+          reason: 'resource',
+          message: `resource ${resources.join(' and ')}, held by another step of its job`,
+          resources,
+        };
       const isRival = (other: Needs | null): boolean => resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
       return {
         reason: 'resource',
@@ -159,7 +171,8 @@ export function resourcesView(core: Core): ResourcesView {
 function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Needs) => number, name = ''): DemandView {
   const holders = [...core.holds.values()].flatMap(({ run, jobId: job_id, task, isLeftover: stopping }) => {
     const { terms, pid, runtimeId, startedAt: since } = run;
-    const count = terms.needs === null ? 0 : amountOf(terms.needs);
+    const isLent = name !== '' && lenderOf(core, terms) !== undefined;
+    const count = terms.needs === null || isLent ? 0 : amountOf(terms.needs);
     const held = unitsOf(terms.units, name);
     const units = held.length === 0 ? undefined : held;
     return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, units, since, stopping };

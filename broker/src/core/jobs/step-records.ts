@@ -1,0 +1,64 @@
+/** Finds the steps of a job, in the open turn or in the journal. */
+import type { Execution } from '../model/execution.js';
+import type { Job } from '../model/job.js';
+import { pathKey, type StepRecord } from '../model/step-record.js';
+import type { Core } from '../state.js';
+
+export function findStep(core: Core, root: string, path: readonly string[]): StepRecord | null {
+  const key = pathKey(path);
+  return core.records.steps.get(`${root}${key}`) ?? core.archive.findStep(root, key);
+}
+
+export function recordStep(core: Core, record: StepRecord): void {
+  core.records.steps.set(`${record.root}${record.path}`, record);
+}
+
+/** The new jobs of the open turn that are steps of a root. */
+function unwrittenSteps(core: Core, root: string): Job[] {
+  return [...core.records.jobs].filter(({ stored, step }) => !stored && step?.root === root);
+}
+
+/** Until the commit, a step that gets another job counts twice. */
+export function countSteps(core: Core, root: string): number {
+  return core.archive.countSteps(root) + unwrittenSteps(core, root).length;
+}
+
+/** All steps of a root, nested ones too. */
+export function recordedSteps(core: Core, root: string): Job[] {
+  const { jobs } = core.archive.listSteps({ id: root, limit: Number.MAX_SAFE_INTEGER });
+  return [...jobs, ...unwrittenSteps(core, root)];
+}
+
+/** Lets the parent know an unfinished step. */
+export function linkStep(core: Core, job: Job): void {
+  const parent = job.step === null ? undefined : core.jobs.get(job.step.parent);
+  if (parent === undefined) return;
+  parent.steps ??= new Set();
+  parent.steps.add(job);
+}
+
+/** The unfinished steps of a job, nested ones too. */
+export function openSteps(job: Job): Job[] {
+  return [...(job.steps ?? [])].flatMap((step) => [step, ...openSteps(step)]);
+}
+
+/** An unfinished step that this execution has asked for. One that only an earlier attempt wanted does not count. */
+export function unawaitedStep(core: Core, { job, executionId }: Execution): Job | undefined {
+  const isAsked = ({ step }: Job): boolean =>
+    step !== null && findStep(core, step.root, step.path)?.askedIn === executionId;
+  return job.steps === null ? undefined : [...job.steps].find(isAsked);
+}
+
+/** Whether `job` is `whole` or one of its steps. */
+export function belongsTo(job: Job, whole: Job): boolean {
+  if (job.id === whole.id) return true;
+  const { step } = job;
+  if (step === null || step.root !== (whole.step?.root ?? whole.id)) return false;
+  const outer = whole.step?.path ?? [];
+  return step.path.length > outer.length && outer.every((name, at) => name === step.path[at]);
+}
+
+/** The executions of a job and its steps, also those that are still stopping. */
+export function executionsWithin(core: Core, whole: Job): Execution[] {
+  return [...core.executions.values()].filter(({ job }) => belongsTo(job, whole));
+}

@@ -1,0 +1,100 @@
+/**
+ * Decides what an `enqueue` with `parent` and `step` gets: the job that has succeeded or still runs under that name, a
+ * new job, or a refusal. docs/reference/local-protocol.md, Steps.
+ */
+import type { Enqueue } from '@reelhost/protocol';
+import { findJob } from '../lookup.js';
+import type { Execution } from '../model/execution.js';
+import { hasFailed, isFinal, type Job } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
+import type { Core } from '../state.js';
+import { executionOf } from './executions.js';
+import { sameArgs } from './job-contents.js';
+import { abort, bury } from './settlement.js';
+import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
+
+/** A step that needs a new job. */
+export interface NewStep {
+  readonly kind: 'new';
+  readonly terms: StepTerms;
+  readonly record: StepRecord;
+  /** The job that it replaces. */
+  readonly old: Job | null;
+}
+
+type Refusal = { readonly kind: 'refused'; readonly reason: string; readonly text: string };
+type StepAnswer = NewStep | Refusal | { readonly kind: 'known'; readonly job: Job };
+
+function refusal(reason: string, text: string): Refusal {
+  return { kind: 'refused', reason, text };
+}
+
+/** `id` is that of a new job. Only the answer `known` changes anything. */
+export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
+  const { parent: parentId = '', step: name = '', fingerprint } = request.options;
+  const execution = runningParent(core, peer, request, parentId);
+  if ('reason' in execution) return execution;
+  const { root = parentId, path: outer = [] } = execution.job.step ?? {};
+  const path = [...outer, name];
+  const terms: StepTerms = { parent: parentId, root, path, fingerprint, replaces: [] };
+  const record: StepRecord = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
+  const earlier = findStep(core, root, path);
+  const old = earlier === null ? null : findJob(core, earlier.job);
+  if (earlier === null || old === null || old === 'expired')
+    return limitFault(core, terms) ?? { kind: 'new', terms, record, old: null };
+  if (earlier.askedIn === record.askedIn) {
+    if (earlier.askedAs === id) return { kind: 'known', job: old };
+    return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
+  }
+  const isSame =
+    old.definition.task === request.task &&
+    old.step?.fingerprint === fingerprint &&
+    sameArgs(core, old, request.args.text);
+  if (hasFailed(old) || !(isSame || isFinal(old.state))) return { kind: 'new', terms, record, old };
+  if (!isSame) return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
+  recordStep(core, { ...record, job: old.id });
+  allowRepeat(core, old);
+  return { kind: 'known', job: old };
+}
+
+function runningParent(core: Core, peer: Peer, request: Enqueue, id: string): Execution | Refusal {
+  const parent = core.jobs.get(id);
+  const execution = parent === undefined ? null : executionOf(core, parent);
+  if (execution?.phase !== 'running') return refusal('parent', `job ${id} is not running, so it can have no step`);
+  if (execution.job.definition.sessionId !== null || request.session_id !== undefined)
+    return refusal('parent', 'the jobs of a session neither have steps nor are steps');
+  const isServedByOther = execution.job.foreign === 'served' || execution.connection?.isForeign === true;
+  if (peer.isForeign && !isServedByOther)
+    return refusal('owner_only', "only the host's owner can add steps to a job that the owner's executor runs");
+  return execution;
+}
+
+function limitFault(core: Core, { root, path }: StepTerms): Refusal | undefined {
+  const { maxSteps, maxStepDepth } = core.settings;
+  if (path.length > maxStepDepth) return refusal('limit', `steps nest at most ${maxStepDepth} deep (max_step_depth)`);
+  if (countSteps(core, root) >= maxSteps) return refusal('limit', `a job has at most ${maxSteps} steps (max_steps)`);
+  return undefined;
+}
+
+/** A crash may have ended this step with its parent, and the broker not know it yet. The parent wants it run again. */
+function allowRepeat(core: Core, job: Job): void {
+  const execution = executionOf(core, job);
+  if (execution === null || execution.connection !== null) return;
+  execution.idempotent = true;
+  core.records.jobs.add(job);
+}
+
+/** Makes a new job the step. Call it before the job is admitted. */
+export function addStep(core: Core, job: Job, { terms, record, old }: NewStep): void {
+  if (old !== null) {
+    if (!isFinal(old.state)) abort(core, old, 'its parent has asked for it again with other arguments');
+    bury(core, old);
+  }
+  const earlier = old === null ? [] : [old.id, ...(old.step?.replaces ?? [])];
+  const held = new Set([...core.holds.values()].map(({ jobId }) => jobId));
+  job.step = { ...terms, replaces: earlier.filter((id) => held.has(id)) };
+  job.newPriority = core.jobs.get(terms.parent)?.priority || null;
+  linkStep(core, job);
+  recordStep(core, record);
+}

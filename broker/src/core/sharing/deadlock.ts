@@ -1,0 +1,146 @@
+/**
+ * Finds waits that can never end. A running job waits for its steps, and for the jobs that its programs watch. It is
+ * stuck if one of those could not end even after all work that is not stuck has ended.
+ *
+ * One wait is given up at a time, because that may free the others. The broker fails a step itself. For any other wait
+ * it only tells the client, whose job is independent.
+ */
+import { executionOf } from '../jobs/executions.js';
+import { brokerError, conclude } from '../jobs/settlement.js';
+import type { Execution } from '../model/execution.js';
+import { type Job, runsBefore } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { stepTitle } from '../model/step-record.js';
+import { after, type Core } from '../state.js';
+import { Budget } from './budget.js';
+import { ancestorsOf, stepLack } from './lending.js';
+import { queueLimit, serversOf } from './placement.js';
+import { needsOn } from './policy.js';
+
+const CHECK_AFTER_MS = 250;
+/** Bounds the work for one parent or client. Later jobs are examined when earlier ones have ended. */
+const MAX_EXAMINED = 1_024;
+
+interface Wait {
+  readonly waiter: Execution;
+  readonly job: Job;
+  /** Null for a step. */
+  readonly client: Peer | null;
+}
+
+type Stuck = ReadonlySet<Execution>;
+
+/** Call it when a step cannot start. */
+export function checkDeadlockSoon(core: Core): void {
+  core.deadlockCheck ??= after(core, CHECK_AFTER_MS, () => {
+    core.deadlockCheck = null;
+    const found = findDeadlock(core);
+    if (found?.wait.client === null) failStep(core, found.wait.job, `can never start: ${found.why}`);
+  });
+}
+
+/** `what` continues the name of the step. */
+export function failStep(core: Core, job: Job, what: string): void {
+  const title = job.step === null ? 'this part of a step' : stepTitle(job.step);
+  conclude(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });
+}
+
+/** Why this client must stop waiting for a job. */
+export function endlessWait(core: Core, client: Peer, job: Job): string | undefined {
+  const found = client.withinJob === null ? undefined : findDeadlock(core);
+  return found?.wait.client === client && found.wait.job === job ? found.why : undefined;
+}
+
+function findDeadlock(core: Core): { readonly wait: Wait; readonly why: string } | undefined {
+  const waits = allWaits(core);
+  const stuck = stuckAmong(core, waits);
+  // The first of each waiter is enough. A step that runs ends when its own wait does.
+  const found = new Map<Execution, { readonly wait: Wait; readonly why: string }>();
+  for (const wait of waits) {
+    if (!stuck.has(wait.waiter) || found.has(wait.waiter)) continue;
+    const why = wait.client === null && wait.job.state === 'executing' ? undefined : whyEndless(core, wait.job, stuck);
+    if (why !== undefined) found.set(wait.waiter, { wait, why });
+  }
+  const newestFirst = [...found.values()].sort((a, b) => b.wait.job.seq - a.wait.job.seq);
+  // Others only stand behind the deadlock.
+  const isCause = ({ waiter, job }: Wait): boolean => {
+    const others = waits.filter((other) => other.waiter !== waiter);
+    return whyEndless(core, job, stuckAmong(core, others)) === undefined;
+  };
+  return newestFirst.find(({ wait }) => isCause(wait)) ?? newestFirst[0];
+}
+
+function allWaits(core: Core): Wait[] {
+  const waits: Wait[] = [];
+  for (const waiter of core.executions.values()) {
+    if (waiter.phase !== 'running' || waiter.job.steps === null) continue;
+    for (const job of [...waiter.job.steps].slice(0, MAX_EXAMINED)) waits.push({ waiter, job, client: null });
+  }
+  for (const client of core.peers.values()) {
+    const outer = core.jobs.get(client.withinJob ?? '');
+    const waiter = outer === undefined ? null : executionOf(core, outer);
+    if (waiter?.phase !== 'running') continue;
+    for (const id of [...client.watches].slice(0, MAX_EXAMINED)) {
+      const job = core.jobs.get(id);
+      if (job !== undefined && outer?.steps?.has(job) !== true) waits.push({ waiter, job, client });
+    }
+  }
+  return waits;
+}
+
+/** Assumes that all waiters are stuck, and drops those that can end even so, until none can. */
+function stuckAmong(core: Core, waits: readonly Wait[]): Stuck {
+  let stuck = new Set(waits.map(({ waiter }) => waiter));
+  for (;;) {
+    const left = new Set<Execution>();
+    for (const { waiter, job } of waits) {
+      if (stuck.has(waiter) && !left.has(waiter) && whyEndless(core, job, stuck) !== undefined) left.add(waiter);
+    }
+    if (left.size === stuck.size) return stuck;
+    stuck = left;
+  }
+}
+
+/** Why a job cannot end before one of the stuck executions does. */
+function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined {
+  const jobs = new Set([awaited]);
+  for (const job of jobs) {
+    const execution = executionOf(core, job);
+    if (execution !== null && stuck.has(execution)) return `job ${job.id} cannot end before this wait does`;
+    const why = execution === null && job.blockers === 0 ? whyBlocked(core, job, stuck, true) : undefined;
+    if (why !== undefined) return why;
+    for (const id of job.definition.after) {
+      const dependency = core.jobs.get(id);
+      if (dependency !== undefined && jobs.size < MAX_EXAMINED) jobs.add(dependency);
+    }
+  }
+  return undefined;
+}
+
+/** Why a job cannot start beside the stuck executions. An executor may still come for a task that has none. */
+function whyBlocked(core: Core, job: Job, stuck: Stuck, mindsClaims: boolean): string | undefined {
+  if (stuck.size === 0) return undefined;
+  const ancestors = ancestorsOf(core, job);
+  const isStep = ancestors.length > 0;
+  if (!isStep && core.policy.draining) return 'the host is stopping, and starts no further job';
+  const runs = [...stuck].filter((execution) => !core.coordinators.has(execution));
+  const { queue } = job.definition;
+  if (runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
+    return `all places of queue ${queue} are held by jobs that wait for others`;
+  const counts = (id: string): boolean => runs.some(({ executionId }) => executionId === id);
+  const budget = new Budget(core, counts);
+  for (const claim of mindsClaims && !isStep ? core.claims : []) {
+    if (runsBefore(claim.job, job) && whyBlocked(core, claim.job, stuck, false) !== undefined) budget.take(claim.needs);
+  }
+  const reasons = serversOf(core, job).map((peer) => {
+    const executor = `executor ${peer.name ?? peer.runtimeId}`;
+    const taken = runs.filter(({ connection }) => connection === peer).length;
+    if (taken >= peer.maxConcurrency) return `all slots of ${executor} are held by jobs that wait for others`;
+    if (taken > 0 && !isStep && peer.rules.draining === true) return `${executor} is stopping`;
+    const needs = needsOn(core, job, peer);
+    const lack = isStep ? stepLack(core, ancestors, needs, counts) : budget.lack(needs);
+    if (lack === 'host') return 'it, or a job ahead of it, needs the whole host, where jobs wait for others';
+    return lack === null ? undefined : 'its resources are held by jobs that wait for others';
+  });
+  return reasons.includes(undefined) ? undefined : reasons[0];
+}

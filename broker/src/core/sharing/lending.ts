@@ -1,0 +1,105 @@
+/**
+ * What a step may take of the host while its parent runs. It borrows the resources of the nearest ancestor that holds
+ * any. Only running work holds it back: a job that waits with a claim may be waiting for the step's own parent.
+ */
+import { wholeOfQueue } from '@reelhost/protocol';
+import { executionOf } from '../jobs/executions.js';
+import type { Execution } from '../model/execution.js';
+import type { ExecutionTerms, Job } from '../model/job.js';
+import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import type { Core } from '../state.js';
+import { Budget, type Counts, EVERYTHING } from './budget.js';
+import { lenderOf, pickUnits } from './units.js';
+
+/** The executions that wait for a step, nearest first. Empty for a job that is placed like any other. */
+export type Ancestors = readonly Execution[];
+
+const NONE: Ancestors = [];
+
+/** The parts of a step, such as its chunks, count as steps. Otherwise the step would wait for them for ever. */
+export function ancestorsOf(core: Core, job: Job): Ancestors {
+  const wholeId = wholeOfQueue(job.definition.queue);
+  if (wholeId === undefined) return NONE;
+  const found: Execution[] = [];
+  let next = core.jobs.get(wholeId);
+  while (next !== undefined) {
+    const execution = executionOf(core, next);
+    if (execution === null) break;
+    found.push(execution);
+    next = core.jobs.get(next.step?.parent ?? '');
+  }
+  return job.step !== null || (found.length > 1 && job.foreign !== 'submitted') ? found : NONE;
+}
+
+/** Those that hold resources. */
+export function lendersAmong(ancestors: Ancestors): Ancestors {
+  return ancestors.filter(({ terms }) => Object.keys(terms.needs?.uses ?? {}).length > 0);
+}
+
+/** Why a step may never have what it needs. Two jobs that each hold one resource and wait for another would deadlock. */
+export function loanFault(ancestors: Ancestors, needs: Needs | null): string | undefined {
+  const held = lendersAmong(ancestors)[0]?.terms.needs?.uses;
+  if (held === undefined || needs === null) return undefined;
+  if (Object.entries(needs.uses).every(([name, count]) => count <= countOf(held, name))) return undefined;
+  const listed = (uses: Needs['uses']): string =>
+    Object.entries(uses)
+      .map(([name, count]) => `${name}=${count}`)
+      .join(', ');
+  const advice = 'let the job hold all that its steps need, or nothing';
+  return `needs ${listed(needs.uses)}, but its job holds only ${listed(held)}; ${advice}`;
+}
+
+/** The terms of the running steps that borrow from an execution. */
+function loansOf(core: Core, { executionId }: Execution, counts: Counts): ExecutionTerms[] {
+  const runs = [...core.holds.values()].map(({ run }) => run);
+  return runs
+    .filter((run) => counts(run.executionId) && lenderOf(core, run.terms) === executionId)
+    .map(({ terms }) => terms);
+}
+
+/** The resources of which too little is left for a step. */
+export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, counts = EVERYTHING): string[] {
+  const [lender] = lendersAmong(ancestors);
+  if (lender === undefined) return new Budget(core, counts).scarce(needs);
+  const all = [needs, ...loansOf(core, lender, counts).map((terms) => terms.needs)];
+  const wanted = (name: string): number => all.reduce((sum, each) => sum + countOf(each?.uses ?? {}, name), 0);
+  return Object.keys(needs.uses).filter((name) => wanted(name) > countOf(lender.terms.needs?.uses ?? {}, name));
+}
+
+/** Like {@link Budget.lack}. */
+export function stepLack(
+  core: Core,
+  ancestors: Ancestors,
+  needs: Needs | null,
+  counts = EVERYTHING,
+): 'host' | 'resource' | null {
+  const isRival = (id: string): boolean => counts(id) && !ancestors.some(({ executionId }) => executionId === id);
+  for (const [id, { run }] of core.holds) if (run.terms.needs?.exclusive === true && isRival(id)) return 'host';
+  if (needs === null) return null;
+  const running = needs.exclusive ? [...core.executions.keys(), ...core.holds.keys()] : [];
+  if (running.some((id) => isRival(id) && !onlyWaits(core, core.executions.get(id)))) return 'host';
+  return scarceForStep(core, ancestors, needs, counts).length > 0 ? 'resource' : null;
+}
+
+/** Otherwise the whole-host steps of two jobs would each wait for the other job. */
+function onlyWaits(core: Core, execution: Execution | undefined): boolean {
+  if (execution === undefined) return false;
+  return core.coordinators.has(execution) ? !execution.isBusy : (execution.job.steps?.size ?? 0) > 0;
+}
+
+/** Where the resources of a job that starts now come from. */
+export function takeResources(core: Core, job: Job, needs: Needs): Pick<ExecutionTerms, 'units' | 'lenders'> {
+  const lenders = lendersAmong(ancestorsOf(core, job));
+  const [lender] = lenders;
+  if (lender === undefined) return { units: pickUnits(core, needs) };
+  const loans = loansOf(core, lender, EVERYTHING);
+  const picked = Object.entries(needs.uses).flatMap(([name, count]) => {
+    const lent = loans.flatMap(({ units }) => unitsOf(units, name));
+    const free = unitsOf(lender.terms.units, name).filter((unit) => !lent.includes(unit));
+    return free.length === 0 ? [] : [[name, free.slice(0, count)] as const];
+  });
+  return {
+    units: picked.length === 0 ? undefined : Object.fromEntries(picked),
+    lenders: lenders.map(({ executionId }) => executionId),
+  };
+}
