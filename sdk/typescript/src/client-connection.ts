@@ -26,6 +26,7 @@ export interface ConnectionOptions {
   readonly reconnect: boolean;
   readonly runtimeId: string;
   readonly software: string | undefined;
+  readonly withinJob: string | undefined;
   readonly requestTimeoutMs: number;
 }
 
@@ -45,6 +46,8 @@ export interface ConnectionOwner {
 export interface RequestManner extends RequestKind {
   /** How much longer than usual the reply may take, in milliseconds. */
   readonly extraMs?: number | undefined;
+  /** Gets a successful reply before the next message is read. The request's promise resolves only later. */
+  readonly onReply?: ((reply: Envelope) => void) | undefined;
 }
 
 /**
@@ -55,6 +58,7 @@ interface Waiting {
   readonly reply: Deferred<Envelope>;
   readonly limitMs: number;
   readonly late: () => void;
+  readonly onReply: RequestManner['onReply'];
   timer: NodeJS.Timeout | undefined;
 }
 
@@ -117,7 +121,7 @@ export class ClientConnection implements LinkOwner {
     const limitMs = this.#options.requestTimeoutMs + (manner.extraMs ?? 0);
     const late = (): void =>
       this.#fail(id, new BrokerError('request_timeout', `no reply to ${type} within ${limitMs} ms`));
-    const waiting: Waiting = { reply, limitMs, late, timer: undefined };
+    const waiting: Waiting = { reply, limitMs, late, onReply: manner.onReply, timer: undefined };
     this.#waiting.set(id, waiting);
     startTimer(waiting);
     this.#perform(this.#requests.add(id, encode(type, id, fields), manner));
@@ -135,6 +139,17 @@ export class ClientConnection implements LinkOwner {
     throw new BrokerError('not_supported', `the broker does not speak ${EXTENSION}, which is needed for ${what}`);
   }
 
+  /** @throws BrokerError `not_supported` when the present broker is older than 0.5.0 */
+  requireSteps(what: string): void {
+    this.requireExtension(what);
+    const { brokerVersion = '' } = this.terms;
+    if (!this.isUp || !/^0\.[1-4]\./.test(brokerVersion)) return;
+    throw new BrokerError(
+      'not_supported',
+      `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}`,
+    );
+  }
+
   /** Disconnects for good. */
   close(): void {
     this.#closed = true;
@@ -145,8 +160,8 @@ export class ClientConnection implements LinkOwner {
 
   greet(): void {
     this.#helloId = this.#requestId();
-    const { runtimeId, software } = this.#options;
-    const extended = { extensions: [EXTENSION], pid: process.pid, software };
+    const { runtimeId, software, withinJob } = this.#options;
+    const extended = { extensions: [EXTENSION], pid: process.pid, software, within_job: withinJob };
     const hello = { mode: 'client', runtime_id: runtimeId, max_concurrency: 0, ...extended };
     this.#link.send(encode('hello', this.#helloId, hello));
   }
@@ -205,7 +220,10 @@ export class ClientConnection implements LinkOwner {
     this.#waiting.delete(id);
     clearTimeout(waiting?.timer);
     if (envelope.type === 'error') waiting?.reply.reject(refusal(envelope));
-    else waiting?.reply.resolve(envelope);
+    else {
+      waiting?.onReply?.(envelope);
+      waiting?.reply.resolve(envelope);
+    }
     this.#perform(this.#requests.close(id));
   }
 

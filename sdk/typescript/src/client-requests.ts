@@ -15,6 +15,8 @@ export interface JobTerms {
   readonly cwd?: string | undefined;
   /** The umask of a command task's program; default: its executor's. Needs a broker from 0.3.0 on. */
   readonly umask?: number | undefined;
+  /** What lists and notifications call the job. Needs a broker from 0.5.0 on. */
+  readonly name?: string | undefined;
 }
 
 /** A job to enqueue. */
@@ -26,6 +28,15 @@ export interface EnqueueRequest extends JobTerms {
    * cancelled; otherwise it completes with `{ skipped: true }`. Needs a broker from 0.3.0 on.
    */
   readonly runIf?: 'success' | 'failure' | 'always' | undefined;
+  /**
+   * Makes the job a step of this running job; a handler passes its `job.jobId`. When the parent runs again, it gets the
+   * job that has succeeded or still runs under the same `step`. Needs a broker from 0.5.0 on.
+   */
+  readonly parent?: string | undefined;
+  /** The step's name. One attempt of `parent` can use a name once. */
+  readonly step?: string | undefined;
+  /** A digest of whatever defines a step's work besides `task` and `args`. It is compared like them. */
+  readonly fingerprint?: string | undefined;
   readonly task: string;
   /** An object, or its JSON text. The text arrives byte for byte. */
   readonly args: JsonObject | RawJson;
@@ -75,15 +86,8 @@ export function hasTerms(request: JobTerms): boolean {
 }
 
 /** Defaults are left out, so that they work with every broker. */
-function termFields({
-  priority,
-  after,
-  runIf,
-  uses,
-  exclusive,
-  cwd,
-  umask,
-}: JobTerms & Pick<EnqueueRequest, 'after' | 'runIf'>): MessageFields {
+function termFields(request: Omit<EnqueueRequest, 'task' | 'args'>): MessageFields {
+  const { priority, after, runIf, uses, exclusive, cwd, umask, name, parent, step, fingerprint } = request;
   return {
     priority: priority === 0 ? undefined : priority,
     after: after?.length === 0 ? undefined : after,
@@ -92,6 +96,10 @@ function termFields({
     exclusive: exclusive === false ? undefined : exclusive,
     cwd,
     umask,
+    name,
+    parent,
+    step,
+    fingerprint,
   };
 }
 

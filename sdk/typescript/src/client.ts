@@ -31,6 +31,7 @@ import {
   type ScheduleInfo,
   type SessionInfo,
 } from './client-views.js';
+import { BrokerError } from './errors.js';
 import { stderrLog } from './event-log.js';
 import type { EventListener } from './executor.js';
 import type { ConnectionTerms } from './hello-reply.js';
@@ -48,6 +49,11 @@ export interface ClientOptions {
   readonly runtimeId?: string | undefined;
   /** Name and version, for the broker's log. */
   readonly software?: string | undefined;
+  /**
+   * The running job that waits for whatever this client watches. If such a wait can never end, `inspect` `job` of the
+   * awaited job says why in `waiting.endless`. A broker before 0.5.0 ignores it.
+   */
+  readonly withinJob?: string | undefined;
   /** Default: a line on standard error when no executor serves the task of a job. */
   readonly onEvent?: EventListener | undefined;
   /** How long `connect` waits for the first handshake; default 5,000. `Infinity` waits until a broker starts. */
@@ -112,6 +118,7 @@ export interface HoldReply {
 }
 
 const TERMS = 'priority, after, uses, exclusive and cwd';
+const STEPS = 'steps and names of jobs';
 const REPEATABLE = { repeatable: true };
 
 /** Loads node:crypto on first use, so a client that only reads starts faster. */
@@ -135,6 +142,7 @@ export class BrokerClient implements ConnectionOwner {
       reconnect: options.reconnect ?? true,
       runtimeId: options.runtimeId ?? `client-${process.pid}`,
       software: options.software,
+      withinJob: options.withinJob,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };
     this.#connection = new ClientConnection(connection, this);
@@ -165,23 +173,35 @@ export class BrokerClient implements ConnectionOwner {
     return this.#connection.isUp;
   }
 
-  /** Makes a job, or returns the one with this id. @throws BrokerError */
+  /**
+   * Makes a job, or returns the one with this id, or the recorded one of a step.
+   * @throws BrokerError `step_rejected` with a reason …
+   */
   async enqueue(request: EnqueueRequest): Promise<JobHandle> {
     const made = request.id ?? (request.submissionId === undefined ? randomJobId() : undefined);
     const jobId = made ?? submissionJobId(request.submissionId ?? '');
     if (request.sessionId !== undefined || request.secrets !== undefined) {
       this.#connection.requireExtension('sessions and secrets');
     }
+    if ((request.name ?? request.step) !== undefined) this.#connection.requireSteps(STEPS);
     if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const known = this.#jobs.has(jobId);
     const watched = this.#jobs.watched(jobId);
+    let accepted = watched;
+    // The reply to a step may name an earlier job, and that job's outcome follows at once.
+    const onReply = (reply: Envelope): void => {
+      const named = reply.value('job_id');
+      if (typeof named !== 'string' || named === jobId) return;
+      accepted = this.#jobs.watched(named);
+      if (!known) this.#jobs.fail(jobId, new BrokerError('not_found', `this step is job ${named}`));
+    };
     watched.enqueuing += 1;
     try {
       const fields = enqueueFields(request, made, this.terms.extension);
-      const reply = await this.#connection.request('enqueue', fields, REPEATABLE);
-      this.#jobs.poll(jobId);
-      this.#unserved.enqueued(request.task, () => watched.settled);
-      return this.#handle(watched, readJob(reply), reply.value('conflict') === true);
+      const reply = await this.#connection.request('enqueue', fields, { repeatable: true, onReply });
+      this.#jobs.poll(accepted.jobId);
+      this.#unserved.enqueued(request.task, () => accepted.settled);
+      return this.#handle(accepted, readJob(reply), reply.value('conflict') === true);
     } catch (error) {
       if (!known) this.#jobs.fail(jobId, error);
       throw error;
@@ -245,7 +265,7 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Changes the priority of a waiting job.
+   * Changes the priority of a waiting job, or of a running one that has steps.
    * @throws BrokerError `priority_rejected` with the reason `running` or `finished`, `not_found`; `unknown_message` from
    * a broker before 0.3.0
    */
@@ -335,6 +355,7 @@ export class BrokerClient implements ConnectionOwner {
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
     const { id, limit, cursor, state, tasks } = query;
+    if (what === 'steps') this.#connection.requireSteps(STEPS);
     const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks });
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };
@@ -342,6 +363,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** Declares a schedule; the same declaration id replaces it. @throws BrokerError */
   async schedule(request: ScheduleRequest): Promise<ScheduleInfo> {
+    if (request.name !== undefined) this.#connection.requireSteps(STEPS);
     if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const repeatable = request.declarationId !== undefined;
     return readScheduleInfo(await this.#connection.request('schedule', scheduleFields(request), { repeatable }));
