@@ -1,6 +1,6 @@
 /** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/reference/local-protocol.md */
 
-import { type Inspect, JOB_STATES, SESSION_STATES } from '@reelhost/protocol';
+import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
 import {
   courseFields,
@@ -105,11 +105,13 @@ function isLive(state: string | undefined): boolean {
 /** Unfinished jobs are all in memory, so a long history is not searched. Newest first, like the journal's pages. */
 function liveJobs(core: Core, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
-  const { state, tasks } = request;
-  if (state === WAITING) return { jobs: nextJobs(core, request.limit, tasks), nextCursor: null };
+  const { state, tasks, top_level: isTopLevel } = request;
+  const isWanted = ({ definition: { task, queue } }: Job): boolean =>
+    tasks?.includes(task) !== false && (isTopLevel !== true || wholeOfQueue(queue) === undefined);
+  if (state === WAITING) return { jobs: nextJobs(core, request.limit, isWanted), nextCursor: null };
   const found: Job[] = [];
   for (const job of core.jobs.values()) {
-    if (job.seq < before && job.state === state && tasks?.includes(job.definition.task) !== false) found.push(job);
+    if (job.seq < before && job.state === state && isWanted(job)) found.push(job);
   }
   const jobs = found.sort((a, b) => b.seq - a.seq).slice(0, request.limit);
   const last = jobs.at(-1);
@@ -193,7 +195,9 @@ function statsText(core: Core): string {
   // The unfinished jobs are all in memory, the others were counted by the journal.
   const jobs: Record<string, number> = { ...finished };
   const awaited = new Set<string>();
+  let waitingParts = 0;
   for (const { state, definition } of core.jobs.values()) {
+    if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
     jobs[state] = (jobs[state] ?? 0) + 1;
     if (state === 'available' && awaited.size < MAX_AWAITED_TASKS) awaited.add(definition.task);
   }
@@ -213,6 +217,7 @@ function statsText(core: Core): string {
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),
     host_busy: hasRunningWork(core) || core.sessions.size > 0,
     awaited_tasks: [...awaited],
+    ...(waitingParts > 0 && { waiting_parts: waitingParts }),
     sessions_open: core.sessions.size,
     counters: core.counters,
     limits: Object.fromEntries([...LIMIT_KEYS].map(([name, key]) => [name, core.settings[key]])),

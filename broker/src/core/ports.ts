@@ -17,6 +17,8 @@ export interface Archive {
   countSteps(root: string): number;
   /** The latest job of each step of the root `id`, oldest first. */
   listSteps(asked: PageRequest): JobPage;
+  /** Some of the root's steps that have failed at `since` or later, the last to fail first. */
+  failedSteps(root: string, since: number): Job[];
   findSession(id: string): Session | null;
   /** Newest first. All jobs, those that ended in a state, or those of the session `id` or whose id begins with it. */
   listJobs(asked: PageRequest): JobPage;
@@ -28,7 +30,7 @@ export interface Archive {
 }
 
 /** A cursor is opaque. */
-export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks'>;
+export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks' | 'top_level'>;
 
 /** What is needed to find the arguments of a job in the journal. */
 export type StoredPayload = Pick<Readonly<Job>, 'id' | 'seq' | 'args' | 'completedAt'>;

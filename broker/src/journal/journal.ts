@@ -31,7 +31,7 @@ import { hasFailed } from '../core/index.js';
 import { Census } from './census.js';
 import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
-import { listEnded, listJobs, listSessions, listSteps } from './listing.js';
+import { FAILED_STEPS, listEnded, listJobs, listSessions, listSteps } from './listing.js';
 import { LogSync } from './log-sync.js';
 import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
@@ -269,6 +269,10 @@ export class Journal implements Archive {
 
   listSteps(asked: PageRequest): JobPage {
     return listSteps(this.database, asked);
+  }
+
+  failedSteps(root: string, since: number): Job[] {
+    return (this.#sql(FAILED_STEPS).all(root, since) as JobRow[]).map(jobOf);
   }
 
   /** Whether a job is a step of one that may run again, and then needs its output. */

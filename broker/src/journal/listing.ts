@@ -1,4 +1,5 @@
 /** Pages of jobs and sessions for inspection. A cursor is the key of the last row shown. */
+import { partsQueue } from '@reelhost/protocol';
 import type { Database } from 'better-sqlite3';
 import type { Ended, JobPage, PageRequest, SessionPage } from '../core/index.js';
 import { type JobRow, jobOf, LIST_JOBS, STATE_NUMBER, sessionOf } from './rows.js';
@@ -15,7 +16,8 @@ export function listJobs(database: Database, asked: PageRequest): JobPage {
   const which = `jobs.seq IN (
     SELECT seq FROM jobs WHERE session_id = ? UNION ALL SELECT seq FROM jobs WHERE id BETWEEN ? AND ?)`;
   const text = `${LIST_JOBS} WHERE ${id === undefined ? 'true' : which} AND jobs.seq < ?
-    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)} ORDER BY jobs.seq DESC LIMIT ?`;
+    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)}${ofLevel('queue', asked)}
+    ORDER BY jobs.seq DESC LIMIT ?`;
   const ids = id === undefined ? [] : [id, id, `${id}g`];
   const rows = database.prepare(text).all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), ...(tasks ?? []), limit);
   return pageOf(rows as JobRow[], limit);
@@ -28,6 +30,14 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
   return pageOf(database.prepare(text).all(id, Number(cursor ?? 0), limit) as JobRow[], limit);
 }
 
+/** Its parameters are a root and a time. The limit leaves room for the failed steps inside the last one. */
+export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
+  AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;
+
+function ofLevel(queue: string, asked: PageRequest): string {
+  return asked.top_level === true ? ` AND ${queue} NOT GLOB '${partsQueue('*')}'` : '';
+}
+
 /** A condition with one parameter for each task. It has no index, which every enqueue would pay for. */
 function ofTasks(column: string, tasks: readonly string[] | undefined): string {
   return tasks === undefined ? '' : ` AND ${column} IN (${tasks.map(() => '?').join()})`;
@@ -38,11 +48,13 @@ function pageOf(rows: readonly JobRow[], limit: number): JobPage {
 }
 
 /** Sorted by the time of their end, so that an index alone selects the page. Only the jobs of the page are read. */
-function endedJobs(database: Database, state: string, { limit, cursor, tasks }: PageRequest): JobRow[] {
+function endedJobs(database: Database, state: string, asked: PageRequest): JobRow[] {
+  const { limit, cursor, tasks } = asked;
   const from = Number(cursor ?? Number.MAX_SAFE_INTEGER);
   const end = database.prepare('SELECT completed_at FROM outcomes WHERE seq = ?').pluck().get(from);
   const which = state === 'failed' ? 'failure IS NOT NULL' : `state = ${STATE_NUMBER[state] ?? -1}`;
-  const selected = ofTasks('(SELECT task FROM jobs WHERE jobs.seq = outcomes.seq)', tasks);
+  const ofJob = (column: string): string => `(SELECT ${column} FROM jobs WHERE jobs.seq = outcomes.seq)`;
+  const selected = ofTasks(ofJob('task'), tasks) + ofLevel(ofJob('queue'), asked);
   const seqs = database
     .prepare(
       `SELECT seq FROM outcomes WHERE completed_at <= ? AND ${which} AND (completed_at < ? OR seq < ?)${selected}

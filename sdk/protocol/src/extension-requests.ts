@@ -238,6 +238,9 @@ function readInspect(envelope: Envelope): RequestResult {
     }
     request.tasks = tasks;
   }
+  const topLevel = envelope.value('top_level') ?? false;
+  if (typeof topLevel !== 'boolean') return refuse('invalid_inspect', 'top_level must be a boolean');
+  if (topLevel) request.top_level = true;
   if (what === 'tasks' && request.tasks === undefined)
     return refuse('invalid_inspect', 'inspecting tasks needs their keys');
   if (what === 'steps' && request.id === undefined)

@@ -92,6 +92,7 @@ const stats = object(
   {
     space: object({ free_bytes: maybeNumber, reserve_bytes: number, low: flag }),
     ...{ host_taken: flag, host_busy: flag, awaited_tasks: list(text) },
+    waiting_parts: number,
     held_slots: list(object({ job_id: text, task: text, executor: text, repeatable: flag, reason: text })),
   },
 );
@@ -115,7 +116,7 @@ const progress = object({ stage: maybeText, percent: maybeNumber, detail: maybeT
 const waiting = object({ reason: text, message: text }, { until: number, endless: text }) as Reader<WaitingView>;
 const openStep = object(
   { id: text, step_path: list(text), state: text },
-  { started_at: maybeNumber, progress, waiting },
+  { started_at: maybeNumber, suspended_since: number, progress, waiting },
 );
 
 const job = object(
@@ -139,6 +140,7 @@ const job = object(
     step: text,
     step_path: list(text),
     steps: list(openStep),
+    failed_step: object({ id: text, step_path: list(text), failure: text }, { error_type: text }),
   },
 );
 

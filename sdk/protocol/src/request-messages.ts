@@ -210,6 +210,8 @@ export interface Inspect extends Base<'inspect'> {
   readonly state?: string;
   /** Only jobs of these tasks. */
   readonly tasks?: readonly string[];
+  /** Leaves out steps and other parts of jobs. */
+  readonly top_level?: boolean;
 }
 
 /** Any message of a client or executor. */

@@ -74,6 +74,8 @@ export interface InspectQuery {
   readonly state?: string | undefined;
   /** Only jobs of these tasks. A broker before 0.3.0 lists all. */
   readonly tasks?: readonly string[] | undefined;
+  /** Leaves out steps and other parts of jobs. A broker before 0.5.0 lists all. */
+  readonly topLevel?: boolean | undefined;
 }
 
 /** A session to open. */
@@ -354,9 +356,9 @@ export class BrokerClient implements ConnectionOwner {
     what: Inspectable,
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
-    const { id, limit, cursor, state, tasks } = query;
+    const { id, limit, cursor, state, tasks, topLevel } = query;
     if (what === 'steps') this.#connection.requireSteps(STEPS);
-    const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks });
+    const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks, top_level: topLevel });
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };
   }

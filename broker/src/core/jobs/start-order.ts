@@ -3,11 +3,10 @@ import { isFinal, type Job, runsBefore } from '../model/job.js';
 import type { Core } from '../state.js';
 
 /** Those that are due come first, then those behind a dependency, then those that wait for a time. */
-export function nextJobs(core: Core, limit: number, tasks: readonly string[] | undefined): Job[] {
+export function nextJobs(core: Core, limit: number, isWanted: (job: Job) => boolean): Job[] {
   const found: Job[] = [];
   for (const job of core.jobs.values()) {
-    if (job.state !== 'executing' && !isFinal(job.state) && tasks?.includes(job.definition.task) !== false)
-      found.push(job);
+    if (job.state !== 'executing' && !isFinal(job.state) && isWanted(job)) found.push(job);
   }
   return found.sort(byStart).slice(0, limit);
 }

@@ -1,4 +1,6 @@
 /** The members by which `inspect` shows a job's name, its place among steps, and where its own steps stand. */
+import { BROKER_FAILURES } from '@reelhost/protocol';
+import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
 import { openSteps } from '../jobs/step-records.js';
 import type { Job } from '../model/job.js';
@@ -15,6 +17,7 @@ export function stepMembers(core: Core, job: Job): string {
     root: step?.root,
     step: step?.path.at(-1),
     step_path: step?.path,
+    failed_step: failedStep(core, job),
   });
   const innermost = openSteps(job).filter(({ steps }) => (steps?.size ?? 0) === 0);
   if (innermost.length === 0) return own;
@@ -23,9 +26,32 @@ export function stepMembers(core: Core, job: Job): string {
   return own + rawJobMember('steps', `[${texts.join(',')}]`);
 }
 
+/** The step that failed last in a failed job's last attempt, or the innermost failed one inside it. */
+function failedStep(core: Core, { id, step, failure, error, startedAt }: Job): JobView['failed_step'] {
+  // A failure that the broker has set, such as a timeout, is not that of a step.
+  if (failure === null || step !== null || startedAt === null || Object.hasOwn(BROKER_FAILURES, error?.type ?? ''))
+    return undefined;
+  let found: Job | undefined;
+  for (const each of core.archive.failedSteps(id, startedAt))
+    if (found === undefined || each.step?.parent === found.id) found = each;
+  if (found === undefined) return undefined;
+  return {
+    id: found.id,
+    step_path: found.step?.path ?? [],
+    failure: found.failure ?? '',
+    error_type: found.error?.type,
+  };
+}
+
 function openStepText(core: Core, job: Job): string {
-  const { id, state, step, startedAt, progress } = job;
-  const members = jobMembers({ step_path: step?.path, state, started_at: startedAt, waiting: waitingView(core, job) });
+  const { id, state, step, startedAt, progress, suspension } = job;
+  const members = jobMembers({
+    step_path: step?.path,
+    state,
+    started_at: startedAt,
+    suspended_since: suspension?.since ?? undefined,
+    waiting: waitingView(core, job),
+  });
   const latest = state === 'executing' && progress !== null ? rawJobMember('progress', progress.latest) : '';
   return `{"id":"${id}"${members}${latest}}`;
 }
