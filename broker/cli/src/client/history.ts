@@ -50,13 +50,24 @@ export interface OpEntry {
   readonly waiting?: Waiting | undefined;
 }
 
+/** A step that has not ended. */
+export interface CurrentStep extends Pick<OpEntry, 'id' | 'state' | 'startedAt' | 'progress' | 'waiting'> {
+  /** The names of the steps around it, and then its own. */
+  readonly stepPath: readonly string[];
+}
+
+export interface FailedStep extends Pick<CurrentStep, 'id' | 'stepPath'>, Pick<OpEntry, 'errorType'> {
+  readonly reason: string;
+}
+
 /** One job as a person means it. */
 export interface JobEntry {
   /** The gateway's id of the job, else the broker's. */
   readonly id: string;
   readonly from: 'gateway' | 'bencher' | 'local';
-  /** The name and organisation of a remote job, if its gateway gave them. */
+  /** From `--name`, a watch or the gateway. */
   readonly name?: string | undefined;
+  /** The organisation of a remote job, if its gateway gave one. */
   readonly org?: string | undefined;
   /** The job type, the task, or the command of `run` or `submit`. */
   readonly what: string;
@@ -75,6 +86,18 @@ export interface JobEntry {
   readonly handedBack?: true;
   /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
   readonly failedRun?: true;
+  /** Absent if it is 0. */
+  readonly priority?: number | undefined;
+  /** Up to 8 of its innermost unfinished steps, running ones first. */
+  readonly currentSteps?: readonly CurrentStep[] | undefined;
+  /** Set among the running jobs: all its running steps. */
+  readonly runningStepIds?: readonly string[];
+  /** Of a failed job: the step that failed last in its last attempt. */
+  readonly failedStep?: FailedStep | undefined;
+  /** Of a step: the id of its job. */
+  readonly root?: string | undefined;
+  /** Of a step: the names of the steps around it, and then its own. */
+  readonly stepPath?: readonly string[] | undefined;
   readonly ops: readonly OpEntry[];
 }
 
@@ -133,7 +156,11 @@ export async function readHistory(
     // A retried job keeps its old time, but is listed among the new ones.
     return at < since && (job.completed_at ?? job.scheduled_at ?? job.started_at ?? 0) >= since;
   };
-  for await (const page of newestJobs(client, missing, { state: failed ? 'failed' : undefined, tasks })) {
+  for await (const page of newestJobs(client, missing, {
+    state: failed ? 'failed' : undefined,
+    tasks,
+    topLevel: true,
+  })) {
     if (!page.every(wantsMore)) break;
   }
   const entries: JobEntry[] = [];
@@ -151,24 +178,39 @@ export async function readHistory(
 /** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
 export async function readActivity(client: Broker, since: number, stats: StatsView): Promise<Activity> {
   const running = new Map<string, JobView[]>();
+  const steps = new Map<string, JobView[]>();
   const withParts = new Set<string>();
   for await (const page of newestJobs(client, () => PAGE, { state: 'executing' })) {
     for (const job of page) {
       const whole = wholeOf(job);
       if (whole === undefined) running.set(keyOf(job), [...(running.get(keyOf(job)) ?? []), job]);
       else withParts.add(whole);
+      if (job.root !== undefined) steps.set(job.root, [...(steps.get(job.root) ?? []), job]);
     }
   }
+  // Steps go on while their job waits for its next attempt.
+  for (const root of steps.keys()) if (!running.has(root)) running.set(root, [...(await jobsOf(client, root))]);
   const failed = new Set<string>();
-  for await (const page of newestJobs(client, () => MOST_COUNTED, { state: 'failed' })) {
+  for await (const page of newestJobs(client, () => MOST_COUNTED, { state: 'failed', topLevel: true })) {
     const today = page.filter((job) => (job.completed_at ?? 0) >= since);
     for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
     if (today.length < page.length || failed.size >= MOST_COUNTED) break;
   }
+  const isIdle = ({ id, progress }: JobView): boolean => progress?.coordinating === true && !withParts.has(id);
+  const isAtWork = (job: JobView): boolean => job.state === 'executing' && !isSuspended(job) && !isIdle(job);
   return {
-    running: [...running].reverse().map(([key, jobs]) => {
-      const isIdle = jobs[0]?.progress?.coordinating === true && !withParts.has(key);
-      return { ...entryOf(jobs), ...(isIdle && { isIdle }) };
+    running: [...running].reverse().map(([key, jobs]): JobEntry => {
+      const own = steps.get(key);
+      if (own === undefined) return { ...entryOf(jobs), ...(jobs.some(isIdle) && { isIdle: true }) };
+      const { suspended: _, ...entry } = entryOf(jobs);
+      const all = [...jobs, ...own];
+      const isHeld = all.some(isSuspended) && !all.some(isAtWork);
+      return {
+        ...entry,
+        state: 'running',
+        runningStepIds: own.map(({ id }) => id),
+        ...(isHeld && { suspended: true }),
+      };
     }),
     failedToday: Math.min(failed.size, MOST_COUNTED),
     awaited: stats.awaited_tasks ?? (await awaitedTasks(client)),
@@ -243,6 +285,15 @@ export function wholeOf(job: JobView): string | undefined {
   return wholeOfQueue(job.queue);
 }
 
+/** Whether it runs, and is not suspended. */
+export function isWorking({ state, progress }: CurrentStep): boolean {
+  return state === 'running' && progress?.suspended !== true;
+}
+
+function isSuspended(job: JobView): boolean {
+  return job.suspended_since !== undefined;
+}
+
 /** A gateway's job is a session here. */
 function keyOf(job: JobView): string {
   return job.session_id || job.id;
@@ -273,6 +324,8 @@ async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
 export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
   const { id = '', task = '', title, queue = '', session_id, session } = jobs[0] ?? {};
+  const { name, priority, steps, failed_step: failedStep, root, step_path: stepPath } = jobs[0] ?? {};
+  const currentSteps = steps?.map(currentStepOf);
   const jobId = textOf(session?.labels['jobId']);
   const remote = jobId === null ? undefined : session?.labels;
   const jobType = jobTypeOfTask(task);
@@ -290,7 +343,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   return {
     id: jobId ?? (session_id || id),
     from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
-    name: textOf(remote?.['name']) ?? undefined,
+    name: textOf(remote?.['name']) ?? name,
     org: textOf(remote?.['org']) ?? undefined,
     what:
       (session_id !== undefined && jobType) ||
@@ -309,7 +362,17 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
     reason: byOwner ?? failed.at(-1)?.reason ?? null,
     failedOps: failed.length,
     ...(byOwner !== undefined && (closeReason === HANDED_BACK_REASON ? { handedBack: true } : { failedRun: true })),
-    ...(jobs.some((job) => job.suspended_since !== undefined) && { suspended: true }),
+    ...(jobs.some(isSuspended) && !currentSteps?.some(isWorking) && { suspended: true }),
+    priority,
+    currentSteps,
+    failedStep: failedStep && {
+      id: failedStep.id,
+      stepPath: failedStep.step_path,
+      reason: failedStep.failure,
+      errorType: failedStep.error_type,
+    },
+    root,
+    stepPath,
     ops,
   };
 }
@@ -329,7 +392,12 @@ const STATES: Readonly<Record<string, JobState>> = {
   cancelled: 'cancelled',
 };
 
-function opOf({ progress, ...job }: JobView): OpEntry {
+function currentStepOf(step: NonNullable<JobView['steps']>[number]): CurrentStep {
+  const { id, state, startedAt, progress, waiting } = opOf(step);
+  return { id, stepPath: step.step_path, state, startedAt, progress, waiting };
+}
+
+function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobView>): OpEntry {
   const reason = job.failure || null;
   const since = job.suspended_since;
   return {
@@ -343,7 +411,7 @@ function opOf({ progress, ...job }: JobView): OpEntry {
     reason,
     skipped: job.skipped,
     suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
-    errorType: job.errors[0]?.type || undefined,
+    errorType: job.errors?.[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
     // The end of a suspension is the last report of a silent program, and says nothing about its progress.
     progress:

@@ -59,6 +59,9 @@ const LISTS: Readonly<Record<JobState, readonly string[]>> = {
 const STATES = Object.keys(LISTS) as JobState[];
 export const UNFINISHED: readonly JobState[] = ['waiting', 'running'];
 
+/** The submitters that are reelhost's own commands. */
+export const OWN_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
+
 export function filterOf(flags: FilterFlags): JobFilter {
   const states = STATES.filter((state) => flags[state] === true || flags.state?.includes(state));
   return { tasks: flags.task, states: states.length === 0 ? undefined : states, since: flags.since?.getTime() };
@@ -112,7 +115,7 @@ export function remarkOnForeign(foreign: number): void {
   if (foreign > 0) remark(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
 }
 
-/** At least the newest `limit` of each state. The steps of a chunked encode never match. */
+/** At least the newest `limit` of each state. Steps, and the parts of a chunked encode, never match. */
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
   const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
@@ -137,7 +140,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       continue;
     }
     let missing = limit;
-    for await (const page of newestJobs(client, () => missing, { state, tasks })) {
+    for await (const page of newestJobs(client, () => missing, { state, tasks, topLevel: true })) {
       const timely = page.filter((job) => (job.completed_at ?? job.created_at ?? 0) >= since);
       const listed = timely.filter((job) => wholeOf(job) === undefined);
       missing -= keep(listed.filter((job) => job.session_id === undefined).map((job) => entryOf([job])));

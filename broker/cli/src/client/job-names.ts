@@ -9,7 +9,13 @@ const NO_ORG = 'default';
 
 /** "Podcast 12 (acme)", or "SEED=… python3 train.py". */
 export function jobName({ what, name, org }: Omit<Named, 'from'>, envNames: readonly string[] = []): string {
-  return `${envNames.map((each) => `${each}=… `).join('')}${name ?? what}${org === undefined || org === NO_ORG ? '' : ` (${org})`}`;
+  const title = name ?? `${envNames.map((each) => `${each}=… `).join('')}${what}`;
+  return `${title}${org === undefined || org === NO_ORG ? '' : ` (${org})`}`;
+}
+
+/** "encode", or "part-2 > encode" for a nested step. */
+export function stepName(path: readonly string[]): string {
+  return path.join(' > ');
 }
 
 /** The name, after "[gateway]" or "[bencher]" for a remote job. */

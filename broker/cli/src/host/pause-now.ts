@@ -3,8 +3,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { BRIDGES, readBridgeStatus } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { closedSessions, type JobEntry } from '../client/history.js';
+import { closedSessions, isWorking, type JobEntry } from '../client/history.js';
 import { shortId, withoutDashes } from '../client/job-ids.js';
+import { stepName } from '../client/job-names.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import {
   describePauseLimits,
@@ -160,9 +161,13 @@ function listed({ isReplayed: _, ...job }: RemoteJob): NamedJob {
   return job;
 }
 
-function named({ id, from, what, name, ops }: JobEntry): NamedJob {
-  const { stage, detail } = ops.at(-1)?.progress ?? {};
-  return { id, from, what: name ?? what, ...(stage === 'partly paused' && detail && { reason: detail }) };
+function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry): NamedJob {
+  const step = suspended ? undefined : currentSteps?.find(isWorking);
+  const { stage, detail } = (step ?? ops.at(-1))?.progress ?? {};
+  const reason = [step && `its step ${stepName(step.stepPath)} runs on`, stage === 'partly paused' && detail]
+    .filter(Boolean)
+    .join(': ');
+  return { id, from, what: name ?? what, ...(reason && { reason }) };
 }
 
 /** `until`: the end of the pause, if it has one. `isStopping`: the host is. */

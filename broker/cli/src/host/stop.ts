@@ -79,10 +79,12 @@ async function localJobs(
     throw error;
   });
   if (broker === null) return null;
-  const local = new Set(broker.activity?.running.filter(({ from }) => from === 'local').map(({ id }) => id));
+  const local = broker.activity?.running.filter(({ from }) => from === 'local') ?? [];
   const executors = up.parts.map(({ executor }) => executor);
-  const countOf = (kind: Patience): number =>
-    awaitedJobs(broker, executors, kind)?.filter(({ jobId }) => local.has(jobId)).length ?? 0;
+  const countOf = (kind: Patience): number => {
+    const held = new Set(awaitedJobs(broker, executors, kind)?.map(({ jobId }) => jobId));
+    return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each))).length;
+  };
   return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
 }
 

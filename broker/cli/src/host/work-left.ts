@@ -38,13 +38,18 @@ export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
   }
   if (activity === null) return broker;
   const { running } = activity;
-  const starting = activity.starting.filter((job) => job.endedAt === null && !running.some(({ id }) => id === job.id));
+  const starting = activity.starting.filter(
+    (job) => job.endedAt === null && !running.some(({ id }) => id === (job.root ?? job.id)),
+  );
   return { ...broker, activity: { ...activity, running: [...running, ...starting] } };
 }
 
 /** A cancelled job is in no list, but it takes a slot until its executor has stopped it. */
-export function stoppingJobs({ connected }: BrokerStatus): number {
-  return connected.reduce((sum, { inFlight, jobs }) => sum + Math.max(0, inFlight - jobs.length), 0);
+export function stoppingJobs({ connected, activity }: BrokerStatus): number {
+  const slots = connected.reduce((sum, { inFlight, jobs }) => sum + Math.max(0, inFlight - jobs.length), 0);
+  // A job and its steps count once.
+  const roots = activity?.stopping.map(({ id, root }) => root ?? id) ?? [];
+  return Math.max(Math.min(slots, 1), slots - roots.length + new Set(roots).size);
 }
 
 /** Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come. */
@@ -59,11 +64,11 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const unlisted = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
-  const { percent = null, detail = null } = job?.ops.at(-1)?.progress ?? {};
+  const { percent = null, detail = null } = (job?.currentSteps?.[0] ?? job?.ops.at(-1))?.progress ?? {};
   const { alive, model } = await readBridgeStatus(stateDir);
   const relayed = alive ? (model?.active ?? 0) : 0;
   const what =
-    (job && cut(job.what, TITLE_CHARS)) ??
+    (job && cut(job.name ?? job.what, TITLE_CHARS)) ??
     held[0]?.jobType ??
     unlisted[0]?.task ??
     (stopping > 0 ? 'a cancelled job' : undefined) ??

@@ -27,6 +27,7 @@ import {
 import { shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
 import { HANDED_BACK_REASON, OLDER_BRIDGE, OWNER_STOPPED_REASON } from '../client/owner-endings.js';
+import { readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
@@ -162,8 +163,12 @@ async function cancelJob(
     const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
     const stopped = replies.every((reply) => reply.stopped !== false);
-    if (stopped && job.task === LOCAL_RUN_TASK) await removeChunks(stateDir, job.id);
-    if (job.task === LOCAL_RUN_TASK) await clearFleetOf(client, stateDir, job.id);
+    const steps = job.state === 'running' || job.currentSteps ? await readSteps(client, job) : [];
+    for (const { id, task, state } of [job, ...steps]) {
+      if (task !== LOCAL_RUN_TASK || state === 'done') continue;
+      if (stopped) await removeChunks(stateDir, id);
+      await clearFleetOf(client, stateDir, id);
+    }
     const rest = consequenceOf(job, answer);
     return {
       id: job.id,

@@ -23,6 +23,8 @@ export interface JobDetails {
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly exclusive: boolean;
   readonly cwd: string | null;
+  /** Such as `cli` or `watch`. */
+  readonly submitter?: string | undefined;
   /** As the executor sent it; null without a result. */
   readonly resultJson: string | null;
   /** Of the last attempt that failed: `type`, `message`, and perhaps `traceback` and `details`. */
@@ -66,6 +68,7 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
       units: job.units ?? {},
       exclusive: job.exclusive === true,
       cwd: job.cwd || null,
+      submitter: job.submitter,
       resultJson: completed?.resultJson ?? null,
       error,
       stderr: textOf(stderrTail) ?? textOf(stderr),

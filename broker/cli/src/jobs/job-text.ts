@@ -1,7 +1,8 @@
 /** What the list of jobs and the view of one job share. */
 
-import type { JobEntry, JobState, OpEntry } from '../client/history.js';
+import { isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
 import { ID_SHOWN } from '../client/job-ids.js';
+import { stepName } from '../client/job-names.js';
 import { type Waiting, waitText } from '../client/waiting.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { progressText } from '../terminal/progress-text.js';
@@ -21,21 +22,39 @@ export function withoutHost(job: JobEntry): JobEntry {
     const holds = op.endedAt !== null || ['time', 'dependency'].includes(op.waiting?.reason ?? '');
     return holds ? op : { ...op, state: 'waiting', waiting: op.state === 'running' ? INTERRUPTED : FOR_HOST };
   });
-  return { ...job, state: job.state === 'running' ? 'waiting' : job.state, ops };
+  return { ...job, state: job.state === 'running' ? 'waiting' : job.state, ops, currentSteps: undefined };
 }
 
 /** The state, with what it waits for, how far it is, or why it failed. */
-export function stateText({ state, reason, errorType = '', progress, waiting, skipped }: OpEntry): string {
+export function stateText({ state, reason, errorType, progress, waiting, skipped }: OpEntry): string {
   if (skipped) return 'done: skipped';
   if (state === 'waiting' && waiting) return waitText(waiting);
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
-  // The message of an exception, such as Python's KeyError, may say little without its class.
-  const kind = /^[A-Z]/.test(errorType) && !reason?.startsWith(errorType) ? `${errorType}: ` : '';
-  return reason === null ? state : `${state}: ${kind}${withShortIds(reason)}`;
+  return reason === null ? state : `${state}: ${failureText(reason, errorType)}`;
+}
+
+/** The message of an exception, such as Python's KeyError, may say little without its class. */
+function failureText(reason: string, errorType = ''): string {
+  const kind = /^[A-Z]/.test(errorType) && !reason.startsWith(errorType) ? `${errorType}: ` : '';
+  return `${kind}${withShortIds(reason)}`;
+}
+
+/** "step encode: 54 %", or "step text failed: …". Undefined for a job without a current or a failed step. */
+export function stepText({ currentSteps = [], failedStep }: JobEntry): string | undefined {
+  if (failedStep !== undefined)
+    return `step ${stepName(failedStep.stepPath)} failed: ${failureText(failedStep.reason, failedStep.errorType)}`;
+  const step = currentSteps.find(isWorking) ?? currentSteps[0];
+  if (step === undefined) return undefined;
+  const { stepPath, state, progress, waiting } = step;
+  const course = waiting ? waitText(waiting) : progress ? progressText(progress) : state;
+  return `step ${stepName(stepPath)}${currentSteps.length > 1 ? ' and others' : ''}: ${course}`;
 }
 
 /** The same for a job, which may have many ops. */
-export function resultText({ state, reason, ops, failedOps, handedBack, failedRun }: JobEntry): string {
+export function resultText(job: JobEntry): string {
+  const { state, reason, ops, failedOps, handedBack, failedRun } = job;
+  const step = stepText(job);
+  if (step !== undefined && state !== 'waiting') return step;
   if (handedBack || failedRun) return `${state}: ${reason}`;
   const last = ops.at(-1);
   if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);

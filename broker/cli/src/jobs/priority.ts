@@ -1,10 +1,11 @@
-/** `reelhost priority`: changes the order of waiting jobs. */
+/** `reelhost priority`: changes the order of waiting jobs, and of the steps that a running job has yet to start. */
 import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
@@ -57,6 +58,7 @@ function readOperands(words: readonly string[]): { priority: number; ids: readon
 /** @returns why the job keeps its priority */
 async function change(client: BrokerClient, job: JobEntry, priority: number): Promise<string | undefined> {
   if (!isLocal(job)) return 'the server or program that sent it decides';
+  if (job.root !== undefined) return stepRefusal(job, `priority ${priority}`);
   try {
     await client.setPriority(job.id, priority);
     return undefined;

@@ -7,16 +7,22 @@ import { isAwaited } from '../client/awaited-jobs.js';
 import { withBroker } from '../client/broker-access.js';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
-import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  isLocal,
+  OWN_SUBMITTERS,
+  remarkOnForeign,
+  selectJobs,
+} from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { readSteps, stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 
 const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
-/** `clean` removes their jobs. Any other submitter may still fetch a result. */
-const CLEANED_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
 /** Refusals that are shown for a filter. */
 const REFUSALS_SHOWN = 10;
 
@@ -66,7 +72,8 @@ async function isFromCli(client: BrokerClient, { id, task }: JobEntry): Promise<
   if (view === undefined) return true;
   // A broker of 0.4.0 does not record the submitter.
   const submitter = view.submitter ?? assumedSubmitter(id, task, view.cwd ?? null);
-  return CLEANED_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
+  // Any other submitter may still fetch a result.
+  return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
 }
 
 /** Adds to `removed`. @returns why the others must stay */
@@ -80,13 +87,17 @@ async function removeAll(
   const removeOne = async (job: JobEntry): Promise<void> => {
     if (!isLocal(job))
       return void refusals.set(job.id, 'the server or program that sent it may still ask for its result');
+    const ofStep = stepRefusal(job, 'remove');
+    if (ofStep !== undefined) return void refusals.set(job.id, ofStep);
     try {
+      const steps = await readSteps(client, job);
       await client.remove(job.id);
       removed.add(job.id);
       refusals.delete(job.id);
-      if (job.task !== LOCAL_RUN_TASK) return;
-      removeLocalOrder(requireStateDir(client), job.id);
-      rmSync(jobFile(requireStateDir(client), job.id, 'token'), { force: true });
+      for (const { id } of [job, ...steps].filter(({ task }) => task === LOCAL_RUN_TASK)) {
+        removeLocalOrder(requireStateDir(client), id);
+        rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
+      }
     } catch (error) {
       if (!(error instanceof BrokerError && ['remove_rejected', 'not_found'].includes(error.code))) throw error;
       if (error.details.reason === 'owner_only') throw new CommandError(ExitCode.usage, error.message);

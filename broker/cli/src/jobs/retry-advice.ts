@@ -1,6 +1,8 @@
 /** What to do about a failed job. It names `retry` only where that can succeed. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import type { JobEntry } from '../client/history.js';
+import { OWN_SUBMITTERS } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { JobDetails } from './job-details.js';
@@ -19,6 +21,15 @@ export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir
   // `retry` keeps the timeout, so it would most likely fail again.
   if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
   return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
+}
+
+/** For a job that has steps, or is one. */
+export function stepAdvice({ id, root, failedStep }: JobEntry, { submitter = '' }: JobDetails): string[] {
+  const job = shortId({ id: root ?? id });
+  const lines = [`Continue, without the steps that are done: reelhost retry ${job}`];
+  if (failedStep !== undefined) lines.unshift(`The failed step's output: reelhost jobs ${shortId(failedStep)} --log`);
+  if (root === undefined && OWN_SUBMITTERS.includes(submitter)) lines.push(`Start afresh: reelhost rerun ${job}`);
+  return lines;
 }
 
 /** Its stored command expires, and its pipes end with its `run`. */

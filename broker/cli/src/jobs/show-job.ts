@@ -7,6 +7,7 @@ import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
+import { describeStep, readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
@@ -16,8 +17,9 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
-import { NO_HOST, paint, stateText, tookText, withoutHost, withResult } from './job-text.js';
-import { retryAdvice } from './retry-advice.js';
+import { NO_HOST, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
+import { retryAdvice, stepAdvice } from './retry-advice.js';
+import { stepLines } from './step-table.js';
 
 /** How much is shown without `--log`. */
 const LOG_LINES_SHOWN = 20;
@@ -33,11 +35,13 @@ interface ShowOptions extends PathOptions {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host, cause } = await withBroker(options, async (client, host) => {
+  const { job, ofOps, host, cause, steps, place } = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
     const cause = ofOps[0] && (await firstFailure(client, job.id, ofOps[0]));
-    return { job: host.runs ? job : withoutHost(job), ofOps, host, cause };
+    const shown = (entry: JobEntry): JobEntry => (host.runs ? entry : withoutHost(entry));
+    const steps = isSingleJob(job) ? await readSteps(client, job) : [];
+    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place: await describeStep(client, job) };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
@@ -51,16 +55,17 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const ops = isWhole ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null })) : job.ops;
     const own = details && { ...details, resultJson: undefined, stderr: undefined, logLines: lines };
     printJsonWithResult(
-      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices, ...(isWhole && { output }) },
+      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices, steps, ...(isWhole && { output }) },
       details?.resultJson ?? 'null',
     );
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
-  printHead(job, colors);
+  printHead(job, place, colors);
   for (const { message } of notices) print(`note: ${message}`);
-  if (details !== undefined) print('', ...factLines(details, envNamesOf(host.stateDir, job.id), isWhole, colors));
+  if (details !== undefined) print('', ...factLines(details, job, host.stateDir, isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);
+  if (steps.length > 0) print('', ...stepLines(job, steps, isWhole, colors));
   if (job.state === 'waiting' && !host.runs) print('', NO_HOST);
 
   const section = (title: string, text: string | null | undefined): void => {
@@ -99,8 +104,10 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     print('', 'this job has no log');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
-  if (details !== undefined && cause !== undefined && job.from === 'local')
-    print('', colors.dim(retryAdvice(cause.id, cause.details, host.stateDir)));
+  if (details === undefined || cause === undefined || job.from !== 'local') return ExitCode.done;
+  const hasSteps = steps.length > 0 || job.root !== undefined;
+  const advice = hasSteps ? stepAdvice(job, details) : [retryAdvice(cause.id, cause.details, host.stateDir)];
+  print('', ...advice.map((line) => colors.dim(line)));
   return ExitCode.done;
 }
 
@@ -118,7 +125,7 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
   return { ...details, args, cwd };
 }
 
-function printHead(job: JobEntry, colors: Colors): void {
+function printHead(job: JobEntry, place: string | undefined, colors: Colors): void {
   const took = tookText(job);
   const began =
     job.startedAt &&
@@ -129,11 +136,20 @@ function printHead(job: JobEntry, colors: Colors): void {
       ? stateText(last)
       : [job.state, job.reason].filter(Boolean).join(': ');
   print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
+  if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);
+  const step = stepText(job);
+  if (step !== undefined) print(step.replace(/\s+/g, ' '));
 }
 
-function factLines(job: JobDetails, envNames: readonly string[], isWhole: boolean, colors: Colors): string[] {
+function factLines(
+  job: JobDetails,
+  { id, name }: JobEntry,
+  stateDir: string,
+  isWhole: boolean,
+  colors: Colors,
+): string[] {
   const { error, attempt, maxAttempts, interruptions } = job;
   const uses = Object.entries(job.uses).map(([name, amount]) => (amount === 1 ? name : `${name}=${amount}`));
   const interrupted = interruptions === 0 ? '' : `, interrupted ${count(interruptions, 'time')}`;
@@ -141,11 +157,12 @@ function factLines(job: JobDetails, envNames: readonly string[], isWhole: boolea
   const brief = (value: unknown): string =>
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
   const facts = {
+    task: name !== undefined && !job.task.startsWith('reelhost.') && job.task,
     command: job.command,
     arguments: job.command === undefined && JSON.stringify(job.args),
     folder: job.cwd,
     outputs: job.outputs && (commandLine(job.outputs) || 'none'),
-    env: envNames.join(' '),
+    env: envNamesOf(stateDir, id).join(' '),
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),
     after: job.after.map((id) => shortId({ id })).join(' '),

@@ -3,15 +3,18 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { readHostLog } from '../client/host-log.js';
 import { findJob } from '../client/job-ids.js';
 import { untilStopped } from '../client/job-progress.js';
 import { eventLines, readLine } from '../client/log-line.js';
+import { describeStep } from '../client/steps.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { namesJob } from './job-log.js';
 
 /** Lines that are shown when nobody asks for a number. */
@@ -39,6 +42,7 @@ export async function logs(options: LogsOptions): Promise<number> {
     const advice = hint ?? '"reelhost up" and "reelhost run" keep one; a daemon that runs alone logs to its stderr';
     throw new CommandError(ExitCode.notRunning, `there is no log in ${stateDir}: ${advice}`);
   }
+  if (options.job !== undefined && options.json !== true) await remarkOnStep(options.job, options);
   const colors = colorsFor(process.stdout, options.color);
   const show = (event: LoggedEvent): void => {
     if (options.json === true) printJson(event, true);
@@ -76,6 +80,18 @@ export async function logs(options: LogsOptions): Promise<number> {
   }
   showPast();
   return ExitCode.done;
+}
+
+/** The log is needed most when the broker is stuck, so this waits only briefly and never fails. */
+async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
+  const { socket } = runningHost(options);
+  const ask = async (client: BrokerClient): Promise<string | undefined> =>
+    describeStep(client, await findJob(client, id));
+  const asked = existsSync(socket)
+    ? askBroker(socket, ANSWER_WITHIN_MS, ask)
+    : withBroker({ ...options, brokerWithinMs: 0 }, ask);
+  const step = await asked.catch(() => undefined);
+  if (step !== undefined) remark(step);
 }
 
 /** The job need not be known yet: a gateway's may still come. */

@@ -9,6 +9,8 @@ import { jobName } from '../client/job-names.js';
 import { queuedCommand } from '../client/queued-command.js';
 import { commandName, type EndCounts, encodeName, type Notice } from '../core/notices.js';
 
+const MAX_TITLE_CHARS = 70;
+
 /** Never rejects. Jobs that cannot be looked up are only counted. */
 export async function readNotices(
   client: BrokerClient,
@@ -42,7 +44,15 @@ function isAnnounced(client: BrokerClient, { id, task, state, ops }: JobEntry): 
 }
 
 function nameOf(client: BrokerClient, job: JobEntry): string {
+  if (job.failedStep === undefined) return titleOf(client, job);
+  // A notice is cut at its end, and a long name must not take the step's place.
+  const title = [...titleOf(client, job)].slice(0, MAX_TITLE_CHARS).join('');
+  return `${title}, step ${redactLine(job.failedStep.stepPath.join('/'))}`;
+}
+
+function titleOf(client: BrokerClient, job: JobEntry): string {
   const { id, task, what } = job;
+  if (job.from === 'local' && job.name !== undefined) return redactLine(job.name);
   if (task === LOCAL_RUN_TASK) return encodeName(what);
   if (job.failedRun) return `${redactLine(jobName(job))}, ${job.reason}`;
   if (!isCommandTask(task)) return `${redactLine(jobName(job))}${job.handedBack ? ', handed back' : ''}`;

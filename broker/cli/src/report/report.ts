@@ -7,6 +7,7 @@ import { readHistory } from '../client/history.js';
 import { expandHome, type PathOptions } from '../config/paths.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { stepText } from '../jobs/job-text.js';
 import { count, formatDay, formatDuration } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -30,9 +31,11 @@ export async function report(options: ReportOptions): Promise<number> {
   const start = options.day ?? new Date();
   const day = { from: midnight(start, 0), to: midnight(start, 1) };
   const date = formatDay(start);
-  const { jobs, isCut } = await withBroker(options, (client) =>
+  const { jobs: found, isCut } = await withBroker(options, (client) =>
     readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to }),
   );
+  // A script's own reason is only its exit code.
+  const jobs = found.map((job) => ({ ...job, reason: (job.failedStep && stepText(job)) ?? job.reason }));
   const summary = summarizeDay(
     jobs.map((job) => ({ ...job, what: cut(job.what, TITLE_CHARS), runs: runsOf(job) })),
     day,

@@ -4,8 +4,9 @@ import { isPausedNow } from '@reelhost/daemon/work-gate';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
 import { ID_SHOWN, shortId } from '../client/job-ids.js';
-import { envNamesOf, markedName } from '../client/job-names.js';
+import { envNamesOf, markedName, stepName } from '../client/job-names.js';
 import { describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
+import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
@@ -53,7 +54,8 @@ export function pauseLimitLines({ work, bridge }: HostStatus): string[] {
 }
 
 export function waitingCount({ stats }: BrokerStatus): number {
-  return WAITING_STATES.reduce((sum, state) => sum + (stats?.journal.jobs[state] ?? 0), 0);
+  const all = WAITING_STATES.reduce((sum, state) => sum + (stats?.journal.jobs[state] ?? 0), 0);
+  return all - (stats?.waiting_parts ?? 0);
 }
 
 export function failedText(failedToday: number): string {
@@ -61,7 +63,10 @@ export function failedText(failedToday: number): string {
 }
 
 function runningLines(host: HostStatus, colors: Colors, columns: number): string[] {
-  const stopping = (host.broker.activity?.stopping ?? []).map((job): ActiveJob => ({ ...job, phase: STOPPING }));
+  const stopping = (host.broker.activity?.stopping ?? []).map((job): ActiveJob => {
+    if (job.root === undefined) return { ...job, phase: STOPPING };
+    return { ...job, id: job.root, name: `step ${stepName(job.stepPath ?? [])}`, phase: STOPPING };
+  });
   const rows = [...activeJobs(host), ...stopping].map((job) => {
     const op = job.name === undefined ? job.entry?.ops.at(-1)?.op : undefined;
     const name = markedName({ ...job, what: op ? `${job.what} ${op}` : job.what }, envNamesOf(host.stateDir, job.id));
@@ -85,6 +90,8 @@ function runningLines(host: HostStatus, colors: Colors, columns: number): string
 
 function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors, room: number): string {
   if (entry === undefined) return phase;
+  const step = stepText(entry);
+  if (step !== undefined) return cut(plain(step), Math.max(MIN_WIDTH, room));
   const progress = entry.ops.at(-1)?.progress ?? null;
   if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
   const facts = (width: number): string => cut(plain(progressText(progress)), Math.max(MIN_WIDTH, width));

@@ -66,8 +66,8 @@ export function exitCodeOf({ state }: HostStatus): number {
 /** One line, for a log. */
 function summary({ at, state, bridge, broker }: HostStatus): string {
   const link = bridge.alive ? ` bridge=${bridge.state} slots=${bridge.freeSlots}/${bridge.slots}` : '';
-  const jobs = (broker.activity?.running ?? []).map(({ id, ops }) => {
-    const progress = ops.at(-1)?.progress ?? null;
+  const jobs = (broker.activity?.running ?? []).map(({ id, ops, currentSteps }) => {
+    const progress = (currentSteps?.[0] ?? ops.at(-1))?.progress ?? null;
     return ` ${id.slice(0, 8)}${progress === null ? '' : ` ${progressText(progress).replace(/ +/g, ' ')}`}`;
   });
   const total = broker.answers || state === 'not_running' ? jobs.length : 'unknown';

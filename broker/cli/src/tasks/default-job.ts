@@ -15,7 +15,9 @@ export async function defaultJob(client: Broker, hostRuns: boolean): Promise<{ j
   const [last, ...others] = running.toSorted((a, b) => (b.startedAt ?? '').localeCompare(a.startedAt ?? ''));
   const job = last ?? (await listJobs(client, {}, hostRuns, JOBS_SEARCHED)).jobs.find(isLocal);
   if (job === undefined) throw new CommandError(ExitCode.usage, 'there is no recent local job; see: reelhost jobs');
-  const lines = [`following ${shortId(job)}, the ${last === undefined ? 'latest' : 'running'} job: ${job.what}`];
+  const lines = [
+    `following ${shortId(job)}, the ${last === undefined ? 'latest' : 'running'} job: ${job.name ?? job.what}`,
+  ];
   const ids = others.slice(0, MAX_OTHERS_SHOWN).map(shortId);
   if (others.length > ids.length) ids.push(`${others.length - ids.length} more`);
   if (ids.length > 0) lines.push(`also running, and started earlier: ${ids.join(', ')}`);

@@ -8,6 +8,7 @@ import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { INTERRUPTED, untilStopped } from '../client/job-progress.js';
 import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import { WaitLimit } from '../client/next-broker.js';
+import { describeStep } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
@@ -30,7 +31,8 @@ export async function followJob(word: string | undefined, options: FollowJobOpti
   const host = { ...options, wait: true, waitLimit };
   const { stateDir, job, outcome, note } = await withBroker(host, async (client, { runs }) => {
     const found = word === undefined ? await defaultJob(client, runs) : { job: await findJob(client, word), note: '' };
-    return { ...(await lookUp(client, found.job, options.all === true)), note: found.note };
+    const note = (await describeStep(client, found.job)) ?? found.note;
+    return { ...(await lookUp(client, found.job, options.all === true)), note };
   });
   if (note !== '') remark(note);
   const output = new OutputFollower(stateDir, { ...job, lines: options.lines }, 'Ctrl-C stops following');

@@ -2,12 +2,10 @@
 import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { EnqueueRequest } from '@reelhost/sdk';
+import { OWN_SUBMITTERS } from '../client/job-filter.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stdinFrom } from './job-stdin.js';
 import { type Order, openOrders } from './order-writer.js';
-
-/** Any other submitter may have sent secrets, which the broker does not keep. */
-const SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
 
 export interface Repetition {
   readonly terms: Pick<EnqueueRequest, 'args' | 'retries' | 'cwd' | 'umask'>;
@@ -23,7 +21,8 @@ export function repeatTask(stateDir: string, job: JobView, hasChanges: boolean):
       ExitCode.usage,
       `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${job.task}"`,
     );
-  if (!SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
+  // A program may have sent secrets, which the broker does not keep.
+  if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
     throw refusal('it comes from a program, another user or an earlier release');
   if (hasChanges) throw refusal('--env and --stdin change only a queued command');
   if (job.args === null || hasRoundedNumber(job.args)) throw refusal('its arguments cannot be copied exactly');

@@ -21,6 +21,7 @@ import { findJobs, shortId } from '../client/job-ids.js';
 import { timeoutOf } from '../client/job-options.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { commandLine } from '../client/queued-command.js';
+import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -132,6 +133,7 @@ async function planRerun(
     const request: EnqueueRequest = {
       ...terms,
       task: job.task,
+      name: view.name,
       queue: view.queue,
       priority: view.priority,
       uses: view.uses as EnqueueRequest['uses'],
@@ -157,6 +159,8 @@ async function planRerun(
 
 function requireFinished(job: JobEntry): void {
   if (!isLocal(job)) throw usage('only the server or program that sent it can do that');
+  const ofStep = stepRefusal(job, 'rerun');
+  if (ofStep !== undefined) throw usage(ofStep);
   if (job.task === LOCAL_RUN_TASK)
     throw usage('it is an encode; use "reelhost retry" if it failed, or else "reelhost run"');
   if (job.endedAt === null) throw usage('it has not finished');

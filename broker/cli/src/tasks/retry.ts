@@ -9,6 +9,7 @@ import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } 
 import { findJobs, shortId } from '../client/job-ids.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { fieldsOf } from '../client/json-fields.js';
+import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { kindOf, type Telling, tell } from '../run/outcome.js';
@@ -98,7 +99,9 @@ export async function retryAll(
     refusals.delete(job.id);
     if (revived.has(job.id)) return;
     try {
-      const why = isLocal(job) ? renewOrder(client, job) : 'only the server or program that sent it can do that';
+      const why = isLocal(job)
+        ? (stepRefusal(job, 'retry') ?? renewOrder(client, job))
+        : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
       const reply = await retryAsOwner(client, job.id);
       retried.set(job.id, reply.revived);

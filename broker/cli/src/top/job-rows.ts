@@ -94,7 +94,7 @@ function statusCell(job: JobRow, width: number): string {
   const room = Math.max(1, width - cellsOf(holds));
   const text = activityText(job);
   const barWidth = Math.min(MAX_BAR, Math.floor(width * BAR_SHARE));
-  const hasBar = progress?.percent != null && !job.suspended && barWidth >= MIN_BAR && room > 2 * barWidth;
+  const hasBar = progress?.percent != null && !job.suspended && !job.step && barWidth >= MIN_BAR && room > 2 * barWidth;
   if (!hasBar) return cut(text, room) + holds;
   // An encode's speed matters least.
   const facts = cellsOf(text) + barWidth < room ? text : text.replace(/ {2}[\d.]+x\b/, '');
@@ -108,7 +108,8 @@ function leadingClauses(reason: string, width: number): string {
   return clauses.join('');
 }
 
-function activityText({ state, status, progress }: JobRow): string {
+function activityText({ state, status, progress, step }: JobRow): string {
+  if (step !== undefined) return step.replaceAll('   ', GAP);
   return state === 'running' && progress !== null ? progressText(progress).replaceAll('   ', GAP) : status;
 }
 

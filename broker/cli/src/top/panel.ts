@@ -158,7 +158,8 @@ function pressOnJob(panel: Panel, job: JobRow, key: Key): Step {
     if (!isOver) return refuse(panel, `${shortId} has not ended yet.`);
     return confirm(panel, `Retry ${shortId}, ${name}?`, { name: 'retry', args: [id], subject: id });
   }
-  if (state !== 'waiting') return refuse(panel, 'Only a waiting job can get another priority.');
+  if (state !== 'waiting' && job.step === undefined)
+    return refuse(panel, 'Only a waiting job can get another priority.');
   const priorities = [0, ...panel.lists.waiting.map(({ priority }) => priority)];
   const value = String(key === '+' ? Math.max(...priorities) + 1 : Math.min(...priorities) - 1);
   return { panel: { ...panel, prompt: { type: 'priority', job, value, isDefault: true } } };

@@ -18,7 +18,7 @@ import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import { withCommandTitles } from '../client/queued-command.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
-import { resultText } from '../jobs/job-text.js';
+import { resultText, stepText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { WAITING_STATES, waitingCount } from '../status/job-lines.js';
@@ -39,6 +39,8 @@ export interface JobRow {
   readonly since: number | null;
   readonly endedAt: number | null;
   readonly progress: Progress | null;
+  /** Its current step, with that step's progress or why it waits. */
+  readonly step?: string | undefined;
   /** Such as "gpu 0". */
   readonly holds: string;
   readonly priority: number;
@@ -160,13 +162,15 @@ async function readQueue(
 ): Promise<{ readonly rows: readonly JobRow[]; readonly unlisted: number }> {
   const total = waitingCount(host.broker);
   if (total === 0) return { rows: [], unlisted: 0 };
-  const { data } = await inspect(client, 'jobs', { state: 'waiting', limit }).catch(async (error: unknown) => {
-    if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
-    return { data: await readNewestWaiting(client, limit) };
-  });
+  const { data } = await inspect(client, 'jobs', { state: 'waiting', limit, topLevel: true }).catch(
+    async (error: unknown) => {
+      if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
+      return { data: await readNewestWaiting(client, limit) };
+    },
+  );
   const rows = withCommandTitles(client, data)
     .filter((job) => wholeOf(job) === undefined)
-    .map((job) => ({ ...rowOf(entryOf([job]), host), priority: job.priority ?? 0 }));
+    .map((job) => rowOf(entryOf([job]), host));
   return { rows, unlisted: Math.max(0, total - data.length) };
 }
 
@@ -194,12 +198,15 @@ function runningRow(job: ActiveJob, host: HostStatus, openedAt: number | null | 
 function rowOf(job: JobEntry, host: HostStatus): JobRow {
   const { state, createdAt, startedAt, endedAt, ops } = job;
   const { progress = null, suspendedMs = 0 } = ops.at(-1) ?? {};
+  const step = state === 'running' ? stepText(job) : undefined;
   const since = state === 'waiting' ? createdAt : startedAt;
   return {
     ...baseRow(job, host),
     state,
     suspended: job.suspended === true,
     status: inert(statusOf(job)),
+    step: step && inert(step),
+    priority: job.endedAt === null ? (job.priority ?? 0) : 0,
     since: since === null ? null : Date.parse(since) + (state === 'running' ? suspendedMs : 0),
     endedAt: endedAt === null ? null : Date.parse(endedAt),
     progress: progress && { ...progress, stage: inertOrNull(progress.stage), detail: inertOrNull(progress.detail) },
@@ -230,15 +237,16 @@ function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {
   };
 }
 
-function holdsOf({ ops }: JobEntry, { resources, wholeHost }: HostStatus): string {
-  const isHolder = ({ job_id }: { job_id: string }): boolean => ops.some(({ id }) => id === job_id);
+function holdsOf({ ops, runningStepIds = [] }: JobEntry, { resources, wholeHost }: HostStatus): string {
+  const isHolder = ({ job_id }: { job_id: string }): boolean =>
+    ops.some(({ id }) => id === job_id) || runningStepIds.includes(job_id);
   const held = resources.flatMap(({ name, holders }) =>
     holders.filter(isHolder).map(({ units = [], count }) => {
       if (units.length > 0) return `${name} ${units.join(',')}`;
       return count === 1 ? name : `${name}=${count}`;
     }),
   );
-  return inert([...(wholeHost.holders.some(isHolder) ? ['the whole host'] : []), ...held].join(', '));
+  return inert([...(wholeHost.holders.some(isHolder) ? ['the whole host'] : []), ...new Set(held)].join(', '));
 }
 
 function inert(text: string): string {

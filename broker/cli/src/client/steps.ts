@@ -1,0 +1,42 @@
+/** The steps of a job. Each is a job for the broker, but lists show only the job that they belong to. */
+import type { JobView } from '@reelhost/protocol/internal';
+import { type Broker, codeOf, inspect } from './connection.js';
+import { entryOf, type JobEntry } from './history.js';
+import { shortId } from './job-ids.js';
+import { jobName, stepName } from './job-names.js';
+import { withCommandTitles } from './queued-command.js';
+
+/** The broker's largest page. */
+const PAGE = 500;
+
+/** All recorded steps of a job or of a step, nested ones too, in the order of their first use. */
+export async function readSteps(client: Broker, { id, root = id, stepPath = [] }: JobEntry): Promise<JobEntry[]> {
+  const all: JobView[] = [];
+  try {
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page = await inspect(client, 'steps', { id: root, limit: PAGE, cursor });
+      all.push(...page.data);
+      cursor = page.nextCursor;
+    }
+  } catch (error) {
+    // A broker before 0.5.0 has no steps, and any may have just forgotten the job.
+    if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
+  }
+  const nested = all.filter(
+    ({ step_path: path = [] }) => path.length > stepPath.length && stepPath.every((name, at) => path[at] === name),
+  );
+  return withCommandTitles(client, nested).map((step) => entryOf([step]));
+}
+
+/** "step encode of job 1a2b3c4d (talk.mov)". Undefined for a job that is no step. */
+export async function describeStep(client: Broker, { root, stepPath = [] }: JobEntry): Promise<string | undefined> {
+  if (root === undefined) return undefined;
+  const { data } = await inspect(client, 'jobs', { id: root, limit: 1 });
+  const name = data.length === 0 ? '' : ` (${jobName(entryOf(withCommandTitles(client, data)))})`;
+  return `step ${stepName(stepPath)} of job ${shortId({ id: root })}${name}`;
+}
+
+/** Why `reelhost COMMAND` does not take this job. Undefined for a job that is no step. */
+export function stepRefusal({ root }: JobEntry, command: string): string | undefined {
+  return root && `it is a step; name its job: reelhost ${command} ${shortId({ id: root })}`;
+}

@@ -1,0 +1,35 @@
+/** The steps in `reelhost jobs ID`. */
+import type { JobEntry } from '../client/history.js';
+import { shortId } from '../client/job-ids.js';
+import { stepName } from '../client/job-names.js';
+import { count, formatMoment } from '../terminal/amounts.js';
+import { shorten, table } from '../terminal/table.js';
+import { type Colors, lineWidth, plain } from '../terminal/terminal.js';
+import { stateText, tookText, withResult } from './job-text.js';
+
+/** A longer list keeps this many at each end, and as many of the first and of the last that are not done. */
+const MAX_STEPS_SHOWN = 24;
+const KEPT = 4;
+const NAME_SHARE = 0.3;
+
+export function stepLines(job: JobEntry, steps: readonly JobEntry[], isWhole: boolean, colors: Colors): string[] {
+  const undone = steps.filter(({ state }) => state !== 'done');
+  const kept = new Set([steps, undone].flatMap((list) => [...list.slice(0, KEPT), ...list.slice(-KEPT)]));
+  const isShort = !isWhole && steps.length > MAX_STEPS_SHOWN;
+  const shown = isShort ? steps.filter((step) => kept.has(step) || step.id === job.failedStep?.id) : steps;
+  const nameOf = ({ stepPath = [] }: JobEntry): string => plain(stepName(stepPath));
+  const names = shorten(shown.map(nameOf), Math.floor(lineWidth() * NAME_SHARE));
+  const rows = shown.map((step) => [
+    names.get(nameOf(step)) ?? '',
+    shortId(step),
+    step.startedAt === null ? '' : formatMoment(new Date(step.startedAt)),
+    tookText(step),
+  ]);
+  const [head, ...starts] = table(['step', 'id', 'began', 'took'], rows, Number.POSITIVE_INFINITY);
+  const lines = shown.map((step, at) => withResult(starts[at] ?? '', step, step.ops.map(stateText).join(), colors));
+  if (isShort) {
+    const counts = `${count(steps.length, 'step')}, ${steps.length - undone.length} done`;
+    lines.push(colors.dim(`${shown.length} shown of ${counts}. All: reelhost jobs ${shortId(job)} --log`));
+  }
+  return [colors.dim(`${head}result`), ...lines];
+}
