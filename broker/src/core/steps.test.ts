@@ -232,6 +232,35 @@ describe('one job', () => {
     expect(h.started()).toEqual([]);
     expect(h.finish(script, 'progress', { progress: { stage: 'sh' } })).toEqual([second]);
   });
+
+  it('waits for the successor of an executor that drains, unless that executor waits for steps', () => {
+    const { h, script } = running({}, {}, {}, 2);
+    h.reload({ executors: { script: { draining: true }, work: { draining: true } } });
+    const elsewhere = h.step(script, 'a');
+    const beside = h.step(script, 'b', {}, {}, 'script');
+    expect(h.started()).toEqual([beside]);
+    h.reload({ executors: { script: { draining: true }, work: {} } });
+    expect(h.started()).toEqual([elsewhere]);
+  });
+
+  it('names the missing executor of a step during a pause', () => {
+    const { h, script } = running();
+    h.paused = true;
+    h.reload({});
+    expect(h.job(h.step(script, 'a', {}, {}, 'unserved')).waiting.reason).toBe('executor');
+  });
+
+  it.each([true, false])('repeats an interrupted step only if its parent is idempotent: %s', (idempotent) => {
+    const h = new Host({}, {});
+    h.executor('script', {}, { idempotent });
+    h.executor('work', {}, { idempotent: false });
+    const script = h.submit('script');
+    h.started();
+    const step = h.step(script, 'a');
+    h.started();
+    h.finish(step, 'interrupted');
+    expect(h.job(step).state === 'discarded').toBe(!idempotent);
+  });
 });
 
 describe('resources', () => {

@@ -206,7 +206,9 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   }
   const { runtimeId, pid, extension } = peer;
   const { idempotent_ops: ops } = declaration;
-  const idempotent = declaration.idempotent || (ops.length > 0 && ops.includes(opOf(core, job)));
+  const isDeclared = declaration.idempotent || (ops.length > 0 && ops.includes(opOf(core, job)));
+  // An idempotent parent would repeat an interrupted step itself, but would fail if it saw the step fail first.
+  const idempotent = isDeclared || (job.step !== null && ancestorsOf(core, job)[0]?.idempotent === true);
   // The ids must be unguessable, because a resume needs nothing else.
   const id = `${core.identity.instance}.${core.entropy.token()}`;
   const clock = { since: hostTime(core), heldAt: null };

@@ -97,11 +97,22 @@ function ruleAgainst(
   // A reserved job has begun too, on the executor that starts for it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
-  // A drain that waits for the parent of a step needs the step too. A pause lets the parent finish, unless it suspends it.
-  if (!hasBegun && isDraining(core, peer) && !ancestors.some(({ terms }) => terms.excused)) return 'stopping';
+  if (!hasBegun && (ancestors.length === 0 ? isDraining(core, peer) : takesNoStep(core, peer))) return 'stopping';
+  // A pause lets the parent of a step finish, unless it suspends it.
   if (!hasBegun && isPausedFor(core, job, peer) && (ancestors.length === 0 || ancestors.some(isSuspended)))
     return 'paused';
   return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
+}
+
+/**
+ * The host's drain waits for a parent, and so needs its steps. An executor that drains may be stopped at any moment, so
+ * a step waits for its successor. That cannot come while one of its own jobs waits for steps.
+ */
+function takesNoStep(core: Core, peer: Peer): boolean {
+  if (peer.rules.draining !== true) return false;
+  return ![...core.executions.values()].some(
+    ({ connection, job }) => connection === peer && (job.steps?.size ?? 0) > 0,
+  );
 }
 
 function isSuspended({ job }: Execution): boolean {

@@ -60,7 +60,8 @@ function obstacleView(core: Core, job: Job): WaitingView {
   switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
     case 'executor':
       // Some executors withdraw their tasks during a pause.
-      return isPausedFor(core, job, null) ? PAUSED : { reason: 'executor', message: `an executor that serves ${task}` };
+      if (ancestors.length === 0 && isPausedFor(core, job, null)) return PAUSED;
+      return { reason: 'executor', message: `an executor that serves ${task}` };
     case 'paused':
       return PAUSED;
     case 'stopping':
