@@ -38,6 +38,8 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     if (!hasAny(jobs)) return `stopping${because}`;
     return `stopping${because}: waiting up to ${seconds(limitMs)} for ${list(jobs)}. Ctrl-C again does not wait.`;
   },
+  'up.step_cancelled': ({ step, waitsFor }) =>
+    `cancelled the step "${step}", so that the stop can end: it waited for ${waitsFor}`,
   'up.waits': ({ jobs, leftMs }) => `still waiting for ${list(jobs)}, at most ${seconds(leftMs)} more`,
   'up.hurries': () => 'stopping without waiting',
   'up.stopped': ({ exitCode }) => (exitCode === 0 ? 'stopped' : `stopped with exit code ${exitCode}`),

@@ -73,7 +73,8 @@ export async function runHost(
       stop(`${name} failed and was not restarted`, 'none');
     },
   });
-  const host = new HostParts(first, { supervisor, broker, log, onChange: publish });
+  const replan = (): HostPlan => planOf(host.plan.config);
+  const host: HostParts = new HostParts(first, { supervisor, broker, log, onChange: publish, replan });
 
   const standby = first.config.broker.enabled ? new StandbyWatch(socket, followBroker) : undefined;
 
@@ -115,7 +116,8 @@ export async function runHost(
   }
 
   async function handle(request: UpRequest): Promise<UpChanges> {
-    if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
+    const isForStep = request.type === 'wake' || request.type === 'replan';
+    if (host.isStopping && !isForStep) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     switch (request.type) {
       case 'stop':
         stop(`"${request.by}" asked for it`, 'unrepeatable');
@@ -136,7 +138,7 @@ export async function runHost(
         host.wake(request.name);
         return NO_CHANGES;
       case 'replan':
-        await host.change(planOf(host.plan.config));
+        await host.change(replan());
         publish();
         return NO_CHANGES;
       case 'reload':

@@ -2,13 +2,14 @@
  * Makes the running parts match a configuration, and stops them at the end. A part whose process would be the same is
  * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
  * SIGTERM, it exits. Only then does its successor start. If a bridge is removed, its jobs end before all that.
+ * At the host's stop all executors stay until the awaited jobs have ended, because a job may need any of them for a step.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
 import type { HostPolicy } from '@reelhost/protocol';
-import { readBrokerStatus } from '../client/broker-status.js';
+import { type HeldJob, readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
 import { awaitedJobs, jobName, type Patience } from '../client/patience.js';
 import type { UpConfig } from '../config/config.js';
@@ -17,6 +18,7 @@ import { resourcePolicy } from '../config/resource-table.js';
 import type { BrokerLink } from './broker-link.js';
 import type { StandbyWatch } from './standby-watch.js';
 import type { Supervisor } from './supervisor.js';
+import { UnservedSteps } from './unserved-steps.js';
 
 const LOOK_EVERY_MS = 250;
 const ANSWER_WITHIN_MS = 5_000;
@@ -40,11 +42,12 @@ export interface HostSurroundings {
   readonly broker: BrokerLink;
   readonly log: UpLog;
   readonly onChange: () => void;
+  /** Plans the configuration in force again. The first queued command adds parts. */
+  readonly replan: () => HostPlan;
 }
 
 interface Departure {
   patience: Patience;
-  waitsFor: readonly string[];
   /** Removed bridges. Until they have drained, their jobs need this executor with its old stores and sandbox. */
   serves: readonly string[];
   done?: Promise<void>;
@@ -72,11 +75,15 @@ function idleStopMs({ idle_stop_sec = 0, broker, bridge, bencher }: UpConfig): n
 export class HostParts {
   readonly #around: HostSurroundings;
   readonly #leaving = new Map<string, Departure>();
+  /** By part: what it finishes before it stops or restarts. */
+  readonly #waitsFor = new Map<string, readonly string[]>();
   /** The parts that have been on standby since the host started. */
   readonly #unstarted = new Set<string>();
   #plan: HostPlan;
   /** Set once the host stops. */
   #stopPatience: Patience | undefined;
+  /** The stop waits for no further step. */
+  #isClosing = false;
   #retry: NodeJS.Timeout | undefined;
 
   constructor(plan: HostPlan, around: HostSurroundings) {
@@ -94,7 +101,7 @@ export class HostParts {
 
   /** The jobs that a part finishes before it stops or restarts; null if it stays. */
   leavesAfter(name: string): readonly string[] | null {
-    return this.#leaving.get(name)?.waitsFor ?? null;
+    return this.#waitsFor.get(name) ?? null;
   }
 
   /** Starts every part. `isLazy`: except the executors that can wait for their first job. */
@@ -126,7 +133,7 @@ export class HostParts {
   }
 
   #endStandby(name: string): void {
-    if (!this.isStopping && !this.#leaving.has(name)) this.#wake(name);
+    if (!this.#isClosing && !this.#leaving.has(name)) this.#wake(name);
   }
 
   #wake(name: string): void {
@@ -146,7 +153,7 @@ export class HostParts {
     } finally {
       await this.#applyPolicy();
     }
-    if (this.isStopping) return;
+    if (this.isStopping) return this.#startMissing();
     const { restarted, stopped } = changesBetween(before, next);
     const leaving = before.parts.filter(({ name }) => [...stopped, ...restarted].includes(name));
     const bridges = leaving
@@ -156,18 +163,29 @@ export class HostParts {
     for (const { name, kind, isShared } of leaving) {
       if (!this.#leaving.has(name)) void this.replace(name, 'all', kind === 'executor' && !isShared ? bridges : []);
     }
+    await this.#startMissing();
+  }
+
+  async #startMissing(): Promise<void> {
     const { supervisor } = this.#around;
     const present = new Set(supervisor.parts.map(({ name }) => name));
-    for (const part of next.parts) if (!present.has(part.name)) supervisor.start(part);
+    for (const part of this.#plan.parts) if (!present.has(part.name) && this.#mayStart(part)) supervisor.start(part);
     await this.#applyPolicy();
+  }
+
+  #mayStart({ kind }: PartPlan): boolean {
+    return kind === 'executor' ? !this.#isClosing : !this.isStopping;
   }
 
   /** Stops a part, then starts what the plan has under its name. A second call changes the patience. */
   replace(name: string, patience: Patience, serves: readonly string[] = []): Promise<void> {
-    const departure = this.#leaving.get(name) ?? { patience, waitsFor: [], serves };
+    const departure = this.#leaving.get(name) ?? { patience, serves };
     departure.patience = patience;
     departure.serves = serves;
-    departure.waitsFor = serves.map((bridge) => `the jobs of the ${bridge}`);
+    this.#waitsFor.set(
+      name,
+      serves.map((bridge) => `the jobs of the ${bridge}`),
+    );
     this.#leaving.set(name, departure);
     departure.done ??= this.#leave(name, departure);
     this.#around.onChange();
@@ -177,9 +195,11 @@ export class HostParts {
   /** Resolves when the last process is gone. A second call changes the patience. */
   async stop(patience: Patience): Promise<void> {
     this.#stopPatience = patience;
+    this.#isClosing ||= patience === 'none';
     this.#around.onChange();
     await this.#applyPolicy();
     for (const kind of STOP_ORDER) {
+      if (kind === 'executor') await this.#untilJobsEnd();
       const parts = this.#around.supervisor.parts.filter((part) => part.kind === kind);
       await Promise.all(parts.map(({ name }) => this.replace(name, patience)));
     }
@@ -194,11 +214,12 @@ export class HostParts {
     // The broker must forget the old tasks before the successor starts.
     if (supervisor.parts.some((part) => part.name === name && part.state.phase === 'standby'))
       await this.#applyPolicy();
-    departure.waitsFor = [];
+    this.#waitsFor.set(name, []);
     await supervisor.stop(name);
-    if (this.isStopping) return;
     const next = this.#plan.parts.find((part) => part.name === name);
+    if (next === undefined ? this.isStopping : !this.#mayStart(next)) return;
     this.#leaving.delete(name);
+    this.#waitsFor.delete(name);
     if (next === undefined) supervisor.forget(name);
     else supervisor.start(next);
     onChange();
@@ -210,7 +231,7 @@ export class HostParts {
   }
 
   async #untilDrained(name: string, departure: Departure): Promise<void> {
-    const { supervisor, log, onChange } = this.#around;
+    const { supervisor } = this.#around;
     const { socket, broker } = this.#plan.config;
     for (; ; await wait(LOOK_EVERY_MS)) {
       const part = supervisor.parts.find((each) => each.name === name);
@@ -222,11 +243,45 @@ export class HostParts {
       // A host must be able to stop even if a full disk keeps the policy from being written.
       if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
       if (jobs !== null && jobs.length > 0) this.#wake(name);
-      if (jobs === null || isDeepStrictEqual(jobs.map(jobName), departure.waitsFor)) continue;
-      departure.waitsFor = jobs.map(jobName);
-      log('info', 'up.part_drains', { part: name, jobs: departure.waitsFor });
-      onChange();
+      if (jobs !== null) this.#showWait(name, jobs);
     }
+  }
+
+  /** Meanwhile executors restart and leave standby as always. */
+  async #untilJobsEnd(): Promise<void> {
+    const { supervisor, log, replan } = this.#around;
+    const { socket, broker } = this.#plan.config;
+    const unserved = new UnservedSteps(socket, log);
+    while (!this.#isClosing && broker.enabled) {
+      const parts = supervisor.parts.filter(({ executor }) => executor !== undefined);
+      const live = parts.filter(({ state }) => !DEAD_PHASES.includes(state.phase));
+      if (live.length === 0) break;
+      await this.#applyPolicy();
+      const status = await readBrokerStatus(socket, ANSWER_WITHIN_MS);
+      const jobsOf = (some: readonly PartPlan[]): HeldJob[] | null =>
+        awaitedJobs(
+          status,
+          some.map(({ executor }) => executor),
+          this.#stopPatience ?? 'none',
+        );
+      const jobs = jobsOf(live);
+      if (jobs?.length === 0) break;
+      if (jobs !== null) {
+        for (const part of parts) this.#showWait(part.name, jobsOf([part]) ?? []);
+        // The step may be the host's first command.
+        if (await unserved.check(jobs, parts, status)) await this.change(replan()).catch(() => undefined);
+      }
+      await wait(LOOK_EVERY_MS);
+    }
+    this.#isClosing = true;
+  }
+
+  #showWait(name: string, jobs: readonly HeldJob[]): void {
+    const names = jobs.map(jobName);
+    if (isDeepStrictEqual(names, this.#waitsFor.get(name) ?? [])) return;
+    this.#waitsFor.set(name, names);
+    if (names.length > 0) this.#around.log('info', 'up.part_drains', { part: name, jobs: names });
+    this.#around.onChange();
   }
 
   /** Keeps trying in the background: a lost update would leave an executor draining for ever. */
@@ -254,7 +309,7 @@ export class HostParts {
       }));
     const executors = [...parts, ...removed].flatMap(({ name, executor, rules, isOurs, knownTasks }) => {
       if (executor === undefined) return [];
-      const draining = this.isStopping || (this.#leaving.has(name) && !this.#isServing(name));
+      const draining = this.#isClosing || (this.#leaving.has(name) && !this.#isServing(name));
       const standby = {
         idle_stop_ms: isOurs ? idleStopMs(config) : undefined,
         standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
