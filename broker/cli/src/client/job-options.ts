@@ -1,5 +1,6 @@
 /** Turns the flags that commands share into the options of a job. */
 import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
+import { MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
@@ -20,6 +21,8 @@ export interface JobFlags {
   readonly at?: Date;
   readonly retries?: number;
   readonly queue?: string;
+  /** Any string; it is made to fit. */
+  readonly name?: string | undefined;
 }
 
 export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
@@ -47,9 +50,18 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     exclusive,
     retries,
     queue,
+    name: jobName(client, flags.name),
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,
   };
+}
+
+/** A name only helps people, so neither its characters nor a broker before 0.5.0 may cost the job. */
+function jobName({ terms }: BrokerClient, name: string | undefined): string | undefined {
+  if (!name || /^0\.[0-4]\./.test(terms.brokerVersion ?? '0.0.0')) return undefined;
+  const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');
+  const { read } = new TextEncoder().encodeInto(printable, new Uint8Array(MAX_JOB_NAME_BYTES));
+  return printable.slice(0, read);
 }
 
 /** By default the longest that the broker allows. Its own default of 30 s would end most real work. */

@@ -1,6 +1,7 @@
 /** The one way in which a command waits for jobs: it shows their progress or why they wait, and handles Ctrl-C. */
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import type { ProgressLine } from '../terminal/progress-line.js';
+import { EndlessWait } from './endless-wait.js';
 import { CANCEL_WITHIN_MS, followProgress } from './job-progress.js';
 import { showWaits } from './wait-notes.js';
 
@@ -20,22 +21,30 @@ export interface JobWait {
   show(report: ProgressReport): void;
 }
 
-/** Resolves with `ended`, at the timeout, or after an interrupt. */
+/**
+ * Resolves with `ended`, at the timeout, or after an interrupt.
+ * @throws CommandError within a job, if the wait can never end. It then cancels what an interrupt would.
+ */
 export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<void> {
   const { jobs, ended, interrupt, line } = wait;
   const unfinished = new Set(jobs);
   for (const job of jobs) job.outcome.then(() => unfinished.delete(job)).catch(() => undefined);
   const [only] = jobs.length === 1 ? jobs : [];
   if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
-  const endNotes = line && showWaits(client, () => unfinished.values().next().value?.jobId ?? '', line);
+  const first = (): string => unfinished.values().next().value?.jobId ?? '';
+  const endNotes = line && showWaits(client, first, line);
+  const endless = new EndlessWait(client, first);
   try {
-    await untilEnd(ended, interrupt, wait.timeoutMs);
-    if (!interrupt.aborted || wait.cancels !== true) return;
-    // The last first, so that none starts in the slot of a cancelled one.
-    const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
-    const stopped = Promise.allSettled([...replies, ended]);
-    if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
+    await untilEnd(Promise.race([ended, endless.found]), interrupt, wait.timeoutMs);
+    if (wait.cancels === true && (interrupt.aborted || endless.error !== undefined)) {
+      // The last first, so that none starts in the slot of a cancelled one.
+      const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
+      const stopped = Promise.allSettled([...replies, ended]);
+      if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
+    }
+    if (endless.error !== undefined) throw endless.error;
   } finally {
+    endless.stop();
     endNotes?.();
   }
 }

@@ -18,6 +18,7 @@ import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
 import { codeOf, connect, inspect } from './connection.js';
+import { enclosingJob } from './enclosing-job.js';
 import { confirmFfmpegFault, type FfmpegFault, isFfmpeg, wakeFfmpeg } from './ffmpeg-fault.js';
 import { HostLog, readHostLog } from './host-log.js';
 import { inheritanceWarning } from './inherited-limits.js';
@@ -51,6 +52,9 @@ export interface HostChoice extends PathOptions {
   readonly needsFfmpeg?: boolean;
   /** The broker records the jobs of this connection as those of a watch. */
   readonly isWatch?: boolean;
+  /** With either, the command waits for its jobs. The broker must know that if the command is part of a job. */
+  readonly wait?: boolean | undefined;
+  readonly follow?: boolean | undefined;
 }
 
 /**
@@ -79,10 +83,11 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
   if (isStopping(up)) note('the host is stopping; new jobs wait for its next start');
+  const withinJob = options.wait === true || options.follow === true ? enclosingJob() : undefined;
   let starting: StartedHost | undefined;
   let connection: Connection | undefined;
   while (connection === undefined) {
-    connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run');
+    connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run', withinJob);
     if (connection !== undefined) break;
     if (starting === undefined && isUpRunning(host.stateDir)) {
       if (Date.now() > until) throw brokerAway();
@@ -125,8 +130,8 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     if (fault === 'lost') continue;
     const current = readUpStatus(host.stateDir);
     if (isStopping(current)) {
-      // Its executor will not come back. Unless it ends soon, the job waits at the broker.
-      if (Date.now() > appearsBy) return client;
+      // Its executor will not come back. Unless it ends soon, the job waits at the broker. It cannot end under a job.
+      if (Date.now() > appearsBy || enclosingJob() !== undefined) return client;
       await wait(LOOK_EVERY_MS);
       continue;
     }
@@ -211,7 +216,7 @@ interface Connection {
   readonly lost: Promise<'lost'>;
 }
 
-async function tryConnect(socketPath: string, command: string): Promise<Connection | undefined> {
+async function tryConnect(socketPath: string, command: string, withinJob?: string): Promise<Connection | undefined> {
   let lose: () => void = () => undefined;
   const lost = new Promise<'lost'>((resolve) => {
     lose = () => resolve('lost');
@@ -220,6 +225,7 @@ async function tryConnect(socketPath: string, command: string): Promise<Connecti
     const client = await connect(socketPath, command, {
       runtimeId: `reelhost-run-${process.pid}`,
       connectOnce: true,
+      withinJob,
       onEvent: (event) => event === 'client.disconnected' && lose(),
     });
     return { client, lost };

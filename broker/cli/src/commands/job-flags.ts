@@ -1,4 +1,5 @@
 /** The flags that all commands which make jobs share. */
+import { isName, MAX_JOB_NAME_BYTES, MAX_STEP_NAME_BYTES } from '@reelhost/protocol/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { parseChunkSec, parseTimeout } from '../terminal/flag-values.js';
@@ -24,6 +25,21 @@ export function withDependencyFlags(command: Command): Command {
       if (flags['runIf'] !== undefined && flags['after'] === undefined)
         throw new CommandError(ExitCode.usage, '--run-if needs --after ID: the job whose outcome decides');
     });
+}
+
+/** Adds `--name` and `--step`. `others` are the command's own flags that a step cannot have. */
+export function withNameFlags(command: Command, stepHelp: string, others: readonly string[]): Command {
+  const step = new Option('--step <name>', `wait for it as a step of the job that this runs in; ${stepHelp}`)
+    .argParser((text) => parseName(text, MAX_STEP_NAME_BYTES))
+    .conflicts(['after', 'priority', ...others]);
+  return command
+    .option('--name <name>', 'what lists and notifications call the job', (text) => parseName(text, MAX_JOB_NAME_BYTES))
+    .addOption(step);
+}
+
+function parseName(text: string, maxBytes: number): string {
+  if (isName(text, maxBytes)) return text;
+  throw new InvalidArgumentError(`Give 1 to ${maxBytes} bytes without control characters.`);
 }
 
 /** The broker checks the range. @throws InvalidArgumentError */

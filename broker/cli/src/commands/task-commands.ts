@@ -11,7 +11,7 @@ import type { WaitOptions } from '../tasks/wait.js';
 import { parseDelay, parseDurationMs, parseFuture, parseTimeout } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
-import { parseInteger, withDependencyFlags, withJobFlags } from './job-flags.js';
+import { parseInteger, withDependencyFlags, withJobFlags, withNameFlags } from './job-flags.js';
 
 /** Declares them. */
 export function declareTaskCommands(maker: CommandMaker): void {
@@ -19,7 +19,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .hostCommand(
       'submit',
       'Queue a command, or a job of any task, and print its id.',
-      `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1`,
+      `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1\n  $ sum=$(reelhost submit --step sum -- sha256sum a.mp4)`,
     )
     .usage('[options] -- <command...>\n       reelhost submit [options] <task> [args...]')
     .configureOutput({ outputError: (text, write) => write(withSeparatorHint(maker, text)) })
@@ -35,6 +35,8 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--merge-output', 'for a command: send standard error to standard output, in the order written')
     .option('--env <name[=value]>', 'set a variable, or pass yours on; may be repeated', collect)
     .option('--stdin <file>', "copy this as the job's standard input; - is yours");
+  const passing = "a command's output and exit code pass through, and a success is replayed when that job runs again";
+  withNameFlags(submit, passing, ['batch', 'jsonl', 'queue', 'follow']);
   withDependencyFlags(submit)
     .option('--delay <duration>', 'start no earlier than this from now', parseDelay)
     .addOption(

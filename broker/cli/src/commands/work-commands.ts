@@ -6,7 +6,7 @@ import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.
 import type { WatchOptions } from '../watch/setup.js';
 import type { CommandMaker, Places } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
-import { withDependencyFlags, withDistributionFlags, withJobFlags } from './job-flags.js';
+import { withDependencyFlags, withDistributionFlags, withJobFlags, withNameFlags } from './job-flags.js';
 import { declareJobs } from './query-commands.js';
 import { declareTaskCommands } from './task-commands.js';
 
@@ -29,6 +29,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .action(async (words: string[], options: RunOptions) => {
       maker.end(await (await import('../run/run.js')).run(words, options));
     });
+  withNameFlags(run, 'a success is replayed when that job runs again', ['detach']);
   withDependencyFlags(withJobFlags(withDistributionFlags(run)));
 
   declareTaskCommands(maker);

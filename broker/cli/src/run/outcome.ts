@@ -10,6 +10,8 @@ export interface Telling {
   readonly kind: 'preset' | 'command' | 'unchecked';
   readonly isLogShown: boolean;
   readonly summary: 'stdout' | 'stderr' | 'none';
+  /** A later line gives the error. */
+  readonly isStep?: boolean;
 }
 
 /** Rules that name a mistake, such as an output that would replace its input. --unchecked is no fix for them. */
@@ -67,7 +69,7 @@ export function resultOf(outcome: JobOutcome): RunEnd {
 }
 
 /** The same as text. */
-export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, summary }: Telling): void {
+export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, summary, isStep }: Telling): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     if (result['skipped'] === true) return remark(`${jobId.slice(0, 8)} is skipped; no output was written`);
@@ -84,7 +86,7 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
   if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) remark(log.trimEnd());
-  remark(`reelhost: ${message}`);
+  if (isStep !== true) remark(`reelhost: ${message}`);
   const isMistake = MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
   if (kind === 'command' && !isMistake && (type === 'argv_not_allowed' || WITHHELD.test(log))) {
     remark('If you trust the command and its media, run it without validator and sandbox:');

@@ -29,16 +29,24 @@ const WAITING =
   'note: still queued. Jobs that pipe into each other must run at once: start fewer, or raise "concurrency"';
 
 /** @throws CommandError usage, when a stream of the command could not arrive */
-export function refuseLostStreams(argv: readonly string[], flags: { detach?: boolean; json?: boolean }): void {
+export function refuseLostStreams(
+  argv: readonly string[],
+  flags: { detach?: boolean; json?: boolean; step?: string },
+): void {
   const refuse = (message: string): never => {
     throw new CommandError(ExitCode.usage, message);
   };
   const { stdin, stdout } = streamsOf(argv);
   if (flags.detach && (stdin || stdout))
     refuse(`a detached job has no standard ${stdin ? 'input' : 'output'}; name a file, or leave out --detach`);
+  const isStep = flags.step !== undefined;
+  if (isStep && (stdin || stdout))
+    refuse(
+      `a step cannot record the standard ${stdin ? 'input' : 'output'} of ffmpeg; name a file, or leave out --step`,
+    );
   if (flags.json && stdout) refuse('ffmpeg and --json both need standard output; name a file, or leave out --json');
   for (const { name, isInput, format } of operandsOf(argv)) {
-    if (DESCRIPTOR.test(name) && !(isInput && format === 'concat' && name.startsWith('/')))
+    if (DESCRIPTOR.test(name) && (isStep || !(isInput && format === 'concat' && name.startsWith('/'))))
       refuse(`a job cannot use ${name} of your shell; name a file, or use "-" with a pipe`);
     // ffmpeg would seek in it to complete the header.
     if (!isInput && format !== undefined && /^(?:\/dev\/stdout|fd:)$/.test(name) && fileBehind('/dev/stdout'))

@@ -12,10 +12,12 @@ import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelh
 import { asCommandError } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { requireStateDir } from '../client/connection.js';
+import { withJobHost } from '../client/enclosing-job.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { keepHost, openHost, untilLost } from '../client/local-host.js';
+import { asStepError, openJobHost, stepFailure, stepOf, stepTerms } from '../client/step-request.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -38,6 +40,7 @@ export interface RunOptions extends PathOptions, PresetFlags, JobFlags, Distribu
   /** An older output may be replaced. */
   readonly replace?: boolean;
   readonly json?: boolean;
+  readonly step?: string;
 }
 
 interface Ended {
@@ -70,8 +73,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
     throw new CommandError(ExitCode.usage, `ffmpeg would write to ${unread} and not read it; ${advice}`);
   }
-  // An earlier job may still have to make the input.
-  const missing = options.after === undefined ? missingInput(own) : undefined;
+  // An earlier job may still have to make the input, and a replayed step no longer needs it.
+  const missing = (options.after ?? options.step) === undefined ? missingInput(own) : undefined;
   if (missing !== undefined) {
     const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
@@ -101,24 +104,30 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   return ExitCode.unexpected;
 }
 
-async function runJob(command: Command, options: RunOptions): Promise<number> {
+async function runJob(command: Command, given: RunOptions): Promise<number> {
+  const options = { ...given, wait: given.detach !== true };
+  const step = stepOf(options);
+  const isNested = step?.parent !== undefined;
   const isSilent = isQuiet(command.argv) && !process.stderr.isTTY;
   const note = isSilent ? () => undefined : remark;
-  let client = await openHost(options, note);
-  const releaseHost = keepHost(client, options, note);
+  let client = await (isNested ? openJobHost(options) : openHost(options, note));
+  const releaseHost = isNested ? () => undefined : keepHost(client, options, note);
   let pipes: Pipes | undefined;
   try {
     const stateDir = requireStateDir(client);
-    const begun = options.after === undefined ? await unfinishedTwin(client, command) : undefined;
-    const id = begun ?? newJobId();
+    const begun = options.after === undefined && !isNested ? await unfinishedTwin(client, command) : undefined;
+    let id = begun ?? newJobId();
     if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
-    const terms = await jobOptions(client, options);
+    const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
+    const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
     const argv = await savePipedLists(command.argv, stateDir, id);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);
     let job =
       begun !== undefined
         ? client.attach(id)
         : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
+    id = job.jobId;
+    if (isNested && job.job?.state !== 'completed') await requireFfmpeg(options);
     let confinement = await tellConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
@@ -128,9 +137,12 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
     }
     const line = new ProgressLine(id.slice(0, 8), 'Ctrl-C cancels');
     const log = new LogFollower(jobFile(stateDir, id, 'log'), line);
+    const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     let ended: Ended | undefined;
     for (;;) {
-      ended = await follow(client, job, isSilent ? undefined : line);
+      // A signal must not cancel a step, so that the parent's next attempt can join it.
+      if (isNested) ended = { outcome: await job.outcome, isCancelled: false };
+      else ended = await follow(client, job, showsProgress ? line : undefined);
       if (ended !== undefined) break;
       line.clear();
       remark('lost the host; restarting it');
@@ -150,25 +162,33 @@ async function runJob(command: Command, options: RunOptions): Promise<number> {
         ExitCode.unhealthy,
         'the running host is too old to pass standard output; run "reelhost stop" and try again',
       );
-    const isLogShown = await log.finish();
+    // A replay shows the log again, because a script may read measurements from it.
+    const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
     // A paused host may have started its executor only now.
     confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
     if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement });
-    else tell(id, outcome, { kind, isLogShown, summary });
+    else tell(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
+    if (step !== undefined) remark(stepFailure(step, outcome.error));
     if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
     return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
   } catch (error) {
-    throw asCommandError(error);
+    throw asCommandError(asStepError(step, error));
   } finally {
     releaseHost();
     pipes?.close();
     await client.close();
   }
+}
+
+/** For a step this follows its submission, because a replay needs no executor. @throws CommandError */
+async function requireFfmpeg(options: PathOptions): Promise<void> {
+  const client = await openHost({ ...withJobHost(options), attached: true }, () => undefined);
+  await client.close();
 }
 
 /** Warns once, also at a quiet log level. `--unchecked` has a warning of its own. */

@@ -1,6 +1,7 @@
 /** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
 
 import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { freeChunks, jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import {
@@ -10,12 +11,13 @@ import {
   LOCAL_RUN_TASK,
   type LocalPipes,
   type PresetOrder,
+  removeLocalOrder,
   renewLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
-import { requireStateDir } from '../client/connection.js';
+import { codeOf, requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
 import type { Distribution } from './distribution.js';
@@ -33,7 +35,7 @@ export interface Command extends Distribution {
   readonly ffmpeg?: string | undefined;
 }
 
-/** Enqueues a job. The same id again makes no second job. @throws CommandError, BrokerError */
+/** Enqueues a job. The same id again makes no second job, and a step may get an earlier one. @throws CommandError, BrokerError */
 export async function submit(
   client: BrokerClient,
   { argv, unchecked = false, token, ...command }: Command,
@@ -55,7 +57,18 @@ export async function submit(
   if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
   await freeFailedTwins(client, { ...command, argv });
   const args = { title: titleOf(argv) };
-  return client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
+  const discardOrder = (): void => {
+    removeLocalOrder(requireStateDir(client), id);
+    rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
+  };
+  try {
+    const job = await client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
+    if (job.jobId !== id) discardOrder();
+    return job;
+  } catch (error) {
+    if (codeOf(error) === 'step_rejected') discardOrder();
+    throw error;
+  }
 }
 
 /** A job may run, or wait for another one, for longer than orders are kept. */

@@ -10,6 +10,7 @@ import { outsideJob } from '../client/outside-job.js';
 import { commandLine } from '../client/queued-command.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
+import { stepOf } from '../client/step-request.js';
 import { COMMAND_PARTS, defined } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
@@ -26,6 +27,7 @@ export interface CommandFlags extends JobFlags {
   readonly outputs?: readonly string[];
   readonly noOutputs?: boolean;
   readonly mergeOutput?: boolean;
+  readonly step?: string;
 }
 
 /** @throws CommandError usage if the command could only fail */
@@ -52,10 +54,10 @@ export function commandOf(
     throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
   if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
   const problem = whyNoProgram(program, env);
-  // A dependency may build it.
-  const mayAppear = flags.after !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
-  if (problem !== null && mayAppear) warn(`warning: for now, ${problem}`);
-  else if (problem !== null) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
+  // A dependency may build it, and a replayed step no longer needs it.
+  const mayBeAbsent = (flags.after ?? flags.step) !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
+  if (problem !== null && !mayBeAbsent) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
+  if (problem !== null && flags.after !== undefined) warn(`warning: for now, ${problem}`);
   refuseDescriptors([...argv, ...Object.values(env.templates)]);
   for (const name of jobPlaceholdersOf(argv))
     warn(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
@@ -90,7 +92,7 @@ function ownOomScore(): number | undefined {
 }
 
 /** A host serves commands from the first one on. @returns the job's task @throws CommandError */
-export async function serveCommands(client: BrokerClient, { uses = {} }: JobFlags): Promise<string> {
+export async function serveCommands(client: BrokerClient, flags: CommandFlags): Promise<string> {
   const stateDir = requireStateDir(client);
   if (isEarlierRelease(client))
     throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
@@ -104,7 +106,9 @@ export async function serveCommands(client: BrokerClient, { uses = {} }: JobFlag
     await askUp(stateDir, up, { type: 'replan' });
     if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
   }
-  return Object.keys(uses).length > 0 ? COMMAND_TASKS.withUses : COMMAND_TASKS.plain;
+  // A step must not wait for the slot that its script holds.
+  const isUnlimited = Object.keys(flags.uses ?? {}).length > 0 || stepOf(flags)?.parent !== undefined;
+  return isUnlimited ? COMMAND_TASKS.withUses : COMMAND_TASKS.plain;
 }
 
 export function whyNoProgram(file: string, { named, templates }: EnvFlags): string | null {

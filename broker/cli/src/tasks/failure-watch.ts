@@ -1,12 +1,12 @@
 /** Remembers the jobs that fail while `wait` waits for others, because `clean` may remove them before its next search. */
 import type { EndedJobs } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
+import { awaitHost } from '../client/await-host.js';
 import type { Broker } from '../client/connection.js';
 import { findEntries, inBatches, type JobEntry } from '../client/history.js';
 import { isLocal, type JobFilter } from '../client/job-filter.js';
 import { taskKeys } from '../client/task-names.js';
 import type { PathOptions } from '../config/paths.js';
-import { awaitHost } from './follow.js';
 import type { JobEnd } from './job-end.js';
 
 /** The failed and cancelled jobs that match a filter's `keys` and `since`. */

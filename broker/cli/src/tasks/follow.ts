@@ -2,22 +2,18 @@
  * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
-import type { BrokerClient, ClientOptions, JobHandle, JobOutcome } from '@reelhost/sdk';
-import { asCommandError } from '../client/broker-access.js';
-import { codeOf, connect } from '../client/connection.js';
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
-import { type AskOptions, askAcrossRestarts, type WaitLimit } from '../client/next-broker.js';
-import { type RunningHost, startCommand } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import type { WaitLimit } from '../client/next-broker.js';
+import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
-/** How long a host that is just starting may take. */
-const HOST_WITHIN_MS = 10_000;
+export { awaitHost } from '../client/await-host.js';
 
 export interface FollowedJob {
   readonly handle: JobHandle;
@@ -34,24 +30,6 @@ export interface FollowOptions {
   /** Prints the end of a single job, in place of its bare result. */
   readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
   readonly line?: ProgressLine;
-}
-
-/** Connects to the host that is to finish jobs. It starts none. @throws CommandError */
-export async function awaitHost(
-  options: AskOptions,
-  command: string,
-  onEvent?: ClientOptions['onEvent'],
-): Promise<BrokerClient> {
-  const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...(onEvent && { onEvent }) };
-  const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>
-    connect(socket, command, settings).catch((cause: unknown) => {
-      if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-      return undefined;
-    });
-  const client = await askAcrossRestarts(options, tryConnect, (answer) => answer === undefined);
-  if (client !== undefined) return client;
-  const message = `no host is running, so no job can finish; start it: ${startCommand(options)}`;
-  throw new CommandError(ExitCode.notRunning, message);
 }
 
 /** @returns 0 if all succeeded, else 1, or 130 after an interrupt @throws CommandError timedOut */

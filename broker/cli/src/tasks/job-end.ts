@@ -30,12 +30,17 @@ export function endOf(id: string, outcome: JobOutcome): JobEnd {
 
 /** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
 export function printEnd(whole: JobEnd, isRecord: boolean): void {
+  printResult(whole, isRecord);
+  remarkEnd(whole, isRecord);
+}
+
+/** The part of {@link printEnd} that goes to standard output. */
+export function printResult(whole: JobEnd, isRecord: boolean): void {
   const { result, ...end } = whole;
   const record = { schema: 'reelhost.outcome/1', ...end };
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);
   else if (result !== undefined) printJsonText(result.text);
-  remarkEnd(whole, isRecord);
 }
 
 /** Says on standard error why a job did not succeed, or did not run. */

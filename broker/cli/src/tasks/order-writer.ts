@@ -63,8 +63,11 @@ export function openOrders(stateDir: string): void {
   openClaims(stateDir);
 }
 
+/** Calls `discardOrder` if the broker has answered with another job. */
+type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
+
 /** Enqueues one job, under the id that it is given if the job has an order. A schedule brings its own `orderId`. */
-type Submit = <T>(enqueue: (id?: string) => Promise<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
+type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
 
 /** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
 export async function withOrder<T>(
@@ -112,7 +115,7 @@ class OrderWriter {
   }
 
   /** Calls `enqueue` with a new id, once the order of that id is on the disk. */
-  async submit<T>(enqueue: (id: string) => Promise<T>, orderId?: string, own?: OwnOrder): Promise<T> {
+  async submit<T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder): Promise<T> {
     const claim = this.#claim(orderId);
     let isSent = false;
     try {
@@ -121,7 +124,7 @@ class OrderWriter {
       this.#turn = Promise.allSettled([this.#turn, written]).then(() => written);
       await this.#turn;
       isSent = true;
-      const job = await enqueue(claim.jobId);
+      const job = await enqueue(claim.jobId, () => this.#drop(claim));
       claim.release();
       return job;
     } catch (error) {

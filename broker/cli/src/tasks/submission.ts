@@ -65,7 +65,9 @@ export async function readSubmission(
     return { task: await serveCommands(await openHost(), flags), inputs, order: { environment, stdin } };
   }
   const isBatch = flags.jsonl !== undefined;
-  if (isAfterSeparator && !(await meansTask(words, env, flags, openHost))) {
+  const isStep = flags.step !== undefined;
+  // A step must mean the same in each attempt, whichever programs and tasks exist by then.
+  if (isAfterSeparator && (isStep || !(await meansTask(words, env, flags, openHost)))) {
     if (isBatch)
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
     const order = { ...commandOrder(words, env, flags), stdin };
@@ -84,7 +86,7 @@ export async function readSubmission(
   if (batch?.length === 0) return undefined;
   const argsFor = await readOperands(task, operands);
   const client = await openHost();
-  const found = await lookUpTask(client, task);
+  const found = await lookUpTask(client, task, !isStep);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
@@ -96,7 +98,7 @@ export async function readSubmission(
     task,
     inputs,
     order: taskOrder(requireStateDir(client), task, facts, env, stdin),
-    warning: facts.warning,
+    warning: isStep && !facts.isUnknown ? undefined : facts.warning,
     demands: facts.demands,
   };
 }

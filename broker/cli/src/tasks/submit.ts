@@ -7,6 +7,7 @@ import { asCommandError } from '../client/broker-access.js';
 import { jobOptions, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
+import { stepOf } from '../client/step-request.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -15,6 +16,7 @@ import { followSubmitted, requireOutput } from './follow-output.js';
 import { requireDemands } from './job-demands.js';
 import { type Input, withOrder } from './order-writer.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
+import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */
@@ -31,7 +33,7 @@ export interface SubmitOptions extends PathOptions, SubmissionFlags {
 
 /**
  * @param isAfterSeparator all `words` came after `--`
- * @returns 0; with `--wait` 1 if a job did not succeed; 130 after Ctrl-C
+ * @returns 0; with `--wait` 1 if a job did not succeed; with `--step` a command's own code; 130 after Ctrl-C
  */
 export function submitTask(
   words: readonly string[],
@@ -54,6 +56,13 @@ export function submitTask(
       task,
     };
     await requireDemands(client, request, demands, order?.environment.templates);
+    const step = stepOf(options);
+    if (step !== undefined && inputs[0] !== undefined) {
+      const enqueued = await enqueueStep(client, step, { ...request, args: inputs[0].args }, order);
+      releaseHost();
+      if (warning !== undefined && enqueued.handle.job?.state !== 'completed') remark(`warning: ${warning}`);
+      return awaitStep(client, step, enqueued, { task, json });
+    }
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();

@@ -9,6 +9,7 @@ import { inspect, isEarlierRelease, requireStateDir } from '../client/connection
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, keepHost, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
+import { openJobHost, stepOf } from '../client/step-request.js';
 import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { hostPaths } from '../config/paths.js';
@@ -84,12 +85,16 @@ export function withTaskHost<T>(
  * again until `releaseHost` is called. Call that before waiting for jobs, or the wait would undo `reelhost stop`.
  */
 export async function withTaskHostOnDemand<T>(
-  options: HostChoice,
+  options: HostChoice & { readonly step?: string },
   use: (open: () => Promise<BrokerClient>, releaseHost: () => void) => Promise<T>,
 ): Promise<T> {
   let client: BrokerClient | undefined;
   let release: (() => void) | undefined;
   const open = async (): Promise<BrokerClient> => {
+    if (stepOf(options)?.parent !== undefined) {
+      client ??= await openJobHost(options);
+      return client;
+    }
     client ??= await openTaskHost(options);
     release ??= keepHost(client, { ...options, needsFfmpeg: false }, remark);
     return client;
@@ -104,8 +109,8 @@ export async function withTaskHostOnDemand<T>(
   }
 }
 
-/** Waits a little for executors that have just started. */
-export async function lookUpTask(client: BrokerClient, task: string): Promise<TaskFacts> {
+/** Waits a little for executors that have just started. Without `awaitsAny`, only for that of a `[[task]]`. */
+export async function lookUpTask(client: BrokerClient, task: string, awaitsAny = true): Promise<TaskFacts> {
   for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
     const { data: runtimes } = await inspect(client, 'runtimes');
     const up = readUpStatus(requireStateDir(client));
@@ -134,7 +139,7 @@ export async function lookUpTask(client: BrokerClient, task: string): Promise<Ta
     const isLoading = absent.length > 0;
     const isNew = ({ since, restarts }: UpPartStatus): boolean =>
       restarts === 0 && Date.now() < Math.min(since, askedAt) + REGISTER_WITHIN_MS;
-    if (absent.some(isNew)) continue;
+    if (absent.some(isNew) && (awaitsAny || own.length > 0)) continue;
     const declared = all.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
     const served = runtimes.flatMap(({ tasks }) => Object.keys(tasks));
     const names = [...new Set([...served, ...declared])].filter((name) => !INTERNAL.test(name)).sort();

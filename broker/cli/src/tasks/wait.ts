@@ -1,5 +1,6 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
 import type { BrokerClient } from '@reelhost/sdk';
+import { awaitHost } from '../client/await-host.js';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/history.js';
 import {
@@ -19,7 +20,7 @@ import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 import { type Failures, watchFailures } from './failure-watch.js';
-import { awaitHost, type FollowOptions, follow } from './follow.js';
+import { type FollowOptions, follow } from './follow.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
 /** A failure so shortly before the wait probably belongs to the same batch. */

@@ -70,10 +70,10 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     key: flags.preset ?? template,
     overwrites: false,
     open: () => openHost({ ...flags, isWatch: true }, remark),
-    async submit(client, { id, film: { path, mark }, out, outName, results }) {
+    async submit(client, { id, film: { path, mark, name }, out, outName, results }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
-      return submit(client, command, id, await jobOptions(client, flags));
+      return submit(client, command, id, await jobOptions(client, { ...flags, name }));
     },
   };
 }
@@ -133,7 +133,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const options = { ...(await jobOptions(client, flags)), ...submitter(client), ...(out && { cwd: out }) };
+      const named = await jobOptions(client, { ...flags, name: film.name });
+      const options = { ...named, ...submitter(client), ...(out && { cwd: out }) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },
   };

@@ -1,7 +1,13 @@
 /** Decides how a job's program starts: arguments, directory and environment. */
 import { isAbsolute } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
-import { type AfterPlaceholder, type OrderedCommand, runScript, TWO_INPUTS } from '@reelhost/daemon/internal';
+import {
+  type AfterPlaceholder,
+  type OrderedCommand,
+  runScript,
+  stateDirOf,
+  TWO_INPUTS,
+} from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
@@ -61,9 +67,10 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
     logical !== cwd &&
     isAbsolute(logical) &&
     (await runScript('[ "$1" -ef "$2" ]', [logical, cwd], job.signal)).exitCode === 0;
+  const ofJob = { REELHOST_JOB_ID: job.jobId, REELHOST_JOB_STATE_DIR: stateDirOf(job.terms) ?? '' };
   return {
     ...start,
-    env: { ...variables, PWD: isSame ? logical : cwd, REELHOST_JOB_ID: job.jobId },
+    env: { ...variables, PWD: isSame ? logical : cwd, ...ofJob },
     stdin: order?.stdin ?? (task.stdin && dependencyInput(task.stdin, job)),
   };
 }

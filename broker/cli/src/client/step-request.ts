@@ -1,0 +1,65 @@
+/** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
+import { createHash } from 'node:crypto';
+import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { awaitHost } from './await-host.js';
+import { enclosingJob, withJobHost } from './enclosing-job.js';
+
+export interface Step {
+  readonly name: string;
+  /** Undefined outside a job. */
+  readonly parent: string | undefined;
+}
+
+export const START_AFRESH = 'to run all steps afresh: reelhost rerun JOB';
+
+/** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
+const ADVICE: Readonly<Record<string, string>> = {
+  changed: `restore them or rename the step; ${START_AFRESH}`,
+  parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
+  limit: 'use fewer steps, or raise that limit in [broker] args',
+  owner_only: 'run the script as that user, or use --wait in place of --step',
+};
+
+/** Undefined without `--step`. */
+export function stepOf({ step }: { readonly step?: string | undefined }): Step | undefined {
+  return step === undefined ? undefined : { name: step, parent: enclosingJob() };
+}
+
+/** Waits through a restart of the broker, but starts no host: a job cannot outlive its own. @throws CommandError */
+export function openJobHost(options: PathOptions): Promise<BrokerClient> {
+  return awaitHost({ ...withJobHost(options), wait: true }, 'run');
+}
+
+/**
+ * The options of `enqueue`. `work` is whatever decides the result besides task and arguments. It must be the same in
+ * each attempt of the parent, so it holds neither the inherited environment nor an id.
+ */
+export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'parent' | 'step' | 'fingerprint'> {
+  const { name, parent } = step;
+  if (parent === undefined) return {};
+  const text = JSON.stringify([name, work]);
+  return { parent, step: name, fingerprint: createHash('sha256').update(text).digest('hex') };
+}
+
+/** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */
+export function asStepError(step: Step | undefined, error: unknown): unknown {
+  if (step === undefined || !(error instanceof BrokerError) || error.code !== 'step_rejected') return error;
+  const advice = ADVICE[error.details.reason ?? ''];
+  const message = naming(step, 'was refused', error.message) + (advice === undefined ? '' : `; ${advice}`);
+  return new CommandError(ExitCode.usage, message, { cause: error });
+}
+
+/** The last line of a step that has not succeeded. It becomes the error of a script that ends with it. */
+export function stepFailure(step: Step, { type, message }: OutcomeError): string {
+  if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled`;
+  const advice =
+    type === 'deadlock' ? '; give the script all resources of its steps or none, and a task of its own' : '';
+  return `reelhost: ${naming(step, 'failed', message).replace(/\s*[\r\n]\s*/g, ' ')}${advice}`;
+}
+
+function naming({ name }: Step, verb: string, message: string): string {
+  const title = `step "${name}"`;
+  return message.startsWith(title) ? message : `${title} ${verb}: ${message}`;
+}

@@ -1,0 +1,168 @@
+/**
+ * Passes the output of a command step on, byte for byte. Standard output is a value to the script: it is that of one run
+ * and whole, or the step is an error. So it is live only for a new job with one attempt, and otherwise follows the
+ * job's end. Standard error is a log, which shows all runs.
+ */
+import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
+import { type OutputPart, OutputReader, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import type { JobHandle, JobOutcome } from '@reelhost/sdk';
+import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
+import { START_AFRESH, type Step } from '../client/step-request.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { gapText } from '../logs/job-output.js';
+import { remark } from '../terminal/terminal.js';
+
+const POLL_MS = 50;
+const LINE_FEED = 10;
+
+/** What a job's outcome says about its standard output. */
+interface Stdout {
+  readonly bytes: number;
+  /** Set if the outcome holds all of it. */
+  readonly whole: Buffer | undefined;
+  readonly hasStderr: boolean;
+}
+
+export class StepOutput {
+  readonly #folder: string;
+  /** The runs whose standard output is passed on as it is read. */
+  #passed: number | 'all' | undefined;
+  #run = 0;
+  #printedBytes = 0;
+  #isMixed = false;
+  #isInLine = false;
+
+  constructor(
+    stateDir: string,
+    private readonly step: Step,
+    private readonly handle: JobHandle,
+    isRecorded: boolean,
+  ) {
+    this.#folder = outputDirOf(stateDir);
+    if (!isRecorded && handle.job?.maxAttempts === 1) this.#passed = 'all';
+    // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
+    process.stdout.removeAllListeners('error').on('error', () => undefined);
+  }
+
+  /** Resolves after the job's end. @throws CommandError if the job has succeeded, but its output cannot be given */
+  async copy(): Promise<void> {
+    if (this.handle.job?.state === 'completed') await this.#prepareReplay();
+    await this.#copyFiles();
+    const outcome = await this.handle.outcome;
+    const stdout = stdoutOf(outcome);
+    if (stdout === undefined) return;
+    if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);
+    if (!this.#isMixed && this.#printedBytes < stdout.bytes) await this.#printRest(stdout);
+    if (outcome.state !== 'completed') return;
+    if (this.#isMixed || this.#printedBytes > stdout.bytes)
+      throw this.#error('ran again after a part of its output was passed on; for its last output, retry the script');
+    if (this.#printedBytes < stdout.bytes) throw this.#notWhole();
+  }
+
+  /** Lets a message begin on a line of its own. */
+  endLine(): void {
+    if (this.#isInLine) process.stderr.write('\n');
+    this.#isInLine = false;
+  }
+
+  /** The files are preferred, because they keep the order of the two streams. */
+  async #prepareReplay(): Promise<void> {
+    const stdout = stdoutOf(await this.handle.outcome);
+    this.#passed = this.#wholeRun(stdout?.bytes);
+    if (this.#passed === undefined && stdout?.whole === undefined) throw this.#notWhole();
+  }
+
+  async #copyFiles(): Promise<void> {
+    const ending = new AbortController();
+    const end = (): void => ending.abort();
+    this.handle.outcome.then(end, end);
+    const reader = new OutputReader(this.#folder, this.handle.jobId);
+    try {
+      for (;;) {
+        const isLast = ending.signal.aborted;
+        for (const part of reader.read()) await this.#show(part);
+        if (isLast) return;
+        await wait(POLL_MS, undefined, { signal: ending.signal }).catch(() => undefined);
+      }
+    } finally {
+      reader.close();
+    }
+  }
+
+  async #show(part: OutputPart): Promise<void> {
+    if (part.kind === 'run') {
+      this.#run = part.run;
+      this.#isMixed ||= this.#printedBytes > 0;
+    } else if (part.kind === 'gap') {
+      this.#note(gapText(part));
+      if (this.#passed === 'all') this.#passed = undefined;
+    } else if (part.stream === 'stderr' || (!this.#isMixed && [this.#run, 'all'].includes(this.#passed ?? ''))) {
+      await this.#write(part.stream, part.bytes);
+    }
+  }
+
+  /** Prints nothing unless all of it is kept. */
+  async #printRest({ bytes, whole }: Stdout): Promise<void> {
+    if (whole !== undefined) return this.#write('stdout', whole.subarray(this.#printedBytes));
+    if (this.#wholeRun(bytes) === undefined) return;
+    let offset = 0;
+    for (const part of readOutput(this.#folder, this.handle.jobId)) {
+      if (part.kind !== 'bytes' || part.stream !== 'stdout') continue;
+      const rest = part.bytes.subarray(this.#printedBytes - offset);
+      offset += part.bytes.length;
+      await this.#write('stdout', rest);
+    }
+  }
+
+  /** The last run, if its files have this much standard output. A gap may be in standard error only. */
+  #wholeRun(bytes: number | undefined): number | undefined {
+    let run: number | undefined;
+    let kept = 0;
+    for (const part of readOutput(this.#folder, this.handle.jobId)) {
+      if (part.kind === 'run') run = part.run;
+      if (part.kind === 'bytes' && part.stream === 'stdout') kept += part.bytes.length;
+    }
+    return kept === bytes ? run : undefined;
+  }
+
+  async #write(stream: OutputStream, bytes: Buffer): Promise<void> {
+    if (bytes.length === 0) return;
+    if (stream === 'stdout') this.#printedBytes += bytes.length;
+    if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
+    const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) => {
+      process[stream].write(bytes, resolve);
+    });
+    if (error && stream === 'stdout' && error.code !== 'EPIPE')
+      throw this.#error(`cannot write to standard output: ${error.message}`);
+    // Writes to a file never wait, and would keep the connection from its turn.
+    await nextRound();
+  }
+
+  #note(text: string): void {
+    this.endLine();
+    remark(`reelhost: ${text}`);
+  }
+
+  #notWhole(): CommandError {
+    const advice = `let it write large output to a file; ${START_AFRESH}`;
+    return this.#error(`has succeeded, but its output is no longer whole; ${advice}`);
+  }
+
+  #error(what: string): CommandError {
+    this.endLine();
+    return new CommandError(ExitCode.unexpected, `step "${this.step.name}" ${what}`);
+  }
+}
+
+/** Undefined if the command did not end by itself. */
+function stdoutOf(outcome: JobOutcome): Stdout | undefined {
+  const fields = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
+  const text = fields['stdout'];
+  if (typeof text !== 'string') return undefined;
+  const isWhole = fields['stdoutTruncated'] !== true && fields['stdoutNotUtf8'] !== true;
+  return {
+    bytes: numberOf(fields['stdoutBytes']) ?? Buffer.byteLength(text),
+    whole: isWhole ? Buffer.from(text) : undefined,
+    hasStderr: Boolean(textOf(fields['stderr'])),
+  };
+}

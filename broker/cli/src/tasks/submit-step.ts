@@ -1,0 +1,93 @@
+/** `reelhost submit --step`: submits one job, or gets the recorded one, and ends as that job does. */
+import { createHash, type Hash } from 'node:crypto';
+import { constants } from 'node:os';
+import { isCommandTask } from '@reelhost/daemon/internal';
+import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
+import { INTERRUPTED } from '../client/job-progress.js';
+import { awaitJobs, interruptSignal } from '../client/job-wait.js';
+import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
+import { asStepError, type Step, stepFailure, stepTerms } from '../client/step-request.js';
+import { ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { endOf, printResult } from './job-end.js';
+import { type Order, withOrder } from './order-writer.js';
+import { StepOutput } from './step-output.js';
+
+export interface EnqueuedStep {
+  readonly handle: JobHandle;
+  /** The job is that of an earlier attempt of the parent. */
+  readonly isRecorded: boolean;
+}
+
+/** @throws CommandError, BrokerError */
+export async function enqueueStep(
+  client: BrokerClient,
+  step: Step,
+  request: EnqueueRequest,
+  order: Order | undefined,
+): Promise<EnqueuedStep> {
+  const input = createHash('sha256');
+  const hashed = order?.stdin === undefined ? order : { ...order, stdin: hashing(order.stdin, input) };
+  const enqueue = async (id?: string, discardOrder?: () => void): Promise<EnqueuedStep> => {
+    const { argv, mergeOutput } = order?.command ?? {};
+    const { named = {}, templates = {} } = order?.environment ?? {};
+    const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
+    const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
+    const handle = await client.enqueue({ ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
+    const isRecorded = id !== undefined && handle.jobId !== id;
+    if (isRecorded) discardOrder?.();
+    return { handle, isRecorded };
+  };
+  try {
+    return await withOrder(client, hashed, (submit) => submit(enqueue));
+  } catch (error) {
+    throw asStepError(step, error);
+  }
+}
+
+async function* hashing(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerator<Buffer> {
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    yield chunk;
+  }
+}
+
+/** @returns the exit code of a command, else 0 or 1; outside a job 130 after Ctrl-C @throws CommandError */
+export async function awaitStep(
+  client: BrokerClient,
+  step: Step,
+  { handle, isRecorded }: EnqueuedStep,
+  { task, json }: { readonly task: string; readonly json: boolean },
+): Promise<number> {
+  const isCommand = isCommandTask(task);
+  const output = isCommand && !json ? new StepOutput(requireStateDir(client), step, handle, isRecorded) : undefined;
+  const ended = Promise.all([handle.outcome, output?.copy()]);
+  // Within a job a signal ends only this process, so that the parent's next attempt can join the step.
+  if (step.parent === undefined) {
+    const interrupt = interruptSignal(ended);
+    await awaitJobs(client, {
+      jobs: [handle],
+      ended,
+      interrupt,
+      cancels: true,
+      line: undefined,
+      show: () => undefined,
+    });
+    if (interrupt.aborted) return INTERRUPTED;
+  }
+  const [outcome] = await ended;
+  const end = endOf(handle.jobId, outcome);
+  if (output === undefined) printResult(end, json);
+  if (end.error === undefined) return ExitCode.done;
+  output?.endLine();
+  remark(stepFailure(step, end.error));
+  return (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
+}
+
+/** As a shell reports it. */
+function exitCodeOf({ details }: OutcomeError): number | null {
+  const { exitCode, signal } = fieldsOf(details);
+  const number: number | undefined = constants.signals[textOf(signal) as NodeJS.Signals];
+  return number === undefined ? numberOf(exitCode) : 128 + number;
+}
