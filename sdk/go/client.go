@@ -76,6 +76,9 @@ func (c *Client) perform(event core.Event) {
 		close(c.closed)
 	case core.Replied:
 		if reply := c.replies[event.Request]; reply != nil {
+			if event.Refusal == nil && event.Request.OnReply != nil {
+				event.Request.OnReply(event.Message)
+			}
 			reply <- event
 		}
 	case core.Pushed:

@@ -71,13 +71,14 @@ type Schedule struct {
 	Exclusive bool
 	Cwd       string
 	Umask     *int
+	Name      string
 }
 
 // Query says what Client.Inspect returns.
 type Query struct {
-	// What is `stats`, `jobs`, `job`, `sessions`, `session`, `runtimes`, `resources` or `schedules`.
+	// What is `stats`, `jobs`, `job`, `steps`, `sessions`, `session`, `runtimes`, `resources` or `schedules`.
 	What string
-	// ID is that of one job or session.
+	// ID is that of one job or session, or of the job whose steps are listed.
 	ID string
 	// State selects jobs and sessions.
 	State string
@@ -125,7 +126,7 @@ func (c *Client) Retry(ctx context.Context, jobID string) (revived []string, err
 	return reply.Revived, nil
 }
 
-// SetPriority changes the priority of a waiting job. For any other the broker refuses with `priority_rejected`.
+// SetPriority changes the priority of a job that waits or has steps. For any other the broker says `priority_rejected`.
 func (c *Client) SetPriority(ctx context.Context, jobID string, priority int) error {
 	fields := map[string]any{"job_id": jobID, "priority": priority}
 	_, err := c.request(ctx, &core.Request{Kind: "set_priority", Fields: fields, IsExtended: true}, 0)
@@ -171,7 +172,7 @@ func (c *Client) Schedule(ctx context.Context, schedule Schedule) (ScheduleInfo,
 	}
 	options := jobOptions(schedule.Timeout, schedule.Retries, schedule.Queue)
 	terms := JobOptions{Priority: schedule.Priority, Uses: schedule.Uses, Exclusive: schedule.Exclusive, Cwd: schedule.Cwd}
-	terms.Umask = schedule.Umask
+	terms.Umask, terms.Name = schedule.Umask, schedule.Name
 	hasTerms := terms.addTerms(options)
 	fields := map[string]any{
 		"declaration_id": schedule.ID,

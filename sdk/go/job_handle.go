@@ -50,6 +50,13 @@ type JobOptions struct {
 	Cwd string
 	// Umask is that of a command task's program. Nil leaves it to the executor.
 	Umask *int
+	// Name is what lists and notifications call the job. It and the following options need a broker from 0.5.0 on.
+	Name string
+	// Parent and Step make the job a named step of a running job; a handler passes its Job.ID. When the parent runs
+	// again, it gets the job that has succeeded or still runs under that name.
+	Parent, Step string
+	// Fingerprint is a digest of whatever defines a step's work besides its task and arguments.
+	Fingerprint string
 }
 
 // NoRetries is the value of Retries for a job that must run only once, even if its task has retries.
@@ -69,6 +76,10 @@ func (o JobOptions) addTerms(wire map[string]any) (hasAny bool) {
 	add("exclusive", o.Exclusive, o.Exclusive)
 	add("cwd", o.Cwd, o.Cwd != "")
 	add("umask", o.Umask, o.Umask != nil)
+	add("name", o.Name, o.Name != "")
+	add("parent", o.Parent, o.Parent != "")
+	add("step", o.Step, o.Step != "")
+	add("fingerprint", o.Fingerprint, o.Fingerprint != "")
 	return hasAny
 }
 
@@ -153,13 +164,17 @@ func (c *Client) Enqueue(ctx context.Context, task string, args any, options Job
 	}
 	job := c.watched(id)
 	isExtended := hasTerms || options.Session != "" || options.Secrets != nil
-	reply, err := c.request(ctx, &core.Request{Kind: "enqueue", Fields: fields, IsExtended: isExtended}, 0)
+	request := &core.Request{Kind: "enqueue", Fields: fields, IsExtended: isExtended}
+	// The reply to a step may name an earlier job, and that job's outcome follows at once.
+	request.OnReply = func(reply *core.Message) {
+		if reply.JobID != "" && reply.JobID != id {
+			c.dropHandle(id, job)
+			id, job = reply.JobID, c.addHandle(reply.JobID)
+		}
+	}
+	reply, err := c.request(ctx, request, 0)
 	if err != nil {
-		c.link.do(func(time.Time) {
-			if job.handles--; job.handles == 0 {
-				delete(c.jobs, id)
-			}
-		})
+		c.link.do(func(time.Time) { c.dropHandle(id, job) })
 		return nil, err
 	}
 	return &JobHandle{ID: id, IsConflict: reply.Conflict, client: c, task: task, job: job}, nil
@@ -176,6 +191,11 @@ func (c *Client) watched(id string) *watchedJob {
 	c.open()
 	c.link.mu.Lock()
 	defer c.link.mu.Unlock()
+	return c.addHandle(id)
+}
+
+// addHandle and dropHandle need the lock of the link.
+func (c *Client) addHandle(id string) *watchedJob {
 	job := c.jobs[id]
 	if job == nil {
 		job = &watchedJob{changed: make(chan struct{})}
@@ -183,6 +203,12 @@ func (c *Client) watched(id string) *watchedJob {
 	}
 	job.handles++
 	return job
+}
+
+func (c *Client) dropHandle(id string, job *watchedJob) {
+	if job.handles--; job.handles == 0 {
+		delete(c.jobs, id)
+	}
 }
 
 // jobOptions are those that jobs and schedules share.

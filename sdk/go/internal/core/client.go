@@ -31,6 +31,8 @@ type Request struct {
 	IsExtended bool
 	// IsOnce: the request fails as `unknown_outcome` if the connection ends before the reply.
 	IsOnce bool
+	// OnReply is for the driver, which calls it with a successful reply before it performs the next event.
+	OnReply func(*Message)
 
 	number uint64
 	isDone bool

@@ -129,6 +129,10 @@ class _Requests(Generic[H]):
         exclusive: bool = False,
         cwd: str | os.PathLike[str] | None = None,
         umask: int | None = None,
+        name: str | None = None,
+        parent: str | None = None,
+        step: str | None = None,
+        fingerprint: str | None = None,
     ) -> Future[H]:
         """Makes a job. One execution may take `timeout` seconds, or `math.inf`.
 
@@ -141,10 +145,16 @@ class _Requests(Generic[H]):
 
         `run_if="always"` runs the job when all of `after` have ended, and `"failure"` only if one of them has failed or
         was cancelled; otherwise it completes with `{"skipped": true}`. `retries` defaults to those of its `[[task]]`.
+
+        `name` is what lists and notifications call the job. `parent` and `step` make it a named step of a running job;
+        a handler passes its `job.id`. When the parent runs again, it gets the job that has succeeded or still runs
+        under that name. `fingerprint` is a digest of whatever defines the step's work besides `task` and `args`. These
+        four need a broker from 0.5.0 on.
         """
         submission = id or uuid.uuid4().hex
         job_id = job_id_of(submission)
         terms = _terms(priority, uses, exclusive, cwd, umask, after)
+        terms |= _given(name=name, parent=parent, step=step, fingerprint=fingerprint)
         if run_if != "success":
             terms["run_if"] = run_if
         options = _options(timeout, retries, queue) | terms
@@ -161,7 +171,17 @@ class _Requests(Generic[H]):
         is_new = job_id not in self._jobs
         followed = self._jobs.setdefault(job_id, _Followed(job_id))
         needs = session is not None or secrets is not None or bool(terms)
-        made = self._ask("enqueue", fields, lambda reply: self._handle(followed), extended=needs, job_id=job_id)
+
+        def accept(reply: Message) -> H:
+            # The reply to a step may name an earlier job.
+            named = reply.fields.get("job_id", job_id)
+            if named == job_id:
+                return self._handle(followed)
+            if is_new:
+                self._jobs.pop(job_id, None)
+            return self._handle(self._jobs.setdefault(named, _Followed(named)))
+
+        made = self._ask("enqueue", fields, accept, extended=needs, job_id=job_id)
         if is_new:
             made.add_done_callback(lambda done: self._jobs.pop(job_id, None) if done.exception() else None)
         return made
@@ -194,7 +214,7 @@ class _Requests(Generic[H]):
         )
 
     def set_priority(self, job_id: str, priority: int) -> Future[None]:
-        """Changes the priority of a waiting job. For any other the broker refuses with `priority_rejected`."""
+        """Changes the priority of a job that waits or has steps. For any other the broker says `priority_rejected`."""
         return self._ask("set_priority", {"job_id": job_id, "priority": priority}, lambda reply: None, extended=True)
 
     def open_session(self, id: str, task: str, labels: Mapping[str, str] | None = None) -> Future[SessionInfo]:
@@ -226,13 +246,14 @@ class _Requests(Generic[H]):
         exclusive: bool = False,
         cwd: str | os.PathLike[str] | None = None,
         umask: int | None = None,
+        name: str | None = None,
     ) -> Future[ScheduleInfo]:
         """Makes a job again and again: at the times of `cron`, or `every` so many seconds.
 
         The same `id` replaces a schedule. `timezone` is an IANA name such as `Europe/Berlin`, or an offset such as
         `+02:00`. The other options are those of `enqueue`.
         """
-        terms = _terms(priority, uses, exclusive, cwd, umask)
+        terms = _terms(priority, uses, exclusive, cwd, umask) | _given(name=name)
         fields = {
             "declaration_id": id,
             "task": task,
@@ -252,7 +273,9 @@ class _Requests(Generic[H]):
 
     def inspect(
         self,
-        what: Literal["stats", "jobs", "job", "sessions", "session", "runtimes", "schedules", "resources", "tasks"],
+        what: Literal[
+            "stats", "jobs", "job", "steps", "sessions", "session", "runtimes", "schedules", "resources", "tasks"
+        ],
         id: str | None = None,
         *,
         state: str | None = None,
@@ -345,7 +368,10 @@ def _schedule_info(reply: Message) -> Any:
 
 def _options(timeout: float, retries: int | None, queue: str | None) -> dict[str, Any]:
     timeout_ms = MAX_JOB_TIMEOUT_MS_EXTENSION if timeout == float("inf") else round(timeout * 1000)
-    options = {"timeout_ms": timeout_ms, "retries": retries, "queue": queue}
+    return _given(timeout_ms=timeout_ms, retries=retries, queue=queue)
+
+
+def _given(**options: object) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}
 
 
@@ -365,7 +391,7 @@ def _terms(
         "cwd": None if cwd is None else os.path.abspath(cwd),
         "after": _names(after),
     }
-    return {name: value for name, value in terms.items() if value} | ({} if umask is None else {"umask": umask})
+    return {name: value for name, value in terms.items() if value} | _given(umask=umask)
 
 
 def _names(names: Iterable[str]) -> list[str]:

@@ -228,13 +228,9 @@ class ClientCore(Link):
             self._answered(self._questions.pop(message.request_id), message, error, now)
         elif message.request_id in self._sent:
             request = self._sent.pop(message.request_id)
-            if error is None and request.job_id is not None and request.job_id not in self._followed:
-                job = message.members("job")
-                self._followed[request.job_id] = job.get("task")
-                if job.get("state") == "available":
-                    self._unserved.setdefault(str(job.get("task")), now + UNSERVED_AFTER)
-                if not self.terms.extension:
-                    self._ask_for([request.job_id], now)
+            if error is None and request.job_id is not None:
+                # The reply to a step may name an earlier job.
+                self._enqueued(message.fields.get("job_id", request.job_id), message, now)
             self._finish(request, None if error else message, error)
             self._transmit()
 
@@ -266,6 +262,16 @@ class ClientCore(Link):
             self.events.append(Reply(request.number, message, error))
 
     # Outcomes.
+
+    def _enqueued(self, job_id: str, reply: Message, now: float) -> None:
+        if job_id in self._followed:
+            return
+        job = reply.members("job")
+        self._followed[job_id] = job.get("task")
+        if job.get("state") == "available":
+            self._unserved.setdefault(str(job.get("task")), now + UNSERVED_AFTER)
+        if not self.terms.extension:
+            self._ask_for([job_id], now)
 
     def _ask_for(self, job_ids: list[str], now: float) -> None:
         if not self.terms.extension:
