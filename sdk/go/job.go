@@ -107,7 +107,8 @@ func (j *Job) close() {
 // is then ended in the same way. It is also killed when this process is.
 //
 // Env is set: it has all variables of this process, secrets included, and REELHOST_OWNER, which finds the children that
-// leave the process group. Append to it to add a variable. Assign a new slice to pass nothing else.
+// leave the process group. Outside a session it has REELHOST_JOB_ID, so that a script can make steps of the job. Append
+// to it to add a variable. Assign a new slice to pass nothing else.
 func (j *Job) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return j.command(ctx, keepsDaemons(), name, args)
 }
@@ -127,6 +128,9 @@ func (j *Job) command(ctx context.Context, keepsDaemons bool, name string, args 
 		var marker string
 		marker, command.Err = j.runner.programs.add(ctx, owner{j, ctx.Done(), keepsDaemons}, command)
 		start.onStart = setEnv(command, marker)
+		if j.SessionID == "" {
+			command.Env = append(command.Env, "REELHOST_JOB_ID="+j.ID)
+		}
 	}
 	return command
 }

@@ -21,7 +21,7 @@ import { startGuard } from './shell-guard.js';
 export interface CommandOptions {
   /** Default: the directory of the session, or that of this process. */
   readonly cwd?: string | undefined;
-  /** The whole environment, to which `REELHOST_OWNER` is added. Default: that of this process. */
+  /** The whole environment, to which `REELHOST_OWNER` and `REELHOST_JOB_ID` are added. Default: that of this process. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** What the program reads from its standard input; default: nothing. */
   readonly input?: string | Uint8Array | undefined;

@@ -51,7 +51,8 @@ export interface TaskContext {
   progress(report: ProgressReport): void;
   /**
    * Runs a program, without a shell. It ends with the job, and so does everything that it has started. Its standard
-   * error also goes to the job's output.
+   * error also goes to the job's output. Outside a session, it gets `REELHOST_JOB_ID`, so that a script can make steps
+   * of the job.
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
   run(argv: readonly string[], options?: CommandOptions): Promise<CommandResult>;
@@ -116,10 +117,10 @@ export function taskContext(source: ContextSource): TaskContext {
       return reason();
     },
     progress,
-    run: (argv, { cwd = sessionDir, ...options } = {}) =>
+    run: (argv, { cwd = sessionDir, env, ...options } = {}) =>
       runCommand(
         argv,
-        { ...options, cwd },
+        { ...options, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
         signal(),
         () => reason() === 'stopping',
         (text) => log('warn', text),
@@ -127,4 +128,9 @@ export function taskContext(source: ContextSource): TaskContext {
       ),
     rawArgs: order.args.text,
   };
+}
+
+/** The job's id replaces one that this process has inherited, but not one that the handler names. */
+function withJobId(env: CommandOptions['env'], id: string): CommandOptions['env'] {
+  return env === undefined ? { ...process.env, REELHOST_JOB_ID: id } : { REELHOST_JOB_ID: id, ...env };
 }

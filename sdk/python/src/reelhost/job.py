@@ -136,18 +136,20 @@ class Job:
         It works in the directory of the session, if the job has one, and there is no other `cwd`.
         A bad exit code raises `TaskError` with the type `command_failed` and the last line of standard error, unless
         `check` is false. So does more output than `max_output` bytes. In an `async def` handler, call it with
-        `asyncio.to_thread`. Its standard error also goes to the job's output.
+        `asyncio.to_thread`. Its standard error also goes to the job's output. Outside a session, it gets
+        `REELHOST_JOB_ID`, so that a script can make steps of the job.
 
         With `keep_daemons`, a process that starts its own session, as with `setsid`, outlives the job and the
         executor. So does an orphan that has left the program's process group. The default is whether
         `REELHOST_KEEP_DAEMONS` is 1.
         """
+        own = {"REELHOST_JOB_ID": self.id} if self.session_id is None else {}
         return command.run(
             self,
             argv,
             input=input,
             cwd=cwd or self._folder,
-            env=env,
+            env={**os.environ, **own} if env is None else {**own, **env},
             check=check,
             max_output=max_output,
             keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
