@@ -11,6 +11,8 @@ const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url)
 const CONFIG = `[[task]]
 name = "long"
 command = ["sh", "-c", "touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
+idempotent = true
+stop_sec = 600
 `;
 const ENCODE = '-- -f lavfi -i testsrc=s=32x32:r=1:d=1 out.mkv'.split(' ');
 const PATIENTLY = { timeoutMs: 90_000 };
@@ -40,11 +42,11 @@ Socket.prototype.write = function (data, ...rest) {
   expect(existsSync(`${user.dir}/ended`)).toBe(true);
 }
 
-/** Leaves a host that has stopped its ffmpeg executor, and waits for a task. */
+/** Leaves a host that has stopped its ffmpeg executor, and gives a task its `stop_sec`. */
 async function drain(user: User): Promise<void> {
   await user.ok('submit', 'long');
   await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
-  await user.ok('stop', '--drain');
+  await user.ok('stop');
   await until(() => readUpStatus(`${user.dir}/home/state`)?.parts.find(isFfmpeg)?.phase === 'stopped', PATIENTLY);
 }
 
