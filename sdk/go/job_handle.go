@@ -293,7 +293,7 @@ func (h *JobHandle) after(ctx context.Context, holds func(*watchedJob) bool) (wa
 		h.client.link.mu.Lock()
 		job, isOver := *h.job, holds(h.job) || h.job.isSettled
 		isUp, isPushed := h.client.core.Up(), h.client.core.Terms().Extension
-		mustAsk := (isUp && !isPushed) || !h.client.wasUp
+		mustAsk := (isUp && !isPushed) || (!h.client.wasUp && h.client.failure != nil)
 		h.client.link.mu.Unlock()
 		if isOver {
 			return job, nil
