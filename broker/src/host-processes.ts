@@ -5,6 +5,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
+import { hasProcessEnded } from '@reelhost/daemon/processes';
 import type { HostProcess, Processes } from './core/index.js';
 import { durableMark } from './durable-mark.js';
 
@@ -36,9 +37,8 @@ export function hostProcesses(): Processes {
       return pid === null || mark === null ? null : { pid, mark };
     },
     isRunning: reusing(({ pid, mark }: HostProcess) => {
-      const current = durableMark(pid);
-      // If this process cannot be found either, ps has failed.
-      return current === null ? process.platform !== 'linux' && durableMark(process.pid) === null : current === mark;
+      const [start = '', bootPrefix = ''] = mark.split('.');
+      return boot.startsWith(bootPrefix) && !hasProcessEnded(pid, start);
     }),
     hasLeftPrograms: reusing(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');

@@ -2,7 +2,7 @@
  * npm passes no signal on to the programs it runs. So an `up` started with npx watches the npm process above it, and
  * stops when npm has ended.
  */
-import { type ProcessIdentity, readProcess } from '@reelhost/daemon/processes';
+import { hasProcessEnded, type ProcessIdentity, readProcess } from '@reelhost/daemon/processes';
 
 const LOOK_EVERY_MS = 2_000;
 
@@ -11,7 +11,7 @@ export function watchNpm(onGone: () => void): () => void {
   const npm = process.env['npm_command'] === undefined ? null : npmAbove(process.ppid);
   if (npm === null) return () => undefined;
   const timer = setInterval(() => {
-    if (readProcess(npm.pid)?.mark === npm.mark) return;
+    if (!hasProcessEnded(npm.pid, npm.mark)) return;
     clearInterval(timer);
     onGone();
   }, LOOK_EVERY_MS);

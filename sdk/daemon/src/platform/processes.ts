@@ -34,7 +34,7 @@ type Row = ProcessFacts & { readonly pid: number; readonly name: string };
 
 /** Null when the process does not run. */
 export function readProcess(pid: number): ProcessIdentity | null {
-  const [row] = process.platform === 'linux' ? rowsOfProc([pid]) : rowsOfPs([pid]);
+  const row = rowOf(pid);
   return row?.isAlive ? { pid, parent: row.parent, name: row.name, mark: row.start } : null;
 }
 
@@ -55,8 +55,9 @@ export function isProcessAlive(pid: number): boolean {
 
 /** Whether the process with this mark is certainly gone, so that its files may be removed. False when in doubt. */
 export function hasProcessEnded(pid: number, mark: string | null): boolean {
-  const current = processMark(pid);
-  return current === null ? !isProcessAlive(pid) : mark !== null && current !== mark;
+  const row = rowOf(pid);
+  if (row === undefined) return !isProcessAlive(pid);
+  return !row.isAlive || (mark !== null && row.start !== mark);
 }
 
 /** All processes, by pid. Those in `unneeded` are left out where that saves work. */
@@ -73,6 +74,11 @@ export function pidsInProc(): number[] {
   } catch {
     return [];
   }
+}
+
+/** Undefined if there is no such process, or if it cannot be read. */
+function rowOf(pid: number): Row | undefined {
+  return (process.platform === 'linux' ? rowsOfProc([pid]) : rowsOfPs([pid]))[0];
 }
 
 function rowsOfProc(pids: readonly number[]): Row[] {
