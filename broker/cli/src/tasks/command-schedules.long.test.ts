@@ -83,6 +83,18 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
       });
   });
 
+  it('skips its times while a job of a removed schedule of that name is unfinished, and says so', async () => {
+    const add = (...words) => user.run('schedules', 'add', '--name', 'same', '--every', '1h', '--', ...words);
+    const shown = async () => (await schedules()).find(({ id }) => id === 'same');
+    expect((await add('sleep', '1000')).err).not.toContain('note:');
+    const { lastJobId } = await shown();
+    await user.ok('schedules', 'remove', 'same');
+    expect((await add('true')).err).toContain(`same skips its times until its earlier job ${lastJobId.slice(0, 8)}`);
+    expect(await shown()).toMatchObject({ lastAt: null, lastJobId });
+    await user.ok('schedules', 'remove', 'same');
+    await user.ok('cancel', lastJobId);
+  });
+
   it('is still a task if the host serves that name', async () => {
     user.configure('[[task]]\nname = "cat"\ncommand = ["cat", "{file}"]');
     const added = await user.ok('schedules', 'add', '--json', '--cron', '0 0 29 2 *', '--', 'cat', 'file=a');

@@ -2,6 +2,7 @@
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { requireStateDir } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
@@ -94,6 +95,7 @@ export async function addSchedule(
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
+    if (added !== undefined) await remarkOnEarlierJob(client, added);
     if (options.json === true)
       printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
     else {
@@ -102,6 +104,18 @@ export async function addSchedule(
     }
     return ExitCode.done;
   });
+}
+
+/** The name makes it the same schedule, also after a removal, so `--overlap` counts the job from before. */
+async function remarkOnEarlierJob(
+  client: BrokerClient,
+  { id, lastAt, lastJobId, overlap }: ScheduleEntry,
+): Promise<void> {
+  if (lastAt !== null || lastJobId === null || overlap === 'allow') return;
+  const job = await client.status(lastJobId).catch(() => undefined);
+  if (job?.completedAt !== null) return;
+  const effect = overlap === 'skip' ? 'skips its times' : 'waits';
+  remark(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
 }
 
 function requireHostZone(): string {
