@@ -42,7 +42,9 @@ async function interruptedJob(times: number, task = 'again'): Promise<string> {
     rmSync(`${user.dir}/began`);
     const up = readUpStatus(places.stateDir);
     const processes = [up, ...up.parts].filter(({ pid }) => pid !== null);
-    for (const signal of ['SIGSTOP', 'SIGKILL']) for (const { pid } of processes) process.kill(pid, signal);
+    // Tasks share a process, which may be gone before a second SIGKILL.
+    const pids = new Set(processes.map(({ pid }) => pid));
+    for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of pids) process.kill(pid, signal);
     await until(() => processes.every(({ pid, mark }) => processMark(pid) !== mark), PATIENTLY);
   }
   return id;

@@ -180,16 +180,16 @@ withFfmpeg('a fleet job names a wrong token, CA or encoder, and leaves the token
   const long = `${'映'.repeat(83)}xy.mp4`;
   copyFileSync(host.path(SOURCE), host.path(long));
   expect(await host.reelhost(`${run} --preset small-720p`, long, 'out/')).toMatchObject({ code: 0 });
-  const misspelt = await host.reelhost(`${run} -- -i out/c.mp4 -c:v libx256 out/d.mp4`);
+  const misspelt = await host.reelhost(`${run} -- -i ${long} -c:v libx256 out/d.mp4`);
   expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('has the encoder libx256') });
-  const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i out/c.mp4 out/d.mp4`);
+  const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i ${long} out/d.mp4`);
   await shows('no runner with ffmpeg is connected for nobody');
   await gateway.kill();
   await shows('waiting for the fleet: the gateway is unavailable');
   expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
   await until(() => host.hidden().length === 0, PATIENT);
 
-  await host.reelhost('stop');
+  await host.reelhost('stop --wait');
   const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));
   expect(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(token))).toEqual([]);
   expect(host.hidden()).toEqual([]);
