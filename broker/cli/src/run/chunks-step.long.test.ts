@@ -1,0 +1,70 @@
+/** A chunked encode as the step of a script that holds the only unit of the encoder's resource. */
+import { writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { requires, until } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+
+const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
+const withFfmpeg = it.runIf(requires('system-ffmpeg'));
+const words = 'run --step encode --chunk 1s -- -i in.mp4 -c:v libx264 {out}'.split(' ');
+const host = new ChunkHost(`[resources]
+gpu = 1
+[[executor]]
+name = "ffmpeg"
+uses = ["gpu"]
+stop_sec = 1
+[[task]]
+name = "script"
+command = ${JSON.stringify([process.execPath, REELHOST, ...words])}
+uses = ["gpu"]
+idempotent = true
+outputs = []
+stop_sec = 1
+`);
+const NONE = 99;
+const counts = (): number[] => [0, 1, 2, 3].map((chunk) => host.starts(chunk).length);
+
+async function heldAt(chunk: number, output: string): Promise<string> {
+  host.holdFrom(chunk);
+  const { out: id } = await host.reelhost(`submit script out=${output}`);
+  await host.untilStarted(chunk);
+  return id;
+}
+
+beforeAll(() => {
+  host.keepLedger();
+  host.makeVideo('in.mp4', 4);
+});
+beforeEach(() => writeFileSync(host.path('ledger'), ''));
+afterAll(() => host.close());
+
+withFfmpeg('encodes all its chunks during a pause and a drain', async () => {
+  const id = await heldAt(0, 'out/a.mp4');
+  await host.reelhost('pause');
+  host.holdFrom(2);
+  await host.untilStarted(2);
+  await host.reelhost('stop --drain');
+  host.holdFrom(NONE);
+  await host.reelhost('stop --drain --wait');
+  expect(JSON.parse((await host.reelhost(`jobs ${id} --json`)).out)).toMatchObject({ state: 'done' });
+  expect(counts()).toEqual([1, 1, 1, 1]);
+  expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
+  await host.reelhost('resume');
+});
+
+withFfmpeg('keeps its finished chunks across a kill of the script, a kill of the encoder and a stop', async () => {
+  const id = await heldAt(1, 'out/b.mp4');
+  host.kill('task script');
+  await until(async () => (await host.reelhost('logs --json')).out.includes('up.part_restarts'), PATIENT);
+  host.kill('executor');
+  await host.untilStarted(1, 2);
+  host.holdFrom(3);
+  await host.untilStarted(3);
+  await host.reelhost('stop --wait');
+  host.holdFrom(NONE);
+  expect(await host.reelhost(`submit --wait --after ${id} -- true`)).toMatchObject({ code: 0 });
+  expect(counts()).toEqual([1, 2, 1, 2]);
+  expect(await host.differences('in.mp4', 'out/b.mp4')).toEqual([]);
+  expect(host.hidden()).toEqual([]);
+});
