@@ -236,6 +236,15 @@ export class CoreBench {
     this.turn();
   }
 
+  /** The broker dies, and a command borrows its journal. */
+  borrow(): void {
+    this.#generation++;
+    this.sent.clear();
+    this.#engine = this.#newEngine();
+    this.#engine.restore(this.#journal.load(), true);
+    this.turn();
+  }
+
   #perform(effect: Effect): void {
     if (effect.kind === 'send') this.#deliver(effect.to, effect.text);
     else if (effect.kind === 'execute') {

@@ -68,7 +68,9 @@ export function restore(core: Core, stored: StoredState): void {
   }
   waiting.sort((a, b) => (a.dueAt ?? a.createdAt) - (b.dueAt ?? b.createdAt) || a.seq - b.seq);
   for (const job of waiting) restoreWaiting(core, job);
-  for (const job of running) restoreExecution(core, job, core.sessions.get(job.definition.sessionId ?? '') ?? null);
+  // All come back before any ends, because the end of a job stops its steps.
+  const executions = running.map((job) => restoreExecution(core, job));
+  for (const execution of executions) if (execution.phase === 'running') continueExecution(core, execution);
   restoreSessions(core);
   // The deadlines of restored work are left to the next host, which has the configured limits.
   if (core.isBorrowed) core.timers = new Timers();
@@ -83,7 +85,8 @@ function tieToSession(core: Core, hold: Hold): void {
 /** Replaces an execution that is missing in a damaged journal. */
 const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, clock: null, terms: NO_TERMS };
 
-function restoreExecution(core: Core, job: Job, session: Session | null): void {
+function restoreExecution(core: Core, job: Job): Execution {
+  const session = core.sessions.get(job.definition.sessionId ?? '') ?? null;
   const stored = job.execution ?? { ...LOST, executionId: `lost.${job.id}`, startedAt: core.now.wall };
   const {
     executionId: id,
@@ -100,10 +103,16 @@ function restoreExecution(core: Core, job: Job, session: Session | null): void {
   // With neither, no executor can prove that it is the process which never received the job.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
+  return execution;
+}
+
+function continueExecution(core: Core, execution: Execution): void {
+  const { job, extension } = execution;
   // A borrower does not know the host's `max_interruptions`, and does not stay to wait for an executor.
   const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
   if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);
+  if (!hasEnded(core, execution)) core.executorsBackAt = core.now.mono + core.settings.resumeWindowMs;
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
 }
 

@@ -63,6 +63,8 @@ export class Core {
   readonly standby = new Map<string, Standby>();
   /** Until this monotonic ms an executor that lists its ops may come back. */
   ownersAwayUntil: number;
+  /** Until this monotonic ms the executors that have outlived the last broker may come back. */
+  executorsBackAt = Number.NEGATIVE_INFINITY;
   /** Executing jobs per queue, sessions' jobs apart. */
   readonly executing = new Map<string, number>();
   /** Every execution that holds a slot or waits for its executor to come back. */

@@ -85,10 +85,9 @@ function runRound(core: Core): Reserved[] {
     }
     const placement = place(core, job, lane.route, budget);
     if (placement.obstacle === 'loan') {
-      core.lanes.drop(lane);
       failStep(core, job, loanFault(ancestorsOf(core, job), placement.needs) as string);
-      pushHead(core, heads, lane);
-      continue;
+      // Its end may have changed the heads of other lanes, and asks for another round.
+      break;
     }
     if (placement.obstacle !== null) {
       if (job.step !== null) checkDeadlockSoon(core);

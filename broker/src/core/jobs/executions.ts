@@ -15,6 +15,8 @@ export function beginExecution(core: Core, execution: Execution): void {
   core.executions.set(execution.executionId, execution);
   if (connection !== null) connection.inFlight++;
   if (execution.terms.needs !== null) takeHold(core, execution);
+  // Its steps of an earlier attempt may start now.
+  core.dispatchWanted ||= job.steps !== null;
   if (session !== null) session.runningExecution = execution;
   if (sessionId === null) core.executing.set(queue, (core.executing.get(queue) ?? 0) + 1);
 }
