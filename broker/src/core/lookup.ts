@@ -19,12 +19,6 @@ function findArchived(core: Core, id: string): Job | 'expired' | null {
   return core.records.tombstones.includes(id) ? 'expired' : core.archive.findJob(id);
 }
 
-/** The id of the outermost job of a step. That of any other job is its own. */
-export function rootOf(core: Core, id: string): string {
-  const job = findJob(core, id);
-  return job === null || job === 'expired' ? id : (job.step?.root ?? id);
-}
-
 /** The job that a request asks for. Null if there is none or its result is no longer kept: the request is refused. */
 export function keptJob(core: Core, peer: Peer, request: Asking, id: string): Job | null {
   const job = findJob(core, id);

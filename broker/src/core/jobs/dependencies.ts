@@ -4,7 +4,7 @@
  *
  * A job with `run_if` cleans up. It waits for the end of all its dependencies, and never runs beside their work.
  */
-import { findDurableJob, findJob, rootOf } from '../lookup.js';
+import { findDurableJob, findJob } from '../lookup.js';
 import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Core } from '../state.js';
 
@@ -48,13 +48,13 @@ export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
   return ids;
 }
 
-/** The id of such a job, or of an earlier job of its step, whose work may still run although it was cancelled or lost. */
+/** The id of such a job, or of an earlier run of its step, whose work may still run although it was cancelled or lost. */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   if (job.definition.runIf === undefined && job.step === null) return undefined;
   const stopping = [...core.holds.values()].filter(({ isLeftover }) => isLeftover);
   if (stopping.length === 0) return undefined;
-  const ids = job.step === null ? cleansUpAfter(core, job) : new Set(job.step.replaces);
-  return stopping.find(({ jobId }) => ids.has(jobId) || ids.has(rootOf(core, jobId)))?.jobId;
+  const ids = job.step === null ? cleansUpAfter(core, job) : new Set([job.id, ...job.step.replaces]);
+  return stopping.find(({ jobId, run }) => ids.has(jobId) || ids.has(run.terms.root ?? jobId))?.jobId;
 }
 
 /** Lets a job wait for those of its dependencies that are unfinished. Call it again when one of them is retried. */

@@ -15,7 +15,7 @@ export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_prio
     return refuse(core, peer, request, 'priority_rejected', text, ',"reason":"step"');
   }
   // A running job passes its priority on to its steps.
-  if (job === 'expired' || (runsNow(core, job) && countSteps(core, id) === 0) || isFinal(job.state)) {
+  if (job === 'expired' || (runsNow(core, job) && countSteps(core, job) === 0) || isFinal(job.state)) {
     const reason = job !== 'expired' && job.state === 'executing' ? 'running' : 'finished';
     return refuse(core, peer, request, 'priority_rejected', `the job is ${reason}`, `,"reason":"${reason}"`);
   }

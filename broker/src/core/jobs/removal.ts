@@ -4,7 +4,7 @@
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork } from '@reelhost/protocol/internal';
-import { findDurableJob, rootOf } from '../lookup.js';
+import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log, type RequestOf, refuse, reply } from '../state.js';
@@ -35,9 +35,10 @@ function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | nul
     return ['remote', 'it belongs to a session or a remote server, which may still ask for its result'];
   if (wholeOfQueue(queue) !== undefined) return ['part', 'it is a part of another job'];
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];
-  if ([...core.holds.values()].some(({ jobId }) => rootOf(core, jobId) === job.id))
+  if ([...core.holds.values()].some(({ jobId, run }) => (run.terms.root ?? jobId) === job.id))
     return ['still_running', 'its last run has not stopped yet; try again when it has'];
-  for (const dependent of dependentsFinder(core)(job.id)) {
+  const dependentsOf = dependentsFinder(core);
+  for (const dependent of [job, ...recordedSteps(core, job.id)].flatMap(({ id }) => [...dependentsOf(id)])) {
     if (!isFinal(dependent.state)) return ['needed', `the unfinished job ${dependent.id} depends on it`];
     if (hasFailed(dependent)) return ['needed', `a retry of job ${dependent.id} would need it; remove that job first`];
   }

@@ -18,9 +18,10 @@ function unwrittenSteps(core: Core, root: string): Job[] {
   return [...core.records.jobs].filter(({ stored, step }) => !stored && step?.root === root);
 }
 
-/** Until the commit, a step that gets another job counts twice. */
-export function countSteps(core: Core, root: string): number {
-  return core.archive.countSteps(root) + unwrittenSteps(core, root).length;
+/** The journal counts only once, because that takes longer with each step. */
+export function countSteps(core: Core, root: Job): number {
+  root.stepCount ??= core.archive.countSteps(root.id);
+  return root.stepCount;
 }
 
 /** All steps of a root, nested ones too. */

@@ -11,6 +11,7 @@ import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/st
 import type { Core } from '../state.js';
 import { executionOf } from './executions.js';
 import { sameArgs } from './job-contents.js';
+import { dependentsFinder } from './retry.js';
 import { abort, bury } from './settlement.js';
 import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
 
@@ -73,8 +74,14 @@ function runningParent(core: Core, peer: Peer, request: Enqueue, id: string): Ex
 function limitFault(core: Core, { root, path }: StepTerms): Refusal | undefined {
   const { maxSteps, maxStepDepth } = core.settings;
   if (path.length > maxStepDepth) return refusal('limit', `steps nest at most ${maxStepDepth} deep (max_step_depth)`);
-  if (countSteps(core, root) >= maxSteps) return refusal('limit', `a job has at most ${maxSteps} steps (max_steps)`);
+  if (countSteps(core, rootOf(core, root)) >= maxSteps)
+    return refusal('limit', `a job has at most ${maxSteps} steps (max_steps)`);
   return undefined;
+}
+
+/** It is unfinished while any of its steps runs. */
+function rootOf(core: Core, id: string): Job {
+  return core.jobs.get(id) as Job;
 }
 
 /** A crash may have ended this step with its parent, and the broker not know it yet. The parent wants it run again. */
@@ -87,9 +94,12 @@ function allowRepeat(core: Core, job: Job): void {
 
 /** Makes a new job the step. Call it before the job is admitted. */
 export function addStep(core: Core, job: Job, { terms, record, old }: NewStep): void {
-  if (old !== null) {
+  const root = rootOf(core, terms.root);
+  if (old === null) root.stepCount = countSteps(core, root) + 1;
+  else {
     if (!isFinal(old.state)) abort(core, old, 'its parent has asked for it again with other arguments');
-    bury(core, old);
+    // A job that names it in `after` must still find that it has failed.
+    if ([...dependentsFinder(core)(old.id)].length === 0) bury(core, old);
   }
   const earlier = old === null ? [] : [old.id, ...(old.step?.replaces ?? [])];
   const held = new Set([...core.holds.values()].map(({ jobId }) => jobId));

@@ -61,6 +61,10 @@ export interface ExecutionTerms {
   readonly units?: ResourceUnits | undefined;
   /** For a step: the executions whose resources it uses, nearest first. See sharing/lending.ts. */
   readonly lenders?: readonly string[] | undefined;
+  /** For a step: its outermost job. The step itself may be removed before its work has stopped. */
+  readonly root?: string | undefined;
+  /** It has given up its resources. See sharing/coordinators.ts. */
+  readonly hasCoordinated?: true | undefined;
 }
 
 export const NO_TERMS: ExecutionTerms = {
@@ -195,6 +199,8 @@ export class Job {
   step: StepTerms | null = null;
   /** Its own unfinished steps. */
   steps: Set<Job> | null = null;
+  /** How many steps it has on record, nested ones too. Null until somebody asks. */
+  stepCount: number | null = null;
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;

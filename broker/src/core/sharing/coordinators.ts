@@ -1,6 +1,7 @@
 /**
  * A running job that only waits for other jobs gives up its slot, its resources and its place in the queue. Otherwise
- * those jobs could wait for it in turn. The mark is not durable: the executor repeats it with its progress.
+ * those jobs could wait for it in turn. After a restart it stays without resources, and the executor repeats
+ * the mark with its progress.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';
@@ -14,7 +15,7 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   if (core.coordinators.has(execution) || execution.session !== null) return;
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
-  execution.terms = { ...execution.terms, needs: null, units: undefined };
+  execution.terms = { ...execution.terms, needs: null, units: undefined, hasCoordinated: true };
   // Its parts do the work that could crash an executor, and each has its own count.
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);

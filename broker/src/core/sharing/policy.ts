@@ -56,25 +56,27 @@ export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): 
   const { name, identity, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, outlives: false };
+  const root = job.step?.root;
+  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, root, outlives: false };
   const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
     string,
     unknown
   >;
-  return { name, silenceMs, excused, needs, identity, mark, outlives: attributes['outlivesExecutor'] === true };
+  return { name, silenceMs, excused, needs, identity, mark, root, outlives: attributes['outlivesExecutor'] === true };
 }
 
 /** Running work takes the resources that the policy now gives it, and keeps those that it had, with their units. */
 export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;
   if (peer === null) return;
-  const needs = core.coordinators.has(execution) ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
+  const needs = before.hasCoordinated ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
   const renewed = termsOf(core, job, peer, needs);
   const terms = {
     ...renewed,
     outlives: renewed.outlives || before.outlives,
     units: before.units,
     lenders: before.lenders,
+    hasCoordinated: before.hasCoordinated,
   };
   if (JSON.stringify(terms) === JSON.stringify(before)) return;
   execution.terms = terms;

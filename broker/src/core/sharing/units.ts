@@ -49,7 +49,8 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
 
 /** The execution in whose hold the resources of a step are counted. A step that outlives its lenders counts itself. */
 export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
-  return lenders?.find((id) => core.holds.has(id));
+  // A coordinator that is stopping has a hold again, but no resources.
+  return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);
 }
 
 /** What a holder takes of the capacity that the policy has now. */
