@@ -1,19 +1,26 @@
 /** Why a coordinator stands still. The broker adds it to each of its reports, so the coordinator need not ask. */
 import { partsQueue, type WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
+import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';
 import { waitingView } from './waiting.js';
 
 /** The obstacle of its own work if it is busy, else that of its next part while none runs. */
 export function coordinatorWait(core: Core, { job, isBusy }: Execution): WaitingView | undefined {
   if (isBusy) return waitingView(core, job);
-  const queue = partsQueue(job.id);
   // Before the dispatcher has run, a part that is about to start would seem to wait.
-  if (core.dispatchWanted || (core.executing.get(queue) ?? 0) > 0) return undefined;
+  if (core.dispatchWanted || (core.executing.get(partsQueue(job.id)) ?? 0) > 0) return undefined;
+  const part = nextPart(core, job);
+  return part && waitingView(core, part);
+}
+
+/** A part of a job that is due and has not started. */
+export function nextPart(core: Core, whole: Job): Job | undefined {
+  const queue = partsQueue(whole.id);
   for (const lanes of core.lanes.tasks.values()) {
     for (const lane of lanes) {
       const part = lane.jobs.items[0]?.definition.queue === queue ? core.lanes.peek(lane) : undefined;
-      if (part !== undefined) return waitingView(core, part);
+      if (part !== undefined) return part;
     }
   }
   return undefined;

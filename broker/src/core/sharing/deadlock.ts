@@ -12,7 +12,8 @@ import { type Job, runsBefore } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { stepTitle } from '../model/step-record.js';
 import { after, type Core } from '../state.js';
-import { Budget } from './budget.js';
+import { Budget, type Counts } from './budget.js';
+import { nextPart } from './coordinator-wait.js';
 import { ancestorsOf, stepLack } from './lending.js';
 import { queueLimit, serversOf } from './placement.js';
 import { needsOn } from './policy.js';
@@ -32,7 +33,7 @@ type Stuck = ReadonlySet<Execution>;
 
 /** Call it when a step cannot start. */
 export function checkDeadlockSoon(core: Core): void {
-  core.deadlockCheck ??= after(core, CHECK_AFTER_MS, () => {
+  core.deadlockCheck ??= after(core, Math.max(CHECK_AFTER_MS, core.executorsBackAt - core.now.mono), () => {
     core.deadlockCheck = null;
     const found = findDeadlock(core);
     if (found?.wait.client === null) failStep(core, found.wait.job, `can never start: ${found.why}`);
@@ -52,6 +53,8 @@ export function endlessWait(core: Core, client: Peer, job: Job): string | undefi
 }
 
 function findDeadlock(core: Core): { readonly wait: Wait; readonly why: string } | undefined {
+  // An executor that has not come back yet may have a free slot.
+  if (core.now.mono < core.executorsBackAt) return undefined;
   const waits = allWaits(core);
   const stuck = stuckAmong(core, waits);
   // The first of each waiter is enough. A step that runs ends when its own wait does.
@@ -107,8 +110,10 @@ function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined 
   for (const job of jobs) {
     const execution = executionOf(core, job);
     if (execution !== null && stuck.has(execution)) return `job ${job.id} cannot end before this wait does`;
-    const why = execution === null && job.blockers === 0 ? whyBlocked(core, job, stuck, true) : undefined;
+    const why = execution === null && job.blockers === 0 ? whyWaiting(core, job, stuck) : undefined;
     if (why !== undefined) return why;
+    const part = execution !== null && core.coordinators.has(execution) ? nextPart(core, job) : undefined;
+    if (part !== undefined) jobs.add(part);
     for (const id of job.definition.after) {
       const dependency = core.jobs.get(id);
       if (dependency !== undefined && jobs.size < MAX_EXAMINED) jobs.add(dependency);
@@ -117,28 +122,40 @@ function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined 
   return undefined;
 }
 
-/** Why a job cannot start beside the stuck executions. An executor may still come for a task that has none. */
-function whyBlocked(core: Core, job: Job, stuck: Stuck, mindsClaims: boolean): string | undefined {
+/** Why a job cannot start beside the stuck executions, and behind the claims of the jobs that they block. */
+function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   if (stuck.size === 0) return undefined;
+  const isStep = ancestorsOf(core, job).length > 0;
+  const hasBegun = isStep || job.isReserved || job.definition.sessionId !== null;
+  if (!hasBegun && core.policy.draining) return 'the host is stopping, and starts no further job';
+  const runs = [...stuck].filter((execution) => !core.coordinators.has(execution));
+  if (runs.length === 0) return undefined;
+  const budget = new Budget(core, among(runs));
+  for (const claim of isStep ? [] : core.claims) {
+    if (runsBefore(claim.job, job) && whyBlocked(core, claim.job, runs, budget) !== undefined) budget.take(claim.needs);
+  }
+  return whyBlocked(core, job, runs, budget);
+}
+
+function among(runs: readonly Execution[]): Counts {
+  return (id) => runs.some(({ executionId }) => executionId === id);
+}
+
+/** An executor may still come for a task that has none. */
+function whyBlocked(core: Core, job: Job, runs: readonly Execution[], budget: Budget): string | undefined {
   const ancestors = ancestorsOf(core, job);
   const isStep = ancestors.length > 0;
-  if (!isStep && core.policy.draining) return 'the host is stopping, and starts no further job';
-  const runs = [...stuck].filter((execution) => !core.coordinators.has(execution));
-  const { queue } = job.definition;
-  if (runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
+  const { queue, sessionId } = job.definition;
+  const isInSession = sessionId !== null;
+  if (!isInSession && runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
     return `all places of queue ${queue} are held by jobs that wait for others`;
-  const counts = (id: string): boolean => runs.some(({ executionId }) => executionId === id);
-  const budget = new Budget(core, counts);
-  for (const claim of mindsClaims && !isStep ? core.claims : []) {
-    if (runsBefore(claim.job, job) && whyBlocked(core, claim.job, stuck, false) !== undefined) budget.take(claim.needs);
-  }
   const reasons = serversOf(core, job).map((peer) => {
     const executor = `executor ${peer.name ?? peer.runtimeId}`;
     const taken = runs.filter(({ connection }) => connection === peer).length;
     if (taken >= peer.maxConcurrency) return `all slots of ${executor} are held by jobs that wait for others`;
-    if (taken > 0 && !isStep && peer.rules.draining === true) return `${executor} is stopping`;
+    if (taken > 0 && !isInSession && !isStep && peer.rules.draining === true) return `${executor} is stopping`;
     const needs = needsOn(core, job, peer);
-    const lack = isStep ? stepLack(core, ancestors, needs, counts) : budget.lack(needs);
+    const lack = isStep ? stepLack(core, ancestors, needs, among(runs)) : budget.lack(needs);
     if (lack === 'host') return 'it, or a job ahead of it, needs the whole host, where jobs wait for others';
     return lack === null ? undefined : 'its resources are held by jobs that wait for others';
   });
