@@ -86,7 +86,7 @@ export interface JobEntry {
   readonly handedBack?: true;
   /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
   readonly failedRun?: true;
-  /** Absent if it is 0. */
+  /** Lists leave out 0. */
   readonly priority?: number | undefined;
   /** Up to 8 of its innermost unfinished steps, running ones first. */
   readonly currentSteps?: readonly CurrentStep[] | undefined;
