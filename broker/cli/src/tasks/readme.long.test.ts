@@ -25,10 +25,14 @@ async function runBlock(name, prelude = '') {
   return out;
 }
 
-it.runIf(requires('system-ffmpeg', 'program:gzip'))('an encode and a task take turns', async () => {
+it.runIf(requires('system-ffmpeg', 'program:gzip'))('the script continues at its unfinished step', async () => {
   run('ffmpeg', '-v', 'error', '-f', 'lavfi', '-i', 'testsrc2=s=160x90:r=25:d=1', 'phone.mov');
-  // It fails if it starts before the encode has ended.
-  user.write('bin/gzip', `#!/bin/sh\ntest -e web.mp4 && exec '${run('sh', '-c', 'command -v gzip')}' "$@"\n`, 0o700);
+  // It fails the first time. The encode cannot run twice, because its output then exists.
+  user.write(
+    'bin/gzip',
+    `#!/bin/sh\ntest -e web.mp4 && ! mkdir failed-once && exec '${run('sh', '-c', 'command -v gzip')}' "$@"\n`,
+    0o700,
+  );
   await runBlock('desktop');
   const frames = '-v error -count_packets -show_entries stream=codec_name,nb_read_packets -of csv=p=0 web.mp4';
   expect(run('ffprobe', ...frames.split(' '))).toMatch(/^h264,25/);
