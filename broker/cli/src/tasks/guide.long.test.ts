@@ -1,56 +1,186 @@
-/** docs/guides/tasks.md, run as printed. */
+/** docs/guides/tasks.md, run as printed. Only the speech model is a stand-in: a module named `transformers`. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { repositoryRoot, requires } from '@reelhost/fixtures/harness';
+import { killDescendants, repositoryRoot, requires } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../../tests/owner.js';
 import { User } from '../../tests/user.js';
 
-it.runIf(requires('python', 'system-ffmpeg', 'program:tar'))(
-  'the pipeline of the guide works',
+/** It reads the real audio, records its call, and blocks while the file `hold-text` exists. */
+const MODEL = `import os, time, wave
+
+def pipeline(task, model):
+    def listen(path, return_timestamps):
+        with wave.open(path) as audio:
+            seconds = round(audio.getnframes() / audio.getframerate())
+            heard = f" {seconds} s at {audio.getframerate()} Hz"
+        with open("calls", "a") as calls:
+            calls.write("text\\n")
+        while os.path.exists("hold-text"):
+            time.sleep(0.05)
+        return {"chunks": [{"timestamp": (0.0, 1.25), "text": heard}, {"timestamp": (3661.5, None), "text": " Tschüs"}]}
+    return listen
+`;
+const SUBTITLES = '1\n00:00:00,000 --> 00:00:01,250\n2 s at 16000 Hz\n\n2\n01:01:01,500 --> 01:01:06,500\nTschüs\n\n';
+
+const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
+const blocks = [...guide.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, language, name, text]) => ({
+  language,
+  name,
+  text,
+}));
+const block = (name: string) => blocks.find((one) => one.name === name).text;
+
+/** A user who has saved the guide's files, and has a video of 2 s. */
+class Reader extends User {
+  constructor() {
+    super();
+    for (const { name, text } of blocks) if (name.includes('.')) this.write(name, text);
+    // PYTHONPATH stands for `pip install`.
+    const python = this.tool('python3', '-c', 'import sys; print(sys.executable)');
+    const modules = `${repositoryRoot()}/sdk/python/src:${this.dir}/model`;
+    this.write('bin/python3', `#!/bin/sh\nPYTHONPATH='${modules}' exec '${python}' -B "$@"\n`, 0o700);
+    this.write('model/transformers.py', MODEL);
+    const rsync = this.tool('sh', '-c', 'command -v rsync');
+    const held = 'echo upload >>calls; while [ -e hold-upload ]; do sleep 0.05; done';
+    this.write('bin/rsync', `#!/bin/sh\n${held}\nexec '${rsync}' "$@"\n`, 0o700);
+    const sources = 'testsrc2=s=64x36:r=5:d=2[out0];sine=d=2[out1]';
+    this.tool('ffmpeg', '-v', 'error', '-f', 'lavfi', '-i', sources, 'talk.mov');
+    onTestFinished(async () => {
+      // The shell of the guide's background `up` does not pass a signal on.
+      await this.run('stop', '--now', '--wait');
+      await this.leave();
+    }, 90_000);
+  }
+
+  tool(program: string, ...args: string[]) {
+    return execFileSync(program, args, { cwd: this.dir, encoding: 'utf8' }).trim();
+  }
+
+  path(name: string) {
+    return join(this.dir, name);
+  }
+
+  read(name: string) {
+    return readFileSync(this.path(name), 'utf8');
+  }
+
+  /** Runs a script that ends with a host in its background. */
+  host(script: string) {
+    return this.spawn('sh', '-euc', `${script}\nwait`);
+  }
+
+  calls(...expected: string[]) {
+    return eventually(() => expect(this.read('calls').trim().split('\n')).toEqual(expected));
+  }
+
+  /** Changes when ffmpeg makes one of its outputs again. */
+  stamps() {
+    return ['work/talk.mp4', 'work/talk.wav'].map((name) => statSync(this.path(name)).mtimeMs);
+  }
+
+  async onlyJob() {
+    const { jobs } = JSON.parse(await this.ok('jobs', '--json'));
+    expect(jobs).toHaveLength(1);
+    return jobs[0];
+  }
+
+  streams(file: string) {
+    const entries = 'stream=codec_name,height,nb_read_frames';
+    return this.tool('ffprobe', '-v', 'error', '-count_frames', '-show_entries', entries, '-of', 'csv=p=0', file);
+  }
+
+  expectPublished(name: string) {
+    expect(this.streams(`library/${name}.mp4`)).toMatch(/^h264,36,10\naac,\d+$/);
+    expect(this.read(`library/${name}.srt`)).toBe(SUBTITLES);
+  }
+}
+
+const isPossible = requires('linux', 'python', 'system-ffmpeg', 'program:rsync');
+const RESTART = 'reelhost up --config reelhost.toml &';
+
+it.runIf(isPossible)(
+  'the pipeline continues at its unfinished step after each kill of the whole host',
   async () => {
-    const user = new User();
-    onTestFinished(() => user.leave(), 60_000);
-    const run = (program, ...args) => execFileSync(program, args, { cwd: user.dir, encoding: 'utf8' }).trim();
-    // Stands for `pip install`.
-    const python = run('python3', '-c', 'import sys; print(sys.executable)');
-    user.write(
-      'bin/python3',
-      `#!/bin/sh\nPYTHONPATH='${repositoryRoot()}/sdk/python/src' exec '${python}' -B "$@"\n`,
-      0o700,
-    );
-    const sources = "color=s=32x32:r=2:d=4.5[out0];aevalsrc='sin(2000*t)*(1-between(t,0.8,3.2))/2':d=4.5[out1]";
-    run('ffmpeg', '-v', 'error', '-f', 'lavfi', '-i', sources, 'talk.mp4');
+    const user = new Reader();
+    user.write('hold-text');
+    user.write('hold-upload');
+    const first = user.host(block('start'));
+    await user.calls('text');
+    const stamps = user.stamps();
+    const { id } = await user.onlyJob();
+    expect(await user.ok('jobs')).toMatch(/talk\.mov .* step text/);
+    killDescendants(first.child.pid);
+    await first.ended;
+    expect(existsSync(user.path('work/talk.srt'))).toBe(false);
 
-    const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
-    let script = '';
-    for (const [, language, file, text] of guide.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)) {
-      if (file !== '') user.write(file, text);
-      if (language === 'sh') script += text;
-    }
-    const { code, out, err } = await user.spawn('sh', '-euc', script).ended;
-    expect(code, err).toBe(0);
+    rmSync(user.path('hold-text'));
+    const second = user.host(RESTART);
+    await user.calls('text', 'text', 'upload');
+    killDescendants(second.child.pid);
+    await second.ended;
 
-    for (const name of ['talk', 'late']) {
-      expect(run('tar', '-tzf', `${name}.tar.gz`)).toBe(`${name}.wav\n${name}.json`);
-      expect(run('tar', '-xzOf', `${name}.tar.gz`, `${name}.json`)).toBe('[1, 2]');
-    }
-    expect(run('cat', 'reports/talk.json')).toBe('[1, 2]');
-    expect(out).toMatch(/result +\{"silentSeconds":\[1,2\]\}/);
-    expect(out).toMatch(/Traceback.*pauses\.py.*FileNotFoundError/s);
-    expect(out.match(/^Traceback/gm)).toHaveLength(1);
-    expect(out).toMatch(/nightly +pack +30 3 \* \* \* Europe\/Berlin/);
-    expect(out).toContain('failed: FileNotFoundError: ');
-    expect(err).toContain('dependency_failed');
-    expect((await user.run('jobs', /^job (\w+)/m.exec(out)[1])).out).toContain('2 of 4 seconds are silent');
-
-    // The executor blocks on a FIFO and so holds the resource.
-    run('mkfifo', 'slow.wav');
-    const holder = await user.ok('submit', 'pauses', '{"audio":"slow.wav","report":"slow.json"}');
-    const pack = user.start('submit', 'pack', '{"name":"talk"}', '--wait');
-    await pack.says(`resource disk, held by job ${holder.slice(0, 8)}`);
-    await user.spawn('cp', 'talk.wav', 'slow.wav').ended;
-    expect((await pack.ended).code).toBe(0);
+    rmSync(user.path('hold-upload'));
+    await user.host(RESTART).says('broker.ready');
+    await user.ok('wait', id);
+    user.expectPublished('talk');
+    await user.calls('text', 'text', 'upload', 'upload');
+    expect(user.stamps()).toEqual(stamps);
+    expect(await user.onlyJob()).toMatchObject({ id, state: 'done' });
+    expect(await user.ok('jobs', id)).toMatch(/encode.*audio.*text.*upload/s);
   },
-  240_000,
+  400_000,
+);
+
+it.runIf(isPossible)(
+  'a retry repeats only the failed step, and the other examples work',
+  async () => {
+    const user = new Reader();
+    user.write('hold-upload');
+    user.host(block('start'));
+    await user.calls('text', 'upload');
+    const { id } = await user.onlyJob();
+    const stamps = user.stamps();
+    // rsync cannot copy into a file.
+    rmSync(user.path('library'), { recursive: true });
+    user.write('library');
+    rmSync(user.path('hold-upload'));
+    expect((await user.run('wait', id)).code).not.toBe(0);
+    rmSync(user.path('library'));
+    await user.ok('retry', id);
+    await user.ok('wait', id);
+    user.expectPublished('talk');
+    await user.calls('text', 'upload', 'upload');
+    expect(user.stamps()).toEqual(stamps);
+    expect(await user.onlyJob()).toMatchObject({ id, state: 'done' });
+
+    await user.ok('submit', '--wait', '--', 'sh', '-ec', block('side-by-side'), 'sh', 'talk.mov', 'both');
+    expect(user.streams('both-small.mp4')).toMatch(/^h264,360,10\n/);
+    expect(user.streams('both.m4a')).toMatch(/^aac,\d+$/);
+
+    user.tool('cp', 'talk.mov', 'late.mov');
+    mkdirSync(user.path('recordings'));
+    user.tool('cp', 'work/talk.wav', 'recordings/');
+    const others = blocks.filter(({ language, name }) => language === 'sh' && name === '').map(({ text }) => text);
+    const { code, out, err } = await user.spawn('sh', '-euc', `${others.join('')}reelhost wait "$text"`).ended;
+    expect(code, err).toBe(0);
+    expect(user.read('late.srt')).toBe(SUBTITLES.replace('16000', '44100'));
+    user.expectPublished('one');
+    user.expectPublished('two');
+    expect(out).toMatch(/nightly +publish +30 3 \* \* \* Europe\/Berlin/);
+    expect(user.read('texts/talk.srt')).toBe(SUBTITLES);
+
+    const early = await user.ok('submit', 'transcribe', 'audio=absent.wav', 'out=absent.srt');
+    const copy = await user.ok('submit', '--after', early, '--', 'cp', 'absent.srt', 'copy.srt');
+    expect((await user.run('wait', copy)).err).toContain('dependency_failed');
+    const shown = (await user.run('jobs', early)).out;
+    expect(shown).toMatch(/Traceback.*transcribe\.py.*FileNotFoundError/s);
+    expect(shown.match(/^Traceback/gm)).toHaveLength(1);
+    user.tool('cp', 'work/talk.wav', 'absent.wav');
+    await user.ok('retry', early);
+    await user.ok('wait', copy);
+    expect(user.read('copy.srt')).toBe(SUBTITLES);
+  },
+  400_000,
 );
