@@ -1,6 +1,7 @@
 /** `reelhost follow` and `submit --follow`: a job's output, and then the end of `wait` without its result. */
 import { accessSync, constants } from 'node:fs';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import { awaitHost } from '../client/await-host.js';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { requireStateDir } from '../client/connection.js';
 import type { JobEntry } from '../client/history.js';
@@ -13,7 +14,7 @@ import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { defaultJob } from './default-job.js';
-import { awaitHost, type FollowOptions, follow } from './follow.js';
+import { type FollowOptions, follow } from './follow.js';
 import { endOf, remarkEnd } from './job-end.js';
 import { OutputFollower, type OutputJob } from './output-follower.js';
 

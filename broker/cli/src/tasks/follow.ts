@@ -13,8 +13,6 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
 import { endOf, type JobEnd, printEnd } from './job-end.js';
 
-export { awaitHost } from '../client/await-host.js';
-
 export interface FollowedJob {
   readonly handle: JobHandle;
   readonly line?: number | undefined;

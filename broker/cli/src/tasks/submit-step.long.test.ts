@@ -170,9 +170,9 @@ describe('the name of a job', { timeout: 240_000 }, () => {
   it('comes from --name, or from a watched file however it is called', async () => {
     const id = await user.ok('submit', '--name', 'nightly build', '--no-outputs', '--', 'true');
     await end(id);
-    expect(await user.job(id)).toMatchObject({ name: 'nightly build' });
+    expect(await user.job(await user.ok('rerun', id))).toMatchObject({ name: 'nightly build' });
     user.write(`inbox/${'ä'.repeat(100)}/a\tb${'ü'.repeat(100)}`, 'x');
-    const flags = ['--task', 'greet', '--args', '{"who":"{in}"}', '--subfolders', '--once', '--settle', '0s'];
+    const flags = ['--task', 'greet', '--args', '{"who":"{in}"}', '--subfolders', '--once', '--settle', '1s'];
     await user.ok('watch', 'inbox', ...flags);
     expect(await user.ok('jobs', '--json')).toContain(`"${'ä'.repeat(100)}/a?b${'ü'.repeat(25)}"`);
   });
