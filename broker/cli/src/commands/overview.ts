@@ -110,6 +110,6 @@ Exit codes:
   0 done, 1 failed, 2 usage, 3 not running, 4 unhealthy, 5 already running,
   6 timed out, 10 doctor found failures, 69 gateway unreachable, 75 try again,
   77 not paired or revoked, 78 bad configuration;
-  run exits with the code of a failed ffmpeg, and --step with that of its command
+  --step exits with the code of its command, and run with that of ffmpeg
 `;
 }
