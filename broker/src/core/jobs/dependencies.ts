@@ -72,3 +72,16 @@ export function unlink(core: Core, job: Job): void {
   for (const id of job.definition.after) core.jobs.get(id)?.dependents?.delete(job);
   job.blockers = 0;
 }
+
+/** Finds the jobs that name one in `after` and had not succeeded at the last commit. */
+export function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
+  // The journal does not know the jobs of the open turn yet.
+  const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
+  return function* (parentId) {
+    const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
+    for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
+      const job = findDurableJob(core, id);
+      if (job !== null && job !== 'expired') yield job;
+    }
+  };
+}

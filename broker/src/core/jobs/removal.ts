@@ -8,7 +8,7 @@ import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log, type RequestOf, refuse, reply } from '../state.js';
-import { dependentsFinder } from './retry.js';
+import { dependentsFinder } from './dependencies.js';
 import { bury } from './settlement.js';
 import { recordedSteps } from './step-records.js';
 

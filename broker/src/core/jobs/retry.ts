@@ -9,7 +9,7 @@ import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
-import { cleansUpAfter, failedDependency, link } from './dependencies.js';
+import { cleansUpAfter, dependentsFinder, failedDependency, link } from './dependencies.js';
 import { jobText } from './job-view.js';
 import { foreignAfterRetry } from './ownership.js';
 import { admit, createJob } from './submission.js';
@@ -91,19 +91,6 @@ function reviveDependents(core: Core, rootId: string): string[] {
     }
   }
   return ids.slice(1);
-}
-
-/** Finds the jobs that name one in `after` and had not succeeded at the last commit. */
-export function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
-  // The journal does not know the jobs of the open turn yet.
-  const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
-  return function* (parentId) {
-    const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);
-    for (const id of [...core.archive.dependentsOf(parentId), ...fresh]) {
-      const job = findDurableJob(core, id);
-      if (job !== null && job !== 'expired') yield job;
-    }
-  };
 }
 
 function replace(core: Core, old: Job): Job {

@@ -9,9 +9,9 @@ import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
+import { dependentsFinder } from './dependencies.js';
 import { executionOf } from './executions.js';
 import { sameArgs } from './job-contents.js';
-import { dependentsFinder } from './retry.js';
 import { abort, bury } from './settlement.js';
 import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
 
