@@ -18,6 +18,7 @@ const LOOK_EVERY_MS = 100;
 /** Longest time until `up` shows that it stops. */
 const HEARD_WITHIN_MS = 5_000;
 const CANNOT_TELL = 'its broker does not answer, so it is not known yet which jobs it finishes first';
+const KEEPS_STEPS = 'steps that are done by then do not run again';
 const CONTINUES = 'suspended jobs continue for this; "reelhost stop --now" ends them at once';
 
 /** The options of `stop`. */
@@ -48,6 +49,7 @@ export async function stop(options: StopOptions): Promise<number> {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, limited));
+    if (limited > 0 && local?.hasSteps === true && !wasStopping) print(KEEPS_STEPS);
     if (local === null) print(CANNOT_TELL);
     if (continues && patience !== 'none') print(CONTINUES);
     print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
@@ -71,7 +73,7 @@ async function localJobs(
   host: PathOptions,
   up: UpStatus,
   patience: Patience,
-): Promise<{ awaited: number; limited: number } | null> {
+): Promise<{ awaited: number; limited: number; hasSteps?: boolean } | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
   // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
@@ -85,7 +87,8 @@ async function localJobs(
     const held = new Set(awaitedJobs(broker, executors, kind)?.map(({ jobId }) => jobId));
     return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each))).length;
   };
-  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience) };
+  const hasSteps = local.some(({ currentSteps }) => currentSteps !== undefined);
+  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience), hasSteps };
 }
 
 /** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */

@@ -138,8 +138,10 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
   print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
   if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
-  print(`${paint(job.state, colors)(job.state)}${state.slice(job.state.length)}`);
   const step = stepText(job);
+  // A running script's own progress is only the last line that one of its steps has printed.
+  const course = step !== undefined && job.state === 'running' ? '' : state.slice(job.state.length);
+  print(`${paint(job.state, colors)(job.state)}${course}`);
   if (step !== undefined) print(step.replace(/\s+/g, ' '));
 }
 
