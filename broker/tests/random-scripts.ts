@@ -75,7 +75,12 @@ export class RandomScripts {
     if (depth === 0 || (this.mayDeadlock && this.#below(5) === 0)) task = 'script';
     const cards = this.#below(2) * (1 + this.#below(this.mayDeadlock ? CARDS.length : most));
     const exclusive = (this.mayDeadlock || depth === 0 || !isScript) && this.#below(8) === 0;
-    const options = { uses: cards === 0 ? {} : { card: cards }, exclusive, retries: this.#below(3), timeout_ms: HOUR };
+    const options = {
+      uses: cards === 0 ? {} : { card: cards },
+      exclusive,
+      retries: this.#below(3),
+      timeout_ms: 20 * HOUR,
+    };
     const stage = (name: string): Plan[] =>
       [...'xy'.slice(this.#below(2))].map((side) => this.#plan(`${path}${name}${side}/`, depth + 1, cards || most));
     const plan = { path, task, options, stages: isScript ? [...'ab'.slice(this.#below(2))].map(stage) : [] };
@@ -239,6 +244,8 @@ export class RandomScripts {
           this.#observe();
         }
       }
+      // A restarted broker looks for deadlocks only after the resume window.
+      if (idleRounds === 20) host.pass(HOUR);
       host.pass(idleRounds > 5 ? 5_000 : 300);
       this.#observe();
       if (this.starts > starts) idleRounds = 0;

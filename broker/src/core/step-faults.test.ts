@@ -224,3 +224,14 @@ describe('a wait', () => {
     expect(h.job(inner).error.type).toBe('deadlock');
   });
 });
+
+it('keeps a loan whose lenders are interrupted one after the other', () => {
+  const { h, script } = running(GPU, { units: { gpu: ['0'] } });
+  const outer = step(h, script, 'outer', { ...GPU, retries: 1 });
+  const middle = step(h, outer, 'middle', { ...GPU, retries: 1 });
+  h.started();
+  h.finish(outer, 'failed', FAILURE);
+  const inner = step(h, middle, 'inner', GPU);
+  const next = step(h, script, 'next', GPU);
+  expect([h.started(), h.finish(middle, 'failed', FAILURE), h.finish(inner)]).toEqual([[inner], [], [next]]);
+});

@@ -89,8 +89,7 @@ function onlyWaits(core: Core, execution: Execution | undefined): boolean {
 
 /** Where the resources of a job that starts now come from. */
 export function takeResources(core: Core, job: Job, needs: Needs): Pick<ExecutionTerms, 'units' | 'lenders'> {
-  const lenders = lendersAmong(ancestorsOf(core, job));
-  const [lender] = lenders;
+  const [lender] = lendersAmong(ancestorsOf(core, job));
   if (lender === undefined) return { units: pickUnits(core, needs) };
   const loans = loansOf(core, lender, EVERYTHING);
   const picked = Object.entries(needs.uses).flatMap(([name, count]) => {
@@ -100,6 +99,7 @@ export function takeResources(core: Core, job: Job, needs: Needs): Pick<Executio
   });
   return {
     units: picked.length === 0 ? undefined : Object.fromEntries(picked),
-    lenders: lenders.map(({ executionId }) => executionId),
+    // Not its ancestors: one that is interrupted hides those from which the resources came.
+    lenders: [lender.executionId, ...(lender.terms.lenders ?? [])],
   };
 }
