@@ -90,7 +90,11 @@ export function declareTaskCommands(maker: CommandMaker): void {
     });
 
   const priority = maker
-    .hostCommand('priority', 'Change the priority of waiting jobs.', '  $ reelhost priority 10 c4915e20')
+    .hostCommand(
+      'priority',
+      'Change the priority of waiting jobs, or of a running script.',
+      '  $ reelhost priority 10 c4915e20',
+    )
     .argument('<number>', 'higher starts first; may be negative')
     .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(priority, 'every waiting local job', ['waiting'])
