@@ -2,14 +2,14 @@
  * Makes the running parts match a configuration, and stops them at the end. A part whose process would be the same is
  * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
  * SIGTERM, it exits. Only then does its successor start. If a bridge is removed, its jobs end before all that.
- * At the host's stop all executors stay until the awaited jobs have ended, because a job may need any of them for a step.
+ * At the host's stop idle executors stay until the awaited jobs have ended, because a job may need any of them for a step.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
 import type { HostPolicy } from '@reelhost/protocol';
-import { type HeldJob, readBrokerStatus } from '../client/broker-status.js';
+import { type BrokerStatus, type HeldJob, readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
 import { awaitedJobs, jobName, type Patience } from '../client/patience.js';
 import type { UpConfig } from '../config/config.js';
@@ -84,6 +84,8 @@ export class HostParts {
   #stopPatience: Patience | undefined;
   /** The stop waits for no further step. */
   #isClosing = false;
+  /** The stop has seen a job with steps. */
+  #hasSeenSteps = false;
   #retry: NodeJS.Timeout | undefined;
 
   constructor(plan: HostPlan, around: HostSurroundings) {
@@ -216,14 +218,20 @@ export class HostParts {
       await this.#applyPolicy();
     this.#waitsFor.set(name, []);
     await supervisor.stop(name);
+    // During a stop, only a step has a use for the successor.
+    while (this.isStopping && !this.#hasSeenSteps && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
+    if (this.isStopping && !this.#hasSuccessor(name)) return;
     const next = this.#plan.parts.find((part) => part.name === name);
-    if (next === undefined ? this.isStopping : !this.#mayStart(next)) return;
     this.#leaving.delete(name);
     this.#waitsFor.delete(name);
     if (next === undefined) supervisor.forget(name);
     else supervisor.start(next);
     onChange();
     await this.#applyPolicy();
+  }
+
+  #hasSuccessor(name: string): boolean {
+    return this.#plan.parts.some((part) => part.name === name && this.#mayStart(part));
   }
 
   #isServing(name: string): boolean {
@@ -268,12 +276,29 @@ export class HostParts {
       if (jobs?.length === 0) break;
       if (jobs !== null) {
         for (const part of parts) this.#showWait(part.name, jobsOf([part]) ?? []);
+        this.#interruptOthers(live, status);
         // The step may be the host's first command.
         if (await unserved.check(jobs, parts, status)) await this.change(replan()).catch(() => undefined);
       }
       await wait(LOOK_EVERY_MS);
     }
     this.#isClosing = true;
+  }
+
+  /** Stops the executors that run only jobs which the stop does not wait for, so that their `stop_sec` begins now. */
+  #interruptOthers(parts: readonly PartPlan[], status: BrokerStatus): void {
+    if (status.activity === null) return;
+    const { running } = status.activity;
+    const withoutSteps = running.filter(({ currentSteps }) => currentSteps === undefined);
+    this.#hasSeenSteps ||= withoutSteps.length < running.length;
+    if (this.#stopPatience !== 'unrepeatable') return;
+    const mayInterrupt = ({ jobId, repeatable }: HeldJob): boolean =>
+      repeatable && (!this.#hasSeenSteps || withoutSteps.some(({ id }) => id === jobId));
+    for (const { name, executor } of parts) {
+      const jobs = awaitedJobs(status, [executor], 'all') ?? [];
+      if (!this.#leaving.has(name) && jobs.length > 0 && jobs.every(mayInterrupt))
+        void this.replace(name, 'unrepeatable');
+    }
   }
 
   #showWait(name: string, jobs: readonly HeldJob[]): void {

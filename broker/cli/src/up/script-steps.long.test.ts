@@ -50,6 +50,29 @@ describe.concurrent.runIf(requires('python'))('a script with steps', () => {
     expect(await owner.job(other)).toMatchObject({ state: 'waiting' });
   });
 
+  test('does not delay the stop_sec of another job, and gets its executor back for a step', async ({ owner }) => {
+    const encode = 'ffmpeg -re -f lavfi -i testsrc=s=32x32:r=1:d=3000 long.mkv';
+    const lines = [
+      AWAIT_GO,
+      'reelhost run --step a -- ffmpeg -f lavfi -i testsrc=s=32x32:r=1:d=1 short.mkv',
+      'reelhost submit --step b stt name=b',
+    ];
+    const ffmpeg = '[[executor]]\nname = "ffmpeg"\nstop_sec = 1\n';
+    const up = await owner.up(script(owner, lines) + python('stt', 'stop_sec = 1') + ffmpeg);
+    const id = await begin(owner);
+    const other = await owner.enqueue('stt', { name: 'other', until: 'never' });
+    await owner.ok('run', '--detach', '--', ...encode.split(' '));
+    await eventually(async () => expect((await owner.status()).broker.activity.running).toHaveLength(3));
+    await eventually(() => expect(owner.runs()).toEqual(['began', 'other']));
+    await owner.ok('stop');
+    for (const name of ['executor stt', 'executor ffmpeg']) await reaches(owner, name, 'stopped');
+    owner.write('go');
+    expect((await up.ended).code).toBe(0);
+    expect(owner.runs()).toEqual(['began', 'other', 'b']);
+    expect(await owner.job(id)).toMatchObject({ state: 'done' });
+    expect(await owner.job(other)).toMatchObject({ state: 'waiting' });
+  });
+
   test('does not keep a stop waiting for an executor that was given up', async ({ owner }) => {
     const lines = [AWAIT_GO, 'reelhost submit --step a stt name=a', command('b')];
     owner.write('stt.broken');
