@@ -1,5 +1,5 @@
 /** A chunked encode as the step of a script that holds the only unit of the encoder's resource. */
-import { writeFileSync } from 'node:fs';
+import { renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -66,5 +66,38 @@ withFfmpeg('keeps its finished chunks across a kill of the script, a kill of the
   expect(await host.reelhost(`submit --wait --after ${id} -- true`)).toMatchObject({ code: 0 });
   expect(counts()).toEqual([1, 2, 1, 2]);
   expect(await host.differences('in.mp4', 'out/b.mp4')).toEqual([]);
+  expect(host.hidden()).toEqual([]);
+});
+
+/** A script whose first attempt starts an encode and fails at the file `quit`. Later attempts ask for another encode. */
+async function changing(name: string, flags: string): Promise<string> {
+  const step = `'${process.execPath}' '${REELHOST}' run --step encode`;
+  const text = `test -e ${name}.quit && exec ${step} -- -i in.mp4 -t 0.1 out/${name}.wav
+${step} --chunk 1s -- -i in.mp4 -c:v libx264 out/${name}.mp4 &
+while ! test -e ${name}.quit; do sleep 0.1; done; kill $!; exit 1`;
+  writeFileSync(host.path(name), text);
+  host.holdFrom(1);
+  const { out: id } = await host.reelhost(`submit --no-outputs ${flags} -- sh ${name}`);
+  await host.untilStarted(1);
+  return id;
+}
+
+withFfmpeg('leaves no chunks if it is replaced while it runs', async () => {
+  const id = await changing('running', '--retries 1');
+  writeFileSync(host.path('running.quit'), '');
+  expect(await host.reelhost(`wait ${id}`)).toMatchObject({ code: 0 });
+  expect(host.hidden()).toEqual([]);
+});
+
+withFfmpeg('leaves no chunks if it is replaced after it has failed', async () => {
+  const id = await changing('failed', '--retries 0');
+  renameSync(host.path('in.mp4'), host.path('away.mp4'));
+  host.holdFrom(NONE);
+  await until(async () => (await host.reelhost(`jobs ${id} --json`)).out.includes('chunks are kept'), PATIENT);
+  renameSync(host.path('away.mp4'), host.path('in.mp4'));
+  writeFileSync(host.path('failed.quit'), '');
+  await host.reelhost(`wait ${id}`);
+  expect(host.hidden()).toHaveLength(1);
+  expect(await host.reelhost(`retry --wait ${id}`)).toMatchObject({ code: 0 });
   expect(host.hidden()).toEqual([]);
 });

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
-import { freeChunks, jobsWithChunks } from '@reelhost/daemon/kept-chunks';
+import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
   isOrderSweepDue,
@@ -17,6 +17,7 @@ import {
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
+import { clearFleetOf } from '../client/cancelled-encode.js';
 import { codeOf, requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
@@ -56,6 +57,7 @@ export async function submit(
   });
   if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
   await freeFailedTwins(client, { ...command, argv });
+  const replaceable = options.step === undefined ? [] : await endedWithChunks(client, { ...command, argv });
   const args = { title: titleOf(argv) };
   const discardOrder = (): void => {
     removeLocalOrder(requireStateDir(client), id);
@@ -64,6 +66,7 @@ export async function submit(
   try {
     const job = await client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
     if (job.jobId !== id) discardOrder();
+    await removeReplacedChunks(client, replaceable);
     return job;
   } catch (error) {
     if (codeOf(error) === 'step_rejected') discardOrder();
@@ -91,6 +94,27 @@ async function freeFailedTwins(client: BrokerClient, command: Command): Promise<
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
     const job = await client.status(id).catch(() => undefined);
     if (job?.state === 'discarded') freeChunks(requireStateDir(client), id);
+  }
+}
+
+/** The ended jobs whose chunks a job of this command does not take over. */
+async function endedWithChunks(client: BrokerClient, command: Command): Promise<string[]> {
+  const twins = jobsWithChunks(requireStateDir(client), command);
+  const ended: string[] = [];
+  for (const id of jobsWithChunks(requireStateDir(client))) {
+    const state = (await client.status(id).catch(() => undefined))?.state;
+    if (state === 'cancelled' || (state === 'discarded' && !twins.includes(id))) ended.push(id);
+  }
+  return ended;
+}
+
+/** The broker removes the job that a new step replaces. Nothing can retry or cancel it after that. */
+async function removeReplacedChunks(client: BrokerClient, ids: readonly string[]): Promise<void> {
+  for (const id of ids) {
+    const refusal = await client.status(id).then(() => undefined, codeOf);
+    if (refusal !== 'job_expired') continue;
+    await removeChunks(requireStateDir(client), id);
+    await clearFleetOf(client, requireStateDir(client), id);
   }
 }
 

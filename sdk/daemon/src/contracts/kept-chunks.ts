@@ -74,9 +74,10 @@ export async function sweepChunks(stateDir: string): Promise<void> {
     if (readLocalOrder(stateDir, jobId) === null) await removeChunks(stateDir, jobId);
 }
 
-/** The jobs that have begun this very command in chunks or on a fleet. Some may have ended. */
-export function jobsWithChunks(stateDir: string, order: Command): string[] {
-  return notedJobs(stateDir).filter((jobId) => readNote(stateDir, jobId)?.command === keyOf(order));
+/** The jobs that have begun this very command, or else any, in chunks or on a fleet. Some may have ended. */
+export function jobsWithChunks(stateDir: string, order?: Command): string[] {
+  const jobs = notedJobs(stateDir);
+  return order === undefined ? jobs : jobs.filter((jobId) => readNote(stateDir, jobId)?.command === keyOf(order));
 }
 
 function keyOf({ argv, cwd, preset, chunkSec, gateway }: Command): string {

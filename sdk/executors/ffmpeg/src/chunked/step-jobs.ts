@@ -108,7 +108,14 @@ export class StepJobs {
   /** An abort alone does not tell: the broker also gives up an execution that was away too long, and starts another. */
   async isCancelled(): Promise<boolean> {
     const client = await this.#broker();
-    return client.isConnected && (await client.status(this.job.context.jobId)).state === 'cancelled';
+    if (!client.isConnected) return false;
+    try {
+      return (await client.status(this.job.context.jobId)).state === 'cancelled';
+    } catch (error) {
+      // A script's step that is replaced is cancelled and removed at once.
+      if (error instanceof BrokerError && error.code === 'job_expired') return true;
+      throw error;
+    }
   }
 
   /** Cancels the steps of this and earlier runs. */
