@@ -128,6 +128,21 @@ export function readEnvelopeText(text: string, limits: JsonLimits = JSON_LIMITS)
   return readEnvelope(Buffer.from(text), limits);
 }
 
+/** The exact text of a member of the JSON object `text`, or undefined when it is absent. @throws MalformedJson */
+export function rawMemberOf(text: string, name: string): string | undefined {
+  const bytes = Buffer.from(text);
+  const members: number[] = [];
+  try {
+    SCANNER.begin(bytes, JSON_LIMITS);
+    SCANNER.object(SCANNER.blank(0), members);
+  } finally {
+    SCANNER.end();
+  }
+  toCharacters(bytes, members);
+  const at = find(text, members, name);
+  return at < 0 ? undefined : rawAt(text, members, at);
+}
+
 /** Converts ascending byte indices into character (UTF-16) indices of the same text. */
 function toCharacters(bytes: Uint8Array, indices: number[]): void {
   let at = 0;

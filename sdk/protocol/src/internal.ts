@@ -2,6 +2,7 @@
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isName } from './enqueue-options.js';
+export { rawMemberOf } from './envelope.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export * from './job-kinds.js';

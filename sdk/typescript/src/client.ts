@@ -10,9 +10,11 @@ import {
   type Inspectable,
   type JsonValue,
   type Push,
+  type RawJson,
+  raw,
   submissionJobId,
 } from '@reelhost/protocol';
-import type { EndedJobs } from '@reelhost/protocol/internal';
+import { type EndedJobs, rawMemberOf } from '@reelhost/protocol/internal';
 import { ClientConnection, type ConnectionOwner } from './client-connection.js';
 import {
   type EnqueueRequest,
@@ -361,6 +363,13 @@ export class BrokerClient implements ConnectionOwner {
     const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks, top_level: topLevel });
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };
+  }
+
+  /** The arguments of a job as they were sent. Undefined if they nest too deeply for a reply. @throws BrokerError */
+  async argsOf(jobId: string): Promise<RawJson | undefined> {
+    const reply = await this.#extended('inspect', { what: 'job', id: jobId });
+    const text = rawMemberOf(reply.raw('data') ?? '{}', 'args') ?? 'null';
+    return text === 'null' ? undefined : raw(text);
   }
 
   /** Declares a schedule; the same declaration id replaces it. @throws BrokerError */

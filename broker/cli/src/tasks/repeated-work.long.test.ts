@@ -81,7 +81,7 @@ it('watch --retry counts a file as done that retry has finished', async () => {
   expect(read('sent')).toBe('sent\n');
 }, 180_000);
 
-it('reruns the job of a task with its arguments, folder and variables, unless it cannot copy them', async () => {
+it('reruns the job of a task with its arguments, folder and variables, unless they are not kept', async () => {
   const failed = await user.ok('submit', 'note', 'text=a b', '--env', 'BY=me');
   await user.run('wait', failed);
   user.write('noted');
@@ -92,7 +92,11 @@ it('reruns the job of a task with its arguments, folder and variables, unless it
   await user.ok('rerun', plain, '--wait');
   expect(read('notes')).toBe('a b me\na b me\nc \nc \n');
 
-  const large = await user.ok('submit', 'note', '{"text":12345678901234567891}');
-  await user.run('wait', large);
-  expect(await user.run('rerun', large)).toMatchObject({ code: 2, err: expect.stringContaining('copied exactly') });
+  for (const number of ['1.10', '12345678901234567891']) {
+    user.write('notes');
+    const id = await user.ok('submit', 'note', `{"ä😀":{"args":1},"text":${number}}`);
+    await user.ok('wait', id);
+    await user.ok('rerun', id, '--wait');
+    expect(read('notes')).toBe(`${number} \n${number} \n`);
+  }
 });

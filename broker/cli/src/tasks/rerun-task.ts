@@ -1,7 +1,8 @@
 /** What `rerun` takes over from the job of a task. Whatever the journal and the job's order lack is an error. */
 import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
-import type { EnqueueRequest } from '@reelhost/sdk';
+import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import { OWN_SUBMITTERS } from '../client/job-filter.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { stdinFrom } from './job-stdin.js';
@@ -15,7 +16,8 @@ export interface Repetition {
 }
 
 /** @throws CommandError usage */
-export function repeatTask(stateDir: string, job: JobView, hasChanges: boolean): Repetition {
+export async function repeatTask(client: BrokerClient, job: JobView, hasChanges: boolean): Promise<Repetition> {
+  const stateDir = requireStateDir(client);
   const refusal = (why: string): CommandError =>
     new CommandError(
       ExitCode.usage,
@@ -25,8 +27,10 @@ export function repeatTask(stateDir: string, job: JobView, hasChanges: boolean):
   if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
     throw refusal('it comes from a program, another user or an earlier release');
   if (hasChanges) throw refusal('--env and --stdin change only a queued command');
-  if (job.args === null || hasRoundedNumber(job.args)) throw refusal('its arguments cannot be copied exactly');
-  const terms = { args: job.args as EnqueueRequest['args'], cwd: job.cwd, umask: job.umask };
+  // Parsed, `1.10` would become `1.1`, and a long id would be rounded.
+  const args = await client.argsOf(job.id);
+  if (args === undefined) throw refusal('its arguments cannot be copied exactly');
+  const terms = { args, cwd: job.cwd, umask: job.umask };
   if (!hasCommandOrder(job.id)) return { terms, order: undefined, notes: [] };
   openOrders(stateDir);
   const kept = readOrderedEnvironment(stateDir, job.id);
@@ -34,9 +38,4 @@ export function repeatTask(stateDir: string, job: JobView, hasChanges: boolean):
   const { inherited, named, templates, hasStdin } = kept;
   const stdin = hasStdin === true ? stdinFrom(orderFile(stateDir, job.id, 'stdin')) : undefined;
   return { terms, order: { environment: { inherited, named, templates }, stdin }, notes: [] };
-}
-
-function hasRoundedNumber(value: unknown): boolean {
-  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER;
-  return typeof value === 'object' && value !== null && Object.values(value).some(hasRoundedNumber);
 }

@@ -129,7 +129,7 @@ async function planRerun(
     const { after, isComplete, notes: ofDependencies } = await dependenciesOf(client, job, view, together);
     const { terms, order, notes } = isCommand
       ? repeatCommand(stateDir, job.id, flags)
-      : repeatTask(stateDir, view, (flags.env ?? flags.stdin) !== undefined);
+      : await repeatTask(client, view, (flags.env ?? flags.stdin) !== undefined);
     const request: EnqueueRequest = {
       ...terms,
       task: job.task,
