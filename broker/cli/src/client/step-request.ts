@@ -16,7 +16,7 @@ export const START_AFRESH = 'to run all steps afresh: reelhost rerun JOB';
 
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
 const ADVICE: Readonly<Record<string, string>> = {
-  changed: `restore them or rename the step; ${START_AFRESH}`,
+  changed: `its folder, --env and --stdin count too; restore them or rename the step; ${START_AFRESH}`,
   parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
   limit: 'use fewer steps, or raise that limit in [broker] args',
   owner_only: 'run the script as that user, or use --wait in place of --step',

@@ -96,7 +96,8 @@ describe('a step', { timeout: 240_000 }, () => {
     user.write('version', '2');
     const { error } = await again(id);
     expect(error.message).toMatch(/exited with code 2: .*already used step "same"; give each step its own name/);
-    const changed = /^reelhost: step "(\w+)" has already succeeded with other arguments; .*reelhost rerun/gm;
+    const changed =
+      /^reelhost: step "(\w+)" has already succeeded with other arguments; its folder, .*reelhost rerun/gm;
     expect(Array.from(read('refused').matchAll(changed), ([, name]) => name)).toEqual(['argv', 'env', 'stdin', 'cwd']);
   });
 
