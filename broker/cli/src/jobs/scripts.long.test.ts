@@ -33,6 +33,8 @@ test('names the failed step everywhere, and points from a step to its job', asyn
   const details = await owner.ok('jobs', id);
   expect(details).toContain(`reelhost jobs ${failedStep.id.slice(0, 8)} --log`);
   expect(details).toContain(`reelhost retry ${short}`);
+  expect(details).toMatch(/^failed\nstep b > text failed: .*no words$/m);
+  expect(details).toMatch(/^error +command_failed: sh exited with code 3/m);
 
   const place = `step b > text of job ${short} (${NAME})`;
   const ofStep = await owner.ok('jobs', failedStep.id, '--log');
@@ -74,6 +76,15 @@ test('counts a running script once, and says which step cannot be suspended', as
   });
   await owner.ok('resume');
   expect(await owner.ok('cancel', '--all')).toBe('cancelled 1 job: 0 waiting, 1 running');
+});
+
+test('does not show the error of an earlier attempt as that of a running script', async ({ owner }) => {
+  await owner.up('');
+  const text = `[ -e tried ] || { touch tried; exit 3; }; reelhost submit --step a -- sh -c '${WORK}'`;
+  const id = await owner.ok('submit', '--retries', '1', '--', 'sh', '-ec', text);
+  await shows(owner, 'step a: running');
+  expect(await owner.ok('jobs', id)).toMatch(/^last error command_failed: sh exited with code 3/m);
+  owner.write('go');
 });
 
 test('keeps many waiting steps out of lists and counts', async ({ owner }) => {

@@ -139,15 +139,15 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
   if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   const step = stepText(job);
-  // A running script's own progress is only the last line that one of its steps has printed.
-  const course = step !== undefined && job.state === 'running' ? '' : state.slice(job.state.length);
+  // A script's own progress or failure mostly repeats the last line that one of its steps has printed.
+  const course = step !== undefined && job.state !== 'waiting' ? '' : state.slice(job.state.length);
   print(`${paint(job.state, colors)(job.state)}${course}`);
   if (step !== undefined) print(step.replace(/\s+/g, ' '));
 }
 
 function factLines(
   job: JobDetails,
-  { id, name }: JobEntry,
+  { id, name, state }: JobEntry,
   stateDir: string,
   isWhole: boolean,
   colors: Colors,
@@ -158,6 +158,7 @@ function factLines(
   // Logs have sections of their own.
   const brief = (value: unknown): string =>
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
+  const errorLabel = state === 'running' || state === 'waiting' ? 'last error' : 'error';
   const facts = {
     task: name !== undefined && !job.task.startsWith('reelhost.') && job.task,
     command: job.command,
@@ -175,7 +176,7 @@ function factLines(
       .join('; '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
     result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
-    error: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
+    [errorLabel]: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
     details: error?.['details'] !== undefined && brief(error['details']),
   };
   return Object.entries(facts).flatMap(([name, value]) =>
