@@ -74,7 +74,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   if (waits) await untilNothingRuns(host);
   const { jobs, first } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
-  const what = cut(first?.what ?? '', TITLE_CHARS);
+  const what = cut(first?.what ?? '', TITLE_CHARS) + (jobs > 1 ? ` and ${jobs - 1} more` : '');
   const state = gate.holdsRunning ? 'unfinished' : 'still running';
   if (jobs === 0) print(NO_JOB_RUNS);
   else print(`${count(jobs, 'job')} ${state} (${what}). To wait for the end: reelhost pause --wait`);

@@ -70,6 +70,7 @@ describe.concurrent('what runs on a host', () => {
     const id = await runJob(owner);
     await owner.enqueue('hold', {}, { cwd: owner.dir });
     await eventually(() => expect(owner.runs()).toEqual(['began', 'began']));
+    expect(await owner.ok('pause')).toMatch(/2 jobs still running \(.+ and 1 more\)/);
     const pause = owner.start('pause', '--wait');
     await pause.says('2 jobs  still running');
     await owner.ok('cancel', id);
