@@ -56,7 +56,7 @@ export function stepFailure(step: Step, { type, message }: OutcomeError): string
   if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled`;
   const advice =
     type === 'deadlock' ? '; give the script all resources of its steps or none, and a task of its own' : '';
-  return `reelhost: ${naming(step, 'failed', message).replace(/\s*[\r\n]\s*/g, ' ')}${advice}`;
+  return `reelhost: ${naming(step, 'failed', message).replace(/\s+/g, ' ')}${advice}`;
 }
 
 function naming({ name }: Step, verb: string, message: string): string {
