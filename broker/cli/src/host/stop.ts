@@ -118,11 +118,10 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
 }
 
 function announcement(awaited: number, limited: number): string[] {
-  const when = awaited === 0 ? 'more' : 'after that';
   return [
     `reelhost is stopping${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
     ...(limited === 0
       ? []
-      : [`${count(limited, 'job')} may run for stop_sec ${when}, and will otherwise start over at the next start`]),
+      : [`${count(limited, 'job')} may run for stop_sec more, and will otherwise start over at the next start`]),
   ];
 }
