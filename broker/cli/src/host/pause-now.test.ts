@@ -58,6 +58,13 @@ it('speaks only of jobs when all are suspended', () => {
   ]);
 });
 
+it('shows a job under its name, and keeps the task in `what`', () => {
+  const none = { jobs: [], modelRequests: 0 };
+  const effect = effectOf(none, none, [job('1', 'publish', { name: 'talk.mov', suspended: true })], 0);
+  expect(effect.suspended).toMatchObject([{ what: 'publish', name: 'talk.mov' }]);
+  expect(describeEffect(effect, false)[1]).toBe('  11111111  talk.mov');
+});
+
 const at = (minute: number): string => new Date(2027, 0, 15, 10, minute).toISOString();
 const compile = { ...remote('a', 'gateway', 'Podcast 12'), resumeBy: at(15), finishBy: at(42) };
 

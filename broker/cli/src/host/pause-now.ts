@@ -34,6 +34,8 @@ const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the g
 export const NO_JOB_RUNS = 'No job runs now.';
 
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<PauseLimits> {
+  /** From `--name` or a watch. */
+  readonly name?: string;
   /** Why it is not suspended, if its executor says so. */
   readonly reason?: string;
 }
@@ -167,7 +169,9 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   const reason = [step && `its step ${stepName(step.stepPath)} runs on`, stage === 'partly paused' && detail]
     .filter(Boolean)
     .join(': ');
-  return { id, from, what: name ?? what, ...(reason && { reason }) };
+  // As in 0.4.0, `what` is the name of a remote job only.
+  const title = from === 'local' && name !== undefined ? { what, name } : { what: name ?? what };
+  return { id, from, ...title, ...(reason && { reason }) };
 }
 
 /** `until`: the end of the pause, if it has one. `isStopping`: the host is. */
@@ -216,7 +220,7 @@ function section(jobs: readonly NamedJob[], heading: (counted: string) => string
   const shown = jobs
     .slice(0, MAX_JOBS_SHOWN)
     .flatMap((job) => [
-      `  ${shortId(job)}  ${cut(job.what, NAME_CHARS)}`,
+      `  ${shortId(job)}  ${cut(job.name ?? job.what, NAME_CHARS)}`,
       ...(job.reason ? [`    ${job.reason}`] : []),
       ...withPauseLimits([job]).map((limits) => `    ${describePauseLimits(limits)}`),
     ]);

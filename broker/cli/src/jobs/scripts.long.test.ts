@@ -61,7 +61,7 @@ test('counts a running script once, and says which step cannot be suspended', as
   await shows(owner, 'step a: running');
   expect(await owner.ok('priority', '5', id)).toContain('has priority 5');
   await eventually(async () =>
-    expect(await json(owner, 'pause', '--now')).toMatchObject({ running: 0, suspended: [{ id, what: NAME }] }),
+    expect(await json(owner, 'pause', '--now')).toMatchObject({ running: 0, suspended: [{ id, name: NAME }] }),
   );
   await owner.ok('resume');
 
