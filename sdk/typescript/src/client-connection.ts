@@ -146,7 +146,7 @@ export class ClientConnection implements LinkOwner {
     if (!this.isUp || !/^0\.[1-4]\./.test(brokerVersion)) return;
     throw new BrokerError(
       'not_supported',
-      `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}`,
+      `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}; restart the host after an upgrade`,
     );
   }
 

@@ -359,7 +359,6 @@ export class BrokerClient implements ConnectionOwner {
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
     const { id, limit, cursor, state, tasks, topLevel } = query;
-    if (what === 'steps') this.#connection.requireSteps(STEPS);
     const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks, top_level: topLevel });
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };

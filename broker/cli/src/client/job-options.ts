@@ -50,15 +50,20 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     exclusive,
     retries,
     queue,
-    name: jobName(client, flags.name),
+    name: jobName(flags.name),
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,
   };
 }
 
-/** A name only helps people, so neither its characters nor a broker before 0.5.0 may cost the job. */
-function jobName({ terms }: BrokerClient, name: string | undefined): string | undefined {
-  if (!name || /^0\.[0-4]\./.test(terms.brokerVersion ?? '0.0.0')) return undefined;
+/** The name that a watch or a schedule gives its jobs. Both must work with a broker before 0.5.0, which takes none. */
+export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
+  return /^0\.[0-4]\./.test(terms.brokerVersion ?? '0.0.0') ? undefined : name;
+}
+
+/** A name only helps people, so its characters must not cost the job. */
+function jobName(name: string | undefined): string | undefined {
+  if (!name) return undefined;
   const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');
   const { read } = new TextEncoder().encodeInto(printable, new Uint8Array(MAX_JOB_NAME_BYTES));
   return printable.slice(0, read);

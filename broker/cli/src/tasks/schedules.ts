@@ -6,7 +6,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { requireStateDir } from '../client/connection.js';
 import { shortId } from '../client/job-ids.js';
-import { jobOptions } from '../client/job-options.js';
+import { jobOptions, nameIfSupported } from '../client/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/schedule-list.js';
 import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
@@ -84,7 +84,7 @@ export async function addSchedule(
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
     await work.declare({
-      ...(await jobOptions(client, options)),
+      ...(await jobOptions(client, { ...options, name: nameIfSupported(client, options.name) })),
       declarationId: name,
       cron,
       everyMs,

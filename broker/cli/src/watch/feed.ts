@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/internal';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
-import { type JobFlags, jobOptions, submitter } from '../client/job-options.js';
+import { type JobFlags, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -73,7 +73,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     async submit(client, { id, film: { path, mark, name }, out, outName, results }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
-      return submit(client, command, id, await jobOptions(client, { ...flags, name }));
+      return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
     },
   };
 }
@@ -133,7 +133,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const named = await jobOptions(client, { ...flags, name: film.name });
+      const named = await jobOptions(client, { ...flags, name: nameIfSupported(client, film.name) });
       const options = { ...named, ...submitter(client), ...(out && { cwd: out }) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },
