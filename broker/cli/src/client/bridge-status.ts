@@ -21,7 +21,7 @@ export type BridgeName = (typeof BRIDGES)[number];
 export interface BridgeStatus {
   /** The process exists. */
   readonly alive: boolean;
-  /** It exists, but has not written for {@link STALE_AFTER_MS}. */
+  /** It exists, but has not written its status for 15 s. */
   readonly stuck: boolean;
   readonly ageMs: number | null;
   /** Why the file could not be read, when there is one. */

@@ -1,7 +1,7 @@
 /** `reelhost jobs ID`: everything about one job. */
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { withBroker } from '../client/broker-access.js';
-import { inBatches, type JobEntry } from '../client/history.js';
+import { inBatches, type JobEntry, type OpEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
@@ -32,6 +32,11 @@ interface ShowOptions extends PathOptions {
   readonly color?: ColorFlag;
 }
 
+interface ShownOp extends OpEntry {
+  /** Its standard error; only with `--log`. */
+  readonly log?: string | null;
+}
+
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
@@ -52,7 +57,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     .flatMap(({ code, message }) => (textOf(code) && textOf(message) ? [{ code, message }] : []));
   const waiting = job.ops.at(-1)?.waiting ?? null;
   if (options.json === true) {
-    const ops = isWhole ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null })) : job.ops;
+    const ops: readonly ShownOp[] = isWhole
+      ? job.ops.map((op, at) => ({ ...op, log: ofOps[at]?.stderr ?? null }))
+      : job.ops;
     const own = details && { ...details, resultJson: undefined, stderr: undefined, logLines: lines };
     printJsonWithResult(
       { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices, steps, ...(isWhole && { output }) },

@@ -50,7 +50,16 @@ export async function report(options: ReportOptions): Promise<number> {
   }
   if (options.json === true) {
     const hours = summary.hours.map((share) => Math.round(share * 1_000) / 1_000);
-    printJson({ schema: 'reelhost.report/1', day: date, file, more: isCut, ...summary, hours });
+    printJson({
+      schema: 'reelhost.report/1',
+      day: date,
+      file,
+      /** The day has more jobs than the report covers. */
+      more: isCut,
+      ...summary,
+      /** The busy share of each hour, 0 to 1. */
+      hours,
+    });
     return ExitCode.done;
   }
   const { longest, failures, busyMs, hours } = summary;

@@ -29,7 +29,7 @@ export interface WorkGate {
   readonly note: string | null;
   /** When it opens by itself, if that is known; RFC 3339. */
   readonly until: string | null;
-  /** Running programs stop until the gate opens. Otherwise they finish. */
+  /** Running programs are suspended until the host may work again. Otherwise they finish. */
   readonly holdsRunning: boolean;
   /** The rule that holds running work during a pause of the owner that would let it finish. Since 0.5.0. */
   readonly heldBy?: GuestCode;
