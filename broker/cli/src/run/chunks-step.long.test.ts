@@ -58,7 +58,8 @@ withFfmpeg('keeps its finished chunks across a kill of the script, a kill of the
   host.kill('task script');
   await until(async () => (await host.reelhost('logs --json')).out.includes('up.part_restarts'), PATIENT);
   host.kill('executor');
-  await host.untilStarted(1, 2);
+  // An interrupted chunk has a retry delay, so the next one may get the unit first.
+  await until(() => host.starts(1).length + host.starts(2).length === 2, PATIENT);
   host.holdFrom(3);
   await host.untilStarted(3);
   await host.reelhost('stop --wait');
