@@ -71,8 +71,9 @@ export class SourceCache {
     const look = (): void => {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
-      // Still below the mark: the cache is empty, or the file system has not yet counted what was evicted.
-      const ms = slackBytes < 0 ? (laggingBytes > 0 ? LOOK_MS.least : LOOK_MS.most) : slackBytes / FASTEST_BYTES_PER_MS;
+      // Being below the mark does not prove that the cache is empty: a write may have crossed it since `giveWay`.
+      const isExhausted = slackBytes < 0 && laggingBytes === 0 && !this.#canEvict();
+      const ms = isExhausted ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
       timer = setTimeout(look, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, ms)));
     };
     look();
@@ -81,6 +82,10 @@ export class SourceCache {
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  #canEvict(): boolean {
+    return this.folder.problem() === null && this.folder.freeableBytes() > 0;
   }
 
   /** Empties the cache if `error` is a full disk that `statfs` did not show, such as a user's quota. @returns whether that freed space */
