@@ -56,6 +56,7 @@ export class SourceCacheFolder {
   /** Set from an eviction until the file system reports its space, which it then does to all processes. */
   #settling: Promise<void> | undefined;
   #laggingBytes = 0;
+  #isExhausted = false;
 
   constructor(private readonly stateDir: string) {
     this.path = join(stateDir, 'source-cache');
@@ -146,6 +147,7 @@ export class SourceCacheFolder {
    * @returns the bytes evicted that the file system does not report as free yet; XFS and Btrfs take a moment
    */
   giveWay(reserveBytes: number, comingBytes = 0): number {
+    this.#isExhausted = false;
     const disk = this.#disk();
     if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
     // The same shortfall would be evicted twice. But a fast writer must not reach the reserve meanwhile.
@@ -161,7 +163,13 @@ export class SourceCacheFolder {
       if (freeBytes < wantedBytes && !isPinned && evict(entry, { fromReaders: true })) freeBytes += entry.diskBytes;
     }
     if (freeBytes > disk.freeBytes) this.#settle(freeBytes);
+    this.#isExhausted = freeBytes < wantedBytes;
     return this.#laggingBytes;
+  }
+
+  /** Whether the last {@link giveWay} needed more space than it could evict. */
+  get isExhausted(): boolean {
+    return this.#isExhausted;
   }
 
   /** Like {@link giveWay}, but resolves only when the file system reports the space, or nothing is left to evict. */

@@ -1,8 +1,8 @@
 /** When the cache next checks the disk while a program writes. */
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync } from 'node:fs';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test, vi } from 'vitest';
+import { SourceCache } from './source-cache.js';
 import { openCacheKit } from './source-cache.test-kit.js';
 
 const scope = new Scope();
@@ -11,16 +11,16 @@ afterEach(async () => {
   await scope.close();
 });
 
+// The reserve decides what `giveWay` sees, whatever the real disk has free. The read after it is always below the mark.
 test.each([
-  ['soon if it has an entry to evict', true, 11],
-  ['seldom if it is empty', false, 1],
-])('after a write crosses the mark between two reads of the free space, it checks %s', async (_, hasEntry, checks) => {
-  const { cache, folder } = await openCacheKit(scope, await scope.tempDir('state'));
+  ['soon if a write has crossed the mark between two reads', -(2 ** 50), 11],
+  ['seldom if nothing more can be evicted', 2 ** 50, 1],
+])('the cache checks the disk %s', async (_, reserveBytes, checks) => {
+  const { folder, options } = (await openCacheKit(scope, await scope.tempDir('state'))).cache;
   mkdirSync(folder.path, { recursive: true });
-  if (hasEntry) writeFileSync(join(folder.path, 'a'.repeat(64)), Buffer.alloc(65_536, 1));
-  const giveWay = vi.spyOn(cache.folder, 'giveWay').mockReturnValue(0);
-  vi.spyOn(cache.folder, 'slackBytes').mockReturnValue(-1);
+  const giveWay = vi.spyOn(folder, 'giveWay');
+  vi.spyOn(folder, 'slackBytes').mockReturnValue(-1);
   vi.useFakeTimers();
-  await cache.givingWayTo(() => vi.advanceTimersByTimeAsync(100));
+  await new SourceCache(folder, { ...options, reserveBytes }).givingWayTo(() => vi.advanceTimersByTimeAsync(100));
   expect(giveWay).toHaveBeenCalledTimes(checks);
 });

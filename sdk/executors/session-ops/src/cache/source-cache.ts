@@ -72,8 +72,7 @@ export class SourceCache {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
       // Being below the mark does not prove that the cache is empty: a write may have crossed it since `giveWay`.
-      const isExhausted = slackBytes < 0 && laggingBytes === 0 && !this.#canEvict();
-      const ms = isExhausted ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
+      const ms = this.folder.isExhausted && laggingBytes === 0 ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
       timer = setTimeout(look, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, ms)));
     };
     look();
@@ -82,10 +81,6 @@ export class SourceCache {
     } finally {
       clearTimeout(timer);
     }
-  }
-
-  #canEvict(): boolean {
-    return this.folder.problem() === null && this.folder.freeableBytes() > 0;
   }
 
   /** Empties the cache if `error` is a full disk that `statfs` did not show, such as a user's quota. @returns whether that freed space */
