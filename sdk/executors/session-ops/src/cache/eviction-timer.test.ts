@@ -11,15 +11,17 @@ afterEach(async () => {
   await scope.close();
 });
 
-// The reserve decides what `giveWay` sees, whatever the real disk has free. The read after it is always below the mark.
+// The reserve decides what `giveWay` sees, whatever the real disk has free.
 test.each([
-  ['soon if a write has crossed the mark between two reads', -(2 ** 50), 11],
-  ['seldom if nothing more can be evicted', 2 ** 50, 1],
-])('the cache checks the disk %s', async (_, reserveBytes, checks) => {
+  ['soon if a write has crossed the mark between two reads', -(2 ** 50), -1, 11],
+  ['soon if space was freed between two reads', 2 ** 50, 1, 11],
+  ['seldom if nothing more can be evicted', 2 ** 50, -1, 1],
+])('the cache checks the disk %s', async (_, reserveBytes, slackBytes, checks) => {
   const { folder, options } = (await openCacheKit(scope, await scope.tempDir('state'))).cache;
   mkdirSync(folder.path, { recursive: true });
+  folder.giveWay(2 ** 50); // An earlier shortage must not count.
   const giveWay = vi.spyOn(folder, 'giveWay');
-  vi.spyOn(folder, 'slackBytes').mockReturnValue(-1);
+  vi.spyOn(folder, 'slackBytes').mockReturnValue(slackBytes);
   vi.useFakeTimers();
   await new SourceCache(folder, { ...options, reserveBytes }).givingWayTo(() => vi.advanceTimersByTimeAsync(100));
   expect(giveWay).toHaveBeenCalledTimes(checks);

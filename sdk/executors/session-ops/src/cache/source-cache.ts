@@ -71,8 +71,9 @@ export class SourceCache {
     const look = (): void => {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
-      // Being below the mark does not prove that the cache is empty: a write may have crossed it since `giveWay`.
-      const ms = this.folder.isExhausted && laggingBytes === 0 ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
+      // Free space may have risen or fallen since `giveWay`, so both reads must show the shortage.
+      const isExhausted = this.folder.isExhausted && laggingBytes === 0 && slackBytes < 0;
+      const ms = isExhausted ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
       timer = setTimeout(look, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, ms)));
     };
     look();
