@@ -47,10 +47,10 @@ describeWithEngine('a box in a real container engine', () => {
       });
       await once(executor.stdout, 'data');
       // The engine passes output on before it lists the container as running.
-      // After the kill it is too late to check: any executor that starts on this engine removes orphans.
       await expect.poll(() => thingsOf(session, 'command'), { timeout: 60_000 }).toHaveLength(1);
       executor.kill('SIGKILL');
       await once(executor, 'exit');
+      expect(await thingsOf(session, 'command')).toHaveLength(1);
       const workspace = await kit.open(session);
       expect(await thingsOf(session, 'command')).toEqual([]);
       expect((await sh(workspace, 'cat file')).stdout).toBe('kept\n');
