@@ -1,5 +1,6 @@
+import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Scope } from '@reelhost/fixtures/harness';
+import { repositoryRoot, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { suspendClock } from './suspend-clock.js';
 import { wslUptime } from './wsl-uptime.js';
@@ -13,7 +14,7 @@ async function machine() {
   const time = { up: 500_000, wall: 1_700_000_000_000, boot: 'a' };
   const [fineMs, wallMs] = [() => time.up, () => time.wall];
   const startBridge = () => suspendClock({ fineMs, wallMs, coarseMs: wslUptime(path, time.boot, fineMs, wallMs) });
-  return { time, startBridge };
+  return { path, time, startBridge };
 }
 
 it('counts a sleep that only the wall clock shows, also for the next bridge and while none runs', async () => {
@@ -38,4 +39,11 @@ it('ignores a wall clock that wavers, and finds the next sleep after it was set 
   }
   time.wall += HOUR;
   expect(clock.now()).toBe(500_000 + HOUR);
+});
+
+it('reads the sleep that a bridge of 0.5.0 has recorded', async () => {
+  const { path, time, startBridge } = await machine();
+  copyFileSync(join(repositoryRoot(), 'fixtures/releases/recorded/23fb7f8b/bridge.slept'), path);
+  time.wall += HOUR;
+  expect(startBridge().now()).toBe(500_000 + HOUR);
 });
