@@ -4,6 +4,7 @@
  * runs again. What commands have made is not in the journal: run them again.
  */
 
+import { extname } from 'node:path';
 import type { SessionContext } from './context.js';
 import { OpFailed } from './errors.js';
 import type { Json } from './gateway-api.js';
@@ -31,6 +32,8 @@ export interface WorkspaceEntry {
 
 /** Files of one hydrate op. Each has a URL, and an op has at most 4 MiB. */
 const FILES_AT_ONCE = 1_000;
+/** The extensions from which Remotion derives a codec. */
+const FORMATS = new Set(['.mp4', '.webm', '.mov', '.mkv', '.gif', '.mp3', '.wav', '.aac', '.m4a']);
 
 /** A session of the type `remotion.workspace-session`. */
 export class WorkspaceSession extends TransferSession {
@@ -84,7 +87,8 @@ export class WorkspaceSession extends TransferSession {
   }
 
   /**
-   * Renders a composition and sends the film to its place. `args` are flags of `remotion render`.
+   * Renders a composition and sends the film to its place. `args` are flags of `remotion render`. The extension of
+   * `outputName`, or else of the destination, chooses the format.
    * @throws OpFailed render_failed with the end of its output
    */
   async render(
@@ -92,7 +96,8 @@ export class WorkspaceSession extends TransferSession {
     to: Destination,
     options: RunOptions & { args?: readonly string[]; outputName?: string } = {},
   ): Promise<Digest> {
-    const { args = [], outputName = `${compositionId}.mp4`, label = `render ${compositionId}`, timeoutSec } = options;
+    const { args = [], label = `render ${compositionId}`, timeoutSec } = options;
+    const { outputName = `${compositionId}${formatOf(to)}` } = options;
     return await this.sent(to, label, (putUrl) => ({
       op: 'render',
       args: async (jobId) => ({ compositionId, args, putUrl: await putUrl(jobId), outputName }),
@@ -122,4 +127,10 @@ export class WorkspaceSession extends TransferSession {
       await attempt({ op: 'hydrate', label: 'bring the workspace back', args });
     }
   }
+}
+
+/** A stream, or a name such as `film.tmp`, names no format and gets an MP4. */
+function formatOf(to: Destination): string {
+  const extension = extname(typeof to === 'string' ? to : 'key' in to ? to.key : '').toLowerCase();
+  return FORMATS.has(extension) ? extension : '.mp4';
 }
