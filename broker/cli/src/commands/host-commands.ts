@@ -125,7 +125,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--now', 'also suspend running jobs, or hand them back to a gateway')
     .option('--note <text>', "the reason, shown in status and to a reelhost gateway's operator")
     .option('--for <duration>', 'resume automatically after this time (90s, 5m, 1h, 2d)', parseDurationMs)
-    .option('--wait', 'wait until no job is running')
+    .option('--wait', 'wait until no job is running; fail if the pause ends first')
     .option('--json', 'print JSON')
     .action(
       async (options: Places & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {

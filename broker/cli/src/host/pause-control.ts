@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/host-files';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
+import { readGate } from '@reelhost/daemon/work-gate';
 import { readLiveBridges } from '../client/bridge-status.js';
 import { rereadGate } from '../client/broker-status.js';
 import { locateNamedHost } from '../client/locate-host.js';
@@ -43,6 +44,15 @@ export async function requestPause({ stateDir, socket }: RunningHost, change: Pa
   writePause(stateDir, change);
   await rereadGate(socket);
   return bridgeHeard(stateDir, change !== null);
+}
+
+/** A script takes the success of `pause --wait` to mean that no job will start. @throws CommandError unhealthy */
+export function requirePaused({ stateDir }: RunningHost): void {
+  if (readGate(stateDir).code === 'owner') return;
+  throw new CommandError(
+    ExitCode.unhealthy,
+    'the pause ended during the wait, so jobs may start; for a pause without an end: reelhost pause && reelhost pause --wait',
+  );
 }
 
 /** Waits until each bridge's status file shows the change. */

@@ -17,6 +17,7 @@ import {
 import type { RunningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
+import { requirePaused } from './pause-control.js';
 import { askWhatRuns, stoppingJobs } from './work-left.js';
 
 /** A job that runs on after this counts as one that cannot be suspended. */
@@ -95,6 +96,7 @@ export async function awaitEffect(host: RunningHost, before: RemoteWork, waitsFo
   for (;;) {
     const isLast = !waitsForAll && Date.now() >= deadline;
     const [broker, remote] = await Promise.all([askWhatRuns(host), readRemoteWork(host)]);
+    if (waitsForAll) requirePaused(host);
     const effect = effectOf(before, remote, broker.activity?.running ?? [], stoppingJobs(broker));
     if (isLast || effect.notSuspended.length + effect.stopping + remote.modelRequests === 0) return effect;
     await wait(waitsForAll ? WAIT_POLL_MS : POLL_MS);

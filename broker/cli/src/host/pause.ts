@@ -12,7 +12,7 @@ import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { checkNote, findHost, type Heard, requestPause } from './pause-control.js';
+import { checkNote, findHost, type Heard, requestPause, requirePaused } from './pause-control.js';
 import {
   awaitEffect,
   describeEffect,
@@ -91,6 +91,7 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   const exempt = exemptions(host);
   const seen = await awaitEffect(host, remote, options.json === true && waits);
   const effect = await withClosedSessions(host, seen, since);
+  if (waits) requirePaused(host);
   const running = effect.notSuspended.length + effect.stopping;
   const answered = { paused: true, heard, until, running, exempt, now: true, ...effect } as const;
   const code = answer(options, answered, `paused ${untilText(until)}`);

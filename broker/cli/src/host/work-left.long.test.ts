@@ -79,6 +79,20 @@ describe.concurrent('what runs on a host', () => {
     expect((await pause.ended).code).toBe(0);
   });
 
+  test('pause --wait fails when the pause is resumed or runs out first', async ({ owner }) => {
+    await owner.up(task('ignore_pause = true'));
+    await runJob(owner);
+    const failure = { code: 4, err: expect.stringContaining('the pause ended during the wait') };
+    await owner.ok('pause', '--for', '1h');
+    const pause = owner.start('pause', '--wait');
+    await pause.says('still running');
+    await owner.ok('resume');
+    expect(await pause.ended).toMatchObject(failure);
+    for (const flags of [[], ['--json'], ['--now'], ['--now', '--json']])
+      expect(await owner.run('pause', '--wait', '--for', '1s', ...flags)).toMatchObject(failure);
+    expect(owner.runs()).toEqual(['began']);
+  });
+
   test('stop says that it cannot tell between two brokers, and lets the job finish', async ({ owner }) => {
     await owner.up(`${task('stop_sec = 1')}[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n`);
     await runJob(owner);

@@ -5,11 +5,12 @@ import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
-import { runningHost } from '../config/paths.js';
+import { type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
+import { requirePaused } from './pause-control.js';
 
 const LOOK_EVERY_MS = 500;
 /** A busy computer may need long for an answer. Without one nobody may say that nothing runs. */
@@ -79,16 +80,21 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   };
 }
 
-/** Shows how far the rest is, and returns when nothing is left. */
-export async function untilNothingRuns(options: AskOptions): Promise<void> {
+/** Shows how far the rest is, and returns when nothing is left. @throws CommandError if the pause ends first */
+export async function untilNothingRuns(host: RunningHost): Promise<void> {
   let line: ProgressLine | undefined;
   let shownJobs = 0;
-  for (;;) {
-    const { jobs, first } = await workLeft(options);
-    if (jobs === 0 || first === null) return line?.clear();
-    if (line === undefined || jobs !== shownJobs) line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait');
-    shownJobs = jobs;
-    line.show(first.percent ?? undefined, first.detail ?? 'still running');
-    await wait(LOOK_EVERY_MS);
+  try {
+    for (;;) {
+      const { jobs, first } = await workLeft(host);
+      requirePaused(host);
+      if (jobs === 0 || first === null) return;
+      if (line === undefined || jobs !== shownJobs) line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait');
+      shownJobs = jobs;
+      line.show(first.percent ?? undefined, first.detail ?? 'still running');
+      await wait(LOOK_EVERY_MS);
+    }
+  } finally {
+    line?.clear();
   }
 }
