@@ -23,6 +23,7 @@ interface Run {
   readonly ids: Record<string, unknown>;
   readonly cards: string[];
   readonly stages: Plan[][];
+  readonly parent: Run | undefined;
   awaited: string[];
   /** The broker has asked it to stop, or takes no report of it. */
   fate: 'wanted' | 'cancelled' | 'unwanted';
@@ -46,6 +47,8 @@ export class RandomScripts {
     runs: [],
   }));
   readonly #plans = new Map<string, Plan>();
+  /** By the id of a step. */
+  readonly #askers = new Map<string, Run>();
   readonly #roots: string[] = [];
   readonly #succeeded = new Set<string>();
 
@@ -154,6 +157,7 @@ export class RandomScripts {
     }
     host.turn();
     run.awaited = stage.map(() => host.take(host.producer, 'enqueued').job_id as string);
+    for (const id of run.awaited) this.#askers.set(id, run);
   }
 
   #report(executor: Executor, run: Run | undefined, type: 'succeeded' | 'failed'): void {
@@ -174,24 +178,28 @@ export class RandomScripts {
 
   #takeOrders(): void {
     const host = this.#host;
+    const orders = [];
+    for (const { connection, runs } of this.#executors)
+      while (host.has(connection, 'execute')) orders.push({ ...host.take(connection, 'execute'), runs });
+    // The bench numbers executions in the order of their starts.
+    orders.sort((a, b) => a.execution_id.localeCompare(b.execution_id, 'en', { numeric: true }));
+    for (const { job_id: id, reservation_id, execution_id, args, units, runs } of orders) {
+      const plan = this.#plans.get(args.path);
+      const run: Run = {
+        plan,
+        id,
+        ids: { reservation_id, execution_id },
+        cards: units?.card ?? [],
+        stages: [...plan.stages],
+        awaited: [],
+        parent: this.#askers.get(id),
+        fate: 'wanted',
+      };
+      this.#checkStart(run);
+      runs.push(run);
+      this.starts++;
+    }
     for (const { connection, runs } of this.#executors) {
-      while (host.has(connection, 'execute')) {
-        const { job_id: id, reservation_id, execution_id, args, units } = host.take(connection, 'execute');
-        const plan = this.#plans.get(args.path);
-        const ids = { reservation_id, execution_id };
-        const run: Run = {
-          plan,
-          id,
-          ids,
-          cards: units?.card ?? [],
-          stages: [...plan.stages],
-          awaited: [],
-          fate: 'wanted',
-        };
-        this.#checkStart(run);
-        runs.push(run);
-        this.starts++;
-      }
       while (host.has(connection, 'cancel_execution')) {
         const { execution_id } = host.take(connection, 'cancel_execution');
         for (const run of runs) if (run.ids.execution_id === execution_id) run.fate = 'cancelled';
@@ -199,10 +207,14 @@ export class RandomScripts {
     }
   }
 
-  #checkStart({ plan: { path, options }, cards }: Run): void {
+  #checkStart({ plan: { path, options }, cards, parent }: Run): void {
+    const live = this.#executors.flatMap(({ runs }) => runs);
+    assert(parent === undefined || live.includes(parent), `${path} starts after the attempt that has asked for it`);
+    // A step may use all that its ancestors were given.
+    const lineOf = (run: Run | undefined): Run[] => (run === undefined ? [] : [run, ...lineOf(run.parent)]);
     assert(!this.#succeeded.has(path), `${path} has succeeded, and runs again`);
     assert.equal(cards.length, options.uses.card ?? 0, `${path} did not learn its units`);
-    for (const other of this.#executors.flatMap(({ runs }) => runs)) {
+    for (const other of live.flatMap(lineOf)) {
       assert.notEqual(other.plan.path, path, `two runs of ${path} overlap`);
       if (path.startsWith(other.plan.path)) continue;
       assert(!cards.some((card) => other.cards.includes(card)), `${path} got a unit of ${other.plan.path}`);

@@ -53,7 +53,7 @@ type JobOptions struct {
 	// Name is what lists and notifications call the job. It and the following options need a broker from 0.5.0 on.
 	Name string
 	// Parent and Step make the job a named step of a running job; a handler passes its Job.ID. When the parent runs
-	// again, it gets the job that has succeeded or still runs under that name.
+	// again, it gets the job that has succeeded under that name.
 	Parent, Step string
 	// Fingerprint is a digest of whatever defines a step's work besides its task and arguments.
 	Fingerprint string

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { RandomHost } from '../../tests/random-host.js';
 
 it('never over-commits a resource or gives a unit to two jobs, starts no job before its dependency, and starts every runnable job', () => {
-  for (let seed = 1; seed < 13; seed++) {
+  // In 2038 a retry revives a job that is skipped at once, while a cleanup after its failure is due.
+  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 2038]) {
     const host = new RandomHost(seed);
     expect(() => host.run(250), `seed ${seed}`).not.toThrow();
     expect(host.starts).toBeGreaterThan(20);

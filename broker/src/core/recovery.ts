@@ -9,8 +9,8 @@
 
 import { link } from './jobs/dependencies.js';
 import { beginExecution, hasEnded } from './jobs/executions.js';
-import { interrupt, jobDue, makeReady, restartsForFree } from './jobs/settlement.js';
-import { linkStep } from './jobs/step-records.js';
+import { abortSteps, interrupt, jobDue, makeReady, restartsForFree, stepInterruption } from './jobs/settlement.js';
+import { findStep, linkStep, parentExecutionOf } from './jobs/step-records.js';
 import { awaitSecrets } from './jobs/submission.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
@@ -51,8 +51,9 @@ export function restore(core: Core, stored: StoredState): void {
     hold.isLeftover = true;
     core.holds.set(hold.run.executionId, hold);
     tieToSession(core, hold);
-    awaitEnd(core, hold);
   }
+  // All come back before any ends, because a parent's hold waits for those of its steps.
+  for (const hold of core.holds.values()) awaitEnd(core, hold);
   // The graph comes first, because restoring an execution can end its job.
   for (const job of stored.jobs) core.jobs.set(job.id, job);
   for (const job of stored.jobs) link(core, job);
@@ -70,10 +71,17 @@ export function restore(core: Core, stored: StoredState): void {
   for (const job of waiting) restoreWaiting(core, job);
   // All come back before any ends, because the end of a job stops its steps.
   const executions = running.map((job) => restoreExecution(core, job));
+  const strays = stored.jobs.filter((job) => hasOutlivedAttempt(core, job));
+  abortSteps(core, strays, stepInterruption());
   for (const execution of executions) if (execution.phase === 'running') continueExecution(core, execution);
   restoreSessions(core);
   // The deadlines of restored work are left to the next host, which has the configured limits.
   if (core.isBorrowed) core.timers = new Timers();
+}
+
+/** Only a journal of 0.5.0 has such steps. */
+function hasOutlivedAttempt(core: Core, job: Job): boolean {
+  return job.step !== null && findStep(core, job.step.root, job.step.path)?.askedIn !== parentExecutionOf(core, job);
 }
 
 function tieToSession(core: Core, hold: Hold): void {
@@ -99,7 +107,8 @@ function restoreExecution(core: Core, job: Job): Execution {
     terms,
   } = currentRun(core, stored, session?.id);
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
-  execution.terms = terms;
+  // 0.5.0 did not store the parent.
+  execution.terms = { ...terms, parent: terms.parent ?? parentExecutionOf(core, job) };
   // With neither, no executor can prove that it is the process which never received the job.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);

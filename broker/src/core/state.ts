@@ -76,7 +76,7 @@ export class Core {
   /** The executions that only wait for other jobs. */
   readonly coordinators = new Set<Execution>();
   /** What waiting jobs kept from later ones in the last round of dispatching. */
-  claims: { readonly job: Job; readonly needs: Needs }[] = [];
+  claims: { readonly job: Job; readonly needs: Needs; readonly peer: Peer }[] = [];
   /** Set while a search for a deadlock is planned. */
   deadlockCheck: Timer | null = null;
   policy: Policy;

@@ -45,7 +45,12 @@ describe('a restart that ends a parent', () => {
     h.alive.delete(1);
     h.borrow();
     expect(h.job(inner).state).toBe('cancelled');
-    expect(h.journal.load().holds.map(({ jobId }) => jobId)).toEqual([inner]);
+    expect(
+      h.journal
+        .load()
+        .holds.map(({ jobId }) => jobId)
+        .sort(),
+    ).toEqual([script, inner]);
   });
 });
 
@@ -66,18 +71,17 @@ describe('an interrupted step', () => {
     expect(h.started()).toEqual([inner]);
   });
 
-  it('wakes its own steps when it starts', () => {
-    const { h, script } = running({ retries: 1 });
-    const outer = step(h, script, 'outer', { retries: 1 });
+  it("does not run again while its parent's executor is away", () => {
+    const { h, script } = running();
+    const inner = step(h, script, 'a');
     h.started();
-    const inner = step(h, outer, 'inner', {}, 'late');
-    h.finish(script, 'failed', FAILURE);
-    h.pass(2_000);
-    h.finish(outer, 'failed', FAILURE);
-    h.reload({ draining: true });
-    h.executor('late');
-    h.pass(2_000);
-    expect(h.started()).toContain(inner);
+    h.alive.delete(2);
+    h.crash();
+    h.executor('work');
+    h.pass(1_000);
+    expect([h.started(), h.job(inner).waiting.message]).toEqual([[], "its parent's executor to reconnect"]);
+    h.executor('script', { pid: 1, resume: [{ ...h.runs.get(script).ids, job_id: script, state: 'running' }] });
+    expect(h.started()).toEqual([inner]);
   });
 
   it('fails for lack of a loan together with its waiting steps', () => {
@@ -116,23 +120,68 @@ it('lets a coordinating step lend nothing after a restart of the broker', () => 
   expect(h.started()).toEqual([]);
 });
 
-it('counts a job as running for if_waiting while its step runs', () => {
-  const { h, script } = running({ retries: 1 });
-  step(h, script, 'a');
-  h.finish(script, 'failed', FAILURE);
-  expect(h.ask('cancel', { job_id: script, if_waiting: true }).error).toMatchObject({ reason: 'running' });
+describe('the end of an attempt', () => {
+  it('leaves no step to restart after a crash of the host', () => {
+    const { h, script } = running();
+    const inner = step(h, script, 'a');
+    h.started();
+    h.alive.clear();
+    h.crash();
+    h.executor('work');
+    h.pass(1_000);
+    h.executor('script');
+    expect(h.started()).toEqual([script]);
+    expect(h.job(inner).error).toMatchObject({ type: 'cancelled', details: { interrupted: true } });
+  });
+
+  it('keeps its resources for a step that has not asked for them, also through a restart of the broker', () => {
+    const { h, script } = running(GPU, { units: { gpu: ['0'] } });
+    const inner = step(h, script, 'a');
+    const next = h.submit('work', GPU);
+    h.started();
+    h.ask('cancel', { job_id: script });
+    expect(h.finish(script, 'failed', FAILURE)).toEqual([]);
+    h.alive.delete(1);
+    h.crash();
+    const { ids } = h.runs.get(inner);
+    const back = h.executor('work', { pid: 2, resume: [{ ...ids, job_id: inner, state: 'running' }] });
+    h.pass(60_000);
+    expect(h.started()).toEqual([]);
+    h.request(back, 'failed', { ...ids, ...FAILURE });
+    expect(h.started()).toEqual([next]);
+  });
+
+  it("cancels a step's parts, and a retry waits for them", () => {
+    const { h, script } = running();
+    const encode = step(h, script, 'encode');
+    const [part, waiting] = ['work', 'unserved'].map((task) => h.submit(task, { queue: partsQueue(encode) }));
+    h.started();
+    h.finish(script, 'failed', FAILURE);
+    h.finish(encode, 'failed', FAILURE);
+    expect([h.ask('retry', { job_id: script }).type, h.job(waiting).state]).toEqual(['retried', 'cancelled']);
+    h.pass(1_000);
+    expect(h.started()).toEqual([]);
+    h.finish(part, 'failed', FAILURE);
+    h.pass(200);
+    expect(h.started()).toEqual([script]);
+  });
+
+  it('is made up for in a journal of 0.5.0, where a step could outlive its attempt', () => {
+    const { h, script } = running();
+    const inner = step(h, script, 'a', {}, 'unserved');
+    h.journal.database.exec("UPDATE steps SET asked_in = 'an earlier attempt'");
+    h.crash();
+    expect([h.job(script).state, h.job(inner).state]).toEqual(['executing', 'cancelled']);
+  });
 });
 
-it('cleans up only when a replaced step has stopped', () => {
-  const { h, script } = running({ retries: 1 });
+it('cleans up only when the step of a failed job has stopped', () => {
+  const { h, script } = running();
   const cleanup = h.submit('work', { after: [script], run_if: 'always' });
-  const old = step(h, script, 'a');
-  h.finish(script, 'failed', FAILURE);
-  h.pass(2_000);
+  const inner = step(h, script, 'a');
   h.started();
-  step(h, script, 'a', { fingerprint: 'other' });
   expect(h.finish(script, 'failed', FAILURE)).toEqual([]);
-  h.finish(old, 'failed', FAILURE);
+  h.finish(inner, 'failed', FAILURE);
   h.pass(200);
   expect(h.started()).toEqual([cleanup]);
 });
@@ -225,13 +274,12 @@ describe('a wait', () => {
   });
 });
 
-it('keeps a loan whose lenders are interrupted one after the other', () => {
+it('keeps a loan until the innermost of its borrowers has stopped', () => {
   const { h, script } = running(GPU, { units: { gpu: ['0'] } });
-  const outer = step(h, script, 'outer', { ...GPU, retries: 1 });
-  const middle = step(h, outer, 'middle', { ...GPU, retries: 1 });
-  h.started();
-  h.finish(outer, 'failed', FAILURE);
-  const inner = step(h, middle, 'inner', GPU);
+  const outer = step(h, script, 'outer', GPU);
+  const middle = step(h, outer, 'middle', GPU);
+  const inner = step(h, middle, 'inner');
   const next = step(h, script, 'next', GPU);
-  expect([h.started(), h.finish(middle, 'failed', FAILURE), h.finish(inner)]).toEqual([[inner], [], [next]]);
+  h.started();
+  expect([outer, middle, inner].map((id) => h.finish(id, 'failed', FAILURE))).toEqual([[], [], [next]]);
 });

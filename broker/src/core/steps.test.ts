@@ -17,8 +17,8 @@ class Host extends SharedHost {
   }
 
   /** Fails the job's attempt and starts the next. */
-  again(id) {
-    this.finish(id, 'failed', FAILURE);
+  again(id, ...runningSteps) {
+    for (const each of [id, ...runningSteps]) this.finish(each, 'failed', FAILURE);
     this.pass(80_000);
     expect(this.started()).toContain(id);
   }
@@ -43,23 +43,24 @@ function running(options = {}, policy = {}, settings = {}, slots = 1) {
 const LONG = { timeout_ms: 80_000_000 };
 
 describe('the record of a step', () => {
-  it('replays a success, joins a running step and repeats a failure with other arguments', () => {
+  it('replays a success, and repeats an unfinished step, and a failure with other arguments', () => {
     const { h, script } = running();
     const [done, runs, failed] = ['done', 'runs', 'failed'].map((name) => h.step(script, name, LONG));
     expect(h.started()).toEqual([done, runs, failed]);
     h.finish(done, 'succeeded', { result: 7 });
     h.finish(failed, 'failed', FAILURE);
-    h.again(script);
-    expect([h.step(script, 'done'), h.step(script, 'runs')]).toEqual([done, runs]);
+    h.again(script, runs);
+    expect(h.step(script, 'done')).toBe(done);
+    const repeated = h.step(script, 'runs');
     const second = h.step(script, 'failed', {}, { fixed: true });
-    expect(h.started()).toEqual([second]);
+    expect(h.started()).toEqual([repeated, second]);
     expect(h.ask('result', { job_id: done }).result).toBe(7);
     expect(h.ask('inspect', { what: 'steps', id: script }).data).toMatchObject([
       { id: done, step: 'done', parent: script, state: 'completed' },
-      { id: runs },
+      { id: repeated },
       { id: second, step_path: ['failed'], queue: partsQueue(script) },
     ]);
-    expect(h.job(script).steps.map(({ id }) => id)).toEqual([runs, second]);
+    expect(h.job(script).steps.map(({ id }) => id)).toEqual([repeated, second]);
   });
 
   it.each([
@@ -90,18 +91,18 @@ describe('the record of a step', () => {
     expect(h.ofStep(script, 'a', { submission_id: 'third' }).error).toMatchObject({ reason: 'duplicate' });
   });
 
-  it('starts a changed step only when its earlier job has stopped', () => {
+  it('is asked for again only when its earlier job has stopped', () => {
     const { h, script } = running();
     const old = h.step(script, 'a', LONG);
     h.started();
-    h.again(script);
-    const fresh = h.step(script, 'a', {}, { other: 1 });
-    h.pass(1_000);
+    h.finish(script, 'failed', FAILURE);
+    h.pass(80_000);
+    expect(h.job(script).waiting.message).toBe('its last attempt, which is still stopping');
     expect(h.started()).toEqual([]);
     expect(h.has(h.runs.get(old).connection, 'cancel_execution')).toBe(true);
     h.finish(old, 'failed', FAILURE);
     h.pass(200);
-    expect(h.started()).toEqual([fresh]);
+    expect(h.started()).toEqual([script]);
   });
 
   it('keeps the nested steps of a step that runs again', () => {
@@ -117,20 +118,6 @@ describe('the record of a step', () => {
     expect(h.started()).toEqual([second]);
     expect(h.step(second, 'inner')).toBe(inner);
     expect(h.step(script, 'inner')).not.toBe(inner);
-  });
-
-  it('repeats a joined step that had died with its parent, although it is not idempotent', () => {
-    const { h, script } = running();
-    h.executor('once', { pid: 900 }, { idempotent: false });
-    const step = h.step(script, 'a', LONG, {}, 'once');
-    h.started();
-    h.again(script);
-    h.disconnect(h.runs.get(step).connection);
-    expect(h.step(script, 'a', LONG, {}, 'once')).toBe(step);
-    h.alive.delete(900);
-    h.pass(1_000);
-    h.executor('once', {}, { idempotent: false });
-    expect(h.started()).toEqual([step]);
   });
 
   it('refuses too many, too deep, those of a waiting job and those of another user', () => {
@@ -184,7 +171,8 @@ describe('one job', () => {
     h.ask('retry', { job_id: script });
     h.started();
     const unwanted = h.step(script, 'b', LONG);
-    h.again(script);
+    h.started();
+    h.again(script, unwanted);
     h.finish(script);
     expect([h.job(script).state, h.job(unwanted).state]).toEqual(['completed', 'cancelled']);
   });
@@ -276,8 +264,7 @@ describe('resources', () => {
     expect(h.finish(b)).toEqual([c]);
     expect(h.job(c).units.gpu).toEqual(['1']);
     h.finish(a);
-    // The step outlives its parent's attempt, and keeps its unit.
-    expect(h.finish(script, 'failed', FAILURE)).toEqual([late]);
+    expect([h.finish(script, 'failed', FAILURE), h.finish(c, 'failed', FAILURE)]).toEqual([[], [late]]);
     expect(h.job(late).units.gpu).toEqual(['0']);
   });
 

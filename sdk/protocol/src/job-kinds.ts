@@ -57,3 +57,10 @@ export function leavesSourcesUnchanged(labels: Readonly<Record<string, unknown>>
 export function attributesShowFault(attributes: object): boolean {
   return 'containerReason' in attributes;
 }
+
+/** Whether the error of a cancelled job says that nobody cancelled it: it has ended with its parent's attempt. */
+export function isInterruptedStep(
+  error: { readonly type?: string; readonly details?: unknown } | null | undefined,
+): boolean {
+  return error?.type === 'cancelled' && (error.details as { interrupted?: unknown } | undefined)?.interrupted === true;
+}

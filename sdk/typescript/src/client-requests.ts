@@ -30,7 +30,7 @@ export interface EnqueueRequest extends JobTerms {
   readonly runIf?: 'success' | 'failure' | 'always' | undefined;
   /**
    * Makes the job a step of this running job; a handler passes its `job.jobId`. When the parent runs again, it gets the
-   * job that has succeeded or still runs under the same `step`. Needs a broker from 0.5.0 on.
+   * job that has succeeded under the same `step`. Needs a broker from 0.5.0 on.
    */
   readonly parent?: string | undefined;
   /** The step's name. One attempt of `parent` can use a name once. */

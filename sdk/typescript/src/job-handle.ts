@@ -13,7 +13,7 @@ export interface CancelReply {
 
 /** One job. */
 export interface JobHandle {
-  /** For a replayed or joined step, the id of the job that an earlier attempt made. */
+  /** For a replayed step, the id of the job that an earlier attempt made. */
   readonly jobId: string;
   /** The job as it was when it was accepted; undefined for an attached one. */
   readonly job: JobInfo | undefined;

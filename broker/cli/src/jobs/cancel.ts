@@ -2,7 +2,7 @@
 
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { stateDirOf } from '@reelhost/daemon/internal';
-import { removeChunks } from '@reelhost/daemon/kept-chunks';
+import { jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
@@ -143,8 +143,7 @@ async function cancelJob(
   ifWaiting = false,
 ): Promise<Cancellation> {
   const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
-  if (job.endedAt !== null && job.from === 'local' && (await removeChunks(stateDir, job.id))) {
-    await clearFleetOf(client, stateDir, job.id);
+  if (job.endedAt !== null && job.from === 'local' && (await removeKeptChunks(client, job, stateDir))) {
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
   }
   if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
@@ -163,7 +162,7 @@ async function cancelJob(
     const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
     const stopped = replies.every((reply) => reply.stopped !== false);
-    const steps = job.state === 'running' || job.currentSteps ? await readSteps(client, job) : [];
+    const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;
       if (stopped) await removeChunks(stateDir, id);
@@ -180,6 +179,22 @@ async function cancelJob(
       return refused('it has just ended');
     throw error;
   }
+}
+
+async function stepsWithChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<JobEntry[]> {
+  // A running encode has removed its own chunks at the cancel, but may have left files at its gateway.
+  return job.state === 'running' || jobsWithChunks(stateDir).length > 0 ? await readSteps(client, job) : [];
+}
+
+/** @returns whether an ended job or one of its steps had any */
+async function removeKeptChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<boolean> {
+  let hadChunks = false;
+  for (const { id } of [job, ...(await stepsWithChunks(client, job, stateDir))]) {
+    if (!(await removeChunks(stateDir, id))) continue;
+    await clearFleetOf(client, stateDir, id);
+    hadChunks = true;
+  }
+  return hadChunks;
 }
 
 async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJob): Promise<Cancellation> {

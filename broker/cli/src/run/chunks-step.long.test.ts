@@ -56,16 +56,17 @@ withFfmpeg('encodes all its chunks during a pause and a drain', async () => {
 withFfmpeg('keeps its finished chunks across a kill of the script, a kill of the encoder and a stop', async () => {
   const id = await heldAt(1, 'out/b.mp4');
   host.kill('task script');
-  await until(async () => (await host.reelhost('logs --json')).out.includes('up.part_restarts'), PATIENT);
+  // Two chunks are queued at a time, and either may get the unit first.
+  const middle = () => host.starts(1).length + host.starts(2).length;
+  await until(() => middle() === 2, PATIENT);
   host.kill('executor');
-  // An interrupted chunk has a retry delay, so the next one may get the unit first.
-  await until(() => host.starts(1).length + host.starts(2).length === 2, PATIENT);
+  await until(() => middle() === 3, PATIENT);
   host.holdFrom(3);
   await host.untilStarted(3);
   await host.reelhost('stop --wait');
   host.holdFrom(NONE);
   expect(await host.reelhost(`submit --wait --after ${id} -- true`)).toMatchObject({ code: 0 });
-  expect(counts()).toEqual([1, 2, 1, 2]);
+  expect([counts()[0], middle(), counts()[3]]).toEqual([1, 4, 2]);
   expect(await host.differences('in.mp4', 'out/b.mp4')).toEqual([]);
   expect(host.hidden()).toEqual([]);
 });
@@ -83,7 +84,7 @@ while ! test -e ${name}.quit; do sleep 0.1; done; kill $!; exit 1`;
   return id;
 }
 
-withFfmpeg('leaves no chunks if it is replaced while it runs', async () => {
+withFfmpeg('leaves no chunks if it is replaced after an interruption', async () => {
   const id = await changing('running', '--retries 1');
   writeFileSync(host.path('running.quit'), '');
   expect(await host.reelhost(`wait ${id}`)).toMatchObject({ code: 0 });
@@ -100,5 +101,14 @@ withFfmpeg('leaves no chunks if it is replaced after it has failed', async () =>
   await host.reelhost(`wait ${id}`);
   expect(host.hidden()).toHaveLength(1);
   expect(await host.reelhost(`retry --wait ${id}`)).toMatchObject({ code: 0 });
+  expect(host.hidden()).toEqual([]);
+});
+
+withFfmpeg('keeps its chunks when its script fails, until that is cancelled', async () => {
+  const id = await changing('kept', '--retries 0');
+  writeFileSync(host.path('kept.quit'), '');
+  await host.reelhost(`submit --wait --after ${id} --run-if failure -- true`);
+  expect(host.hidden()).toHaveLength(1);
+  expect(await host.reelhost(`cancel ${id}`)).toMatchObject({ code: 0, out: expect.stringContaining('kept chunks') });
   expect(host.hidden()).toEqual([]);
 });

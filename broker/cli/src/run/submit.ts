@@ -16,9 +16,10 @@ import {
   writeLocalOrder,
 } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { isInterruptedStep } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { clearFleetOf } from '../client/cancelled-encode.js';
-import { codeOf, requireStateDir } from '../client/connection.js';
+import { codeOf, inspect, requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
 import type { Distribution } from './distribution.js';
@@ -92,28 +93,34 @@ export async function unfinishedTwin(client: BrokerClient, command: Command): Pr
 /** Lets the new job take their chunks over. A failed job cannot arrange that: it may have crashed, or had a full disk. */
 async function freeFailedTwins(client: BrokerClient, command: Command): Promise<void> {
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
-    const job = await client.status(id).catch(() => undefined);
-    if (job?.state === 'discarded') freeChunks(requireStateDir(client), id);
+    if ((await endOf(client, id)) === 'failed') freeChunks(requireStateDir(client), id);
   }
 }
 
-/** The ended jobs whose chunks a job of this command does not take over. */
-async function endedWithChunks(client: BrokerClient, command: Command): Promise<string[]> {
+/** A step that has ended with its script's attempt counts as failed. */
+async function endOf(client: BrokerClient, id: string): Promise<'failed' | 'cancelled' | undefined> {
+  const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
+  if (job?.state === 'discarded' || isInterruptedStep(job?.error)) return 'failed';
+  return job?.state === 'cancelled' ? 'cancelled' : undefined;
+}
+
+/** The ended jobs that have chunks, and for each whether a job of this command takes those over. */
+async function endedWithChunks(client: BrokerClient, command: Command): Promise<[string, boolean][]> {
   const twins = jobsWithChunks(requireStateDir(client), command);
-  const ended: string[] = [];
+  const ended: [string, boolean][] = [];
   for (const id of jobsWithChunks(requireStateDir(client))) {
-    const state = (await client.status(id).catch(() => undefined))?.state;
-    if (state === 'cancelled' || (state === 'discarded' && !twins.includes(id))) ended.push(id);
+    const end = await endOf(client, id);
+    if (end !== undefined) ended.push([id, end === 'failed' && twins.includes(id)]);
   }
   return ended;
 }
 
 /** The broker removes the job that a new step replaces. Nothing can retry or cancel it after that. */
-async function removeReplacedChunks(client: BrokerClient, ids: readonly string[]): Promise<void> {
-  for (const id of ids) {
+async function removeReplacedChunks(client: BrokerClient, ended: readonly [string, boolean][]): Promise<void> {
+  for (const [id, isTakenOver] of ended) {
     const refusal = await client.status(id).then(() => undefined, codeOf);
     if (refusal !== 'job_expired') continue;
-    await removeChunks(requireStateDir(client), id);
+    if (!isTakenOver) await removeChunks(requireStateDir(client), id);
     await clearFleetOf(client, requireStateDir(client), id);
   }
 }

@@ -126,8 +126,8 @@ describe.concurrent.runIf(requires('python'))('a script with steps', () => {
       await eventually(() => expect(owner.runs().length).toBeGreaterThan(3));
       owner.write('go');
       await owner.ok('wait', id);
-      const again = { 'executor stt': ['b'], 'task script': ['began'] }[fault] ?? ['b', 'began'];
-      expect(owner.runs().sort()).toEqual(['began', 'a', 'b', 'c', ...again].sort());
+      const again = fault === 'executor stt' ? ['b'] : ['began', 'b'];
+      expect(owner.runs()).toEqual(['began', 'a', 'b', ...again, 'c']);
     },
   );
 

@@ -8,8 +8,8 @@ import { after, type Core, hostTime, log, loggedIds, type RequestOf, refuse, rep
 import { hasEnded, runsNow, stopExecution } from './executions.js';
 import { jobText } from './job-view.js';
 import { markForeign } from './ownership.js';
-import { abort, abortSteps, afterTimeout, conclude } from './settlement.js';
-import { executionsWithin, openSteps } from './step-records.js';
+import { abort, abortSteps, afterTimeout, conclude, stepInterruption } from './settlement.js';
+import { executionsWithin } from './step-records.js';
 
 /** Handles `cancel`. A second cancel of the same job succeeds too. */
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
@@ -20,7 +20,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (job.state === 'completed' || job.state === 'discarded') {
     return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
   }
-  if (request.if_waiting === true && [job, ...openSteps(job)].some((each) => runsNow(core, each))) {
+  if (request.if_waiting === true && runsNow(core, job)) {
     return refuse(core, peer, request, 'cancel_rejected', 'the job is running', ',"reason":"running"');
   }
   const executions = executionsWithin(core, job);
@@ -79,7 +79,7 @@ function timeLimitOver(core: Core, execution: Execution): void {
   if (execution.phase === 'running') {
     execution.phase = 'stopping';
     stopExecution(core, execution, 'timeout');
-    abortSteps(core, execution.job, 'its parent has timed out');
+    abortSteps(core, [...(execution.job.steps ?? [])], stepInterruption('its parent has timed out'));
     if (execution.extension) return limitTime(core, execution, core.settings.timeoutGraceMs);
   }
   const { job } = execution;

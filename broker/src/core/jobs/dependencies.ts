@@ -7,6 +7,7 @@
 import { findDurableJob, findJob } from '../lookup.js';
 import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Core } from '../state.js';
+import { countSteps } from './step-records.js';
 
 /** Why a job cannot wait for these jobs, or undefined. */
 export function dependencyFault(core: Core, after: readonly string[]): string | undefined {
@@ -32,7 +33,8 @@ export function failedDependency(core: Core, job: Job): Job | null {
 /** Whether a job whose dependencies have all ended need not run. One that has begun keeps its retries. */
 export function isNeedless(core: Core, job: Job): boolean {
   const { after, runIf } = job.definition;
-  if (after.length === 0 || runIf === 'always' || job.attempt > job.spentAttempts) return false;
+  if (after.length === 0 || runIf === 'always' || job.attempt > job.spentAttempts || job.state === 'retryable')
+    return false;
   const parents = after.map((id) => findJob(core, id)).filter((parent) => parent !== null && parent !== 'expired');
   return runIf === 'failure' ? !parents.some(hasFailed) : parents.some(isSkipped);
 }
@@ -48,13 +50,18 @@ export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
   return ids;
 }
 
-/** The id of such a job, or of an earlier run of its step, whose work may still run although it was cancelled or lost. */
+/**
+ * The id of such a job whose work may still run, although it was cancelled or lost. A step, and a job with steps, also
+ * wait for their own last attempt.
+ */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
-  if (job.definition.runIf === undefined && job.step === null) return undefined;
-  const stopping = [...core.holds.values()].filter(({ isLeftover }) => isLeftover);
-  if (stopping.length === 0) return undefined;
-  const ids = job.step === null ? cleansUpAfter(core, job) : new Set([job.id, ...job.step.replaces]);
-  return stopping.find(({ jobId, run }) => ids.has(jobId) || ids.has(run.terms.root ?? jobId))?.jobId;
+  let cleaned: Set<string> | undefined;
+  for (const { jobId, isLeftover } of core.holds.values()) {
+    if (!isLeftover) continue;
+    cleaned ??= cleansUpAfter(core, job);
+    if (jobId === job.id ? job.step !== null || countSteps(core, job) > 0 : cleaned.has(jobId)) return jobId;
+  }
+  return undefined;
 }
 
 /** Lets a job wait for those of its dependencies that are unfinished. Call it again when one of them is retried. */

@@ -16,9 +16,10 @@ import type { Lane } from '../model/ready-lanes.js';
 import { Budget } from '../sharing/budget.js';
 import { checkDeadlockSoon, failStep } from '../sharing/deadlock.js';
 import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../sharing/lending.js';
-import { type Placement, place } from '../sharing/placement.js';
+import type { Placement } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
 import { requestStart } from '../sharing/standby.js';
+import { placeInQueue } from '../sharing/step-queue.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
@@ -83,7 +84,7 @@ function runRound(core: Core): Reserved[] {
       pushHead(core, heads, lane);
       continue;
     }
-    const placement = place(core, job, lane.route, budget);
+    const placement = placeInQueue(core, job, lane.route, budget);
     if (placement.obstacle === 'loan') {
       failStep(core, job, loanFault(ancestorsOf(core, job), placement.needs) as string);
       // Its end may have changed the heads of other lanes, and asks for another round.
@@ -102,7 +103,7 @@ function runRound(core: Core): Reserved[] {
       }
       requestStart(core, peer);
       budget.reserve(job.definition.queue, needs);
-      if (needs !== null) core.claims.push({ job, needs });
+      if (needs !== null) core.claims.push({ job, needs, peer });
       reserved.push({ lane, job, peer });
       core.lanes.drop(lane);
       pushHead(core, heads, lane);
@@ -142,13 +143,13 @@ function holdBack(core: Core, job: Job): void {
  * A job that only waits for a slot leaves its resources to others. But once it has lacked them, it keeps its claim.
  * Otherwise later jobs could take the slot and the resources in turns for ever.
  */
-function claim(core: Core, job: Job, { obstacle, needs }: Placement, budget: Budget): void {
-  if (needs === null || lendersAmong(ancestorsOf(core, job)).length > 0) return;
+function claim(core: Core, job: Job, { obstacle, needs, peer }: Placement, budget: Budget): void {
+  if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job)).length > 0) return;
   if (obstacle === 'resource' || obstacle === 'host') job.isClaiming = true;
   else if (obstacle !== 'slot' && obstacle !== 'queue') return;
   if (!job.isClaiming && !needs.exclusive) return;
   budget.take(needs);
-  core.claims.push({ job, needs });
+  core.claims.push({ job, needs, peer });
 }
 
 /**

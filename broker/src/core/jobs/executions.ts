@@ -3,7 +3,7 @@
 import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
-import { awaitEnd, keepLeftover, releaseHold, takeHold } from '../sharing/holds.js';
+import { awaitEnd, hasStoppingSteps, keepLeftover, releaseHold, takeHold } from '../sharing/holds.js';
 import { type Core, isDead, push } from '../state.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
@@ -15,8 +15,6 @@ export function beginExecution(core: Core, execution: Execution): void {
   core.executions.set(execution.executionId, execution);
   if (connection !== null) connection.inFlight++;
   if (execution.terms.needs !== null) takeHold(core, execution);
-  // Its steps of an earlier attempt may start now.
-  core.dispatchWanted ||= job.steps !== null;
   if (session !== null) session.runningExecution = execution;
   if (sessionId === null) core.executing.set(queue, (core.executing.get(queue) ?? 0) + 1);
 }
@@ -57,6 +55,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   execution.connection = null;
   core.executions.delete(execution.executionId);
   core.coordinators.delete(execution);
+  if (hasStoppingSteps(core, execution.executionId)) keepLeftover(core, execution);
   // With a connection, the executor itself has reported the end.
   if (connection !== null) releaseHold(core, execution.executionId);
   else {

@@ -35,7 +35,7 @@ function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | nul
     return ['remote', 'it belongs to a session or a remote server, which may still ask for its result'];
   if (wholeOfQueue(queue) !== undefined) return ['part', 'it is a part of another job'];
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];
-  if ([...core.holds.values()].some(({ jobId, run }) => (run.terms.root ?? jobId) === job.id))
+  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id))
     return ['still_running', 'its last run has not stopped yet; try again when it has'];
   const dependentsOf = dependentsFinder(core);
   for (const dependent of [job, ...recordedSteps(core, job.id)].flatMap(({ id }) => [...dependentsOf(id)])) {

@@ -9,9 +9,10 @@ import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
-import { cleansUpAfter, dependentsFinder, failedDependency, link } from './dependencies.js';
+import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from './dependencies.js';
 import { jobText } from './job-view.js';
 import { foreignAfterRetry } from './ownership.js';
+import { conclude, SKIPPED } from './settlement.js';
 import { admit, createJob } from './submission.js';
 
 /** An id in a JSON array, with its quotes and comma. */
@@ -61,7 +62,7 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   if (job.step !== null) return { reason: 'step', text: `it is a step; retry its job ${job.step.root}` };
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
-  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id)) {
+  if ([...core.holds.values()].some(({ jobId, awaitsSteps }) => jobId === job.id && !awaitsSteps)) {
     return { reason: 'still_running', text: 'the last run of the job has not stopped yet; try again when it has' };
   }
   const parent = failedDependency(core, job);
@@ -85,8 +86,11 @@ function reviveDependents(core: Core, rootId: string): string[] {
   for (const parentId of ids) {
     for (const job of dependentsOf(parentId)) {
       // One with `run_if` that has not run yet waits for the new outcome.
-      if (core.jobs.has(job.id)) link(core, job);
-      else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
+      if (core.jobs.has(job.id)) {
+        link(core, job);
+        // A revived job that is skipped has that outcome already.
+        if (job.blockers === 0 && isNeedless(core, job)) conclude(core, job, SKIPPED);
+      } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job).id);
     }
   }

@@ -5,7 +5,7 @@
  * running execution then keeps its slot.
  */
 
-import { BROKER_FAILURES, type BrokerFailure, wholeOfQueue } from '@reelhost/protocol';
+import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
@@ -24,6 +24,7 @@ import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
+import { placeGiver } from '../sharing/lending.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
 import { isNeedless, unlink } from './dependencies.js';
 import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from './executions.js';
@@ -51,6 +52,8 @@ export function brokerError(type: BrokerFailure, message?: string): JobError {
 
 /** Handles the end of an execution: reported, refused or lost. `stopped` is false if it may still run. */
 export function endExecution(core: Core, execution: Execution, fate: Fate, stopped = true): void {
+  // The steps come first, so that the execution keeps its resources for those that are still stopping.
+  endSteps(core, execution.job, fate);
   freeExecution(core, execution, stopped);
   conclude(core, execution.job, fate);
 }
@@ -62,14 +65,31 @@ export function conclude(core: Core, job: Job, fate: Fate): void {
 }
 
 /** Cancels an unfinished job, and asks its executor to stop. */
-export function abort(core: Core, job: Job, message?: string): void {
+export function abort(core: Core, job: Job, error: JobError = brokerError('cancelled')): void {
   const execution = executionOf(core, job);
-  conclude(core, job, { to: 'cancelled', error: brokerError('cancelled', message) });
+  conclude(core, job, { to: 'cancelled', error });
   if (execution !== null) stopExecution(core, execution, 'cancel');
 }
 
-export function abortSteps(core: Core, { steps }: Job, message: string): void {
-  if (steps !== null) for (const step of [...steps]) abort(core, step, message);
+/** The end of a step that nobody has cancelled. The details tell its executor to keep what a later attempt can use. */
+export function stepInterruption(message = "its parent's attempt has ended"): JobError {
+  return { ...brokerError('cancelled', message), details: '{"interrupted":true}' };
+}
+
+/** A step lives within the attempt that has asked for it. */
+function endSteps(core: Core, job: Job, fate: Fate): void {
+  if (job.steps === null) return;
+  const isCancelled = fate.to === 'cancelled' && fate.error.details === undefined;
+  abortSteps(core, [...job.steps], isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
+  job.steps = null;
+}
+
+/** Also cancels their parts, such as chunks: the handler that would do so may have died. */
+export function abortSteps(core: Core, steps: readonly Job[], error: JobError): void {
+  if (steps.length === 0) return;
+  const queues = new Set(steps.map(({ id }) => partsQueue(id)));
+  const parts = [...core.jobs.values()].filter(({ definition }) => queues.has(definition.queue));
+  for (const job of [...steps, ...parts]) if (!isFinal(job.state)) abort(core, job, error);
 }
 
 /** Keeps only the id of a finished job. */
@@ -111,6 +131,7 @@ function move(core: Core, job: Job, fate: Fate): void {
   core.dispatchWanted = true;
   job.timer?.cancel();
   job.timer = null;
+  endSteps(core, job, fate);
   if (job.state === 'executing') {
     job.suspension = setSuspended(job.suspension, false, core.now.wall);
     if (job.execution !== null) detachExecution(core, job);
@@ -162,8 +183,6 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   core.recent.add(job);
   if (hasCommandOrder(job.id) && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
   tellSubscribers(core, job);
-  abortSteps(core, job, 'its parent has ended');
-  job.steps = null;
   if (job.step !== null) leaveParent(core, job, core.jobs.get(job.step.parent));
   core.queuedFirings.get(job.id)?.();
   core.queuedFirings.delete(job.id);
@@ -210,7 +229,7 @@ export function jobDue(core: Core, job: Job): void {
 }
 
 export function makeReady(core: Core, job: Job): void {
-  core.lanes.append(job, routeOf(core, job), core.jobs.get(wholeOfQueue(job.definition.queue) ?? ''));
+  core.lanes.append(job, routeOf(core, job), placeGiver(core, job));
   core.dispatchWanted = true;
 }
 

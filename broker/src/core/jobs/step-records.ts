@@ -1,4 +1,5 @@
 /** Finds the steps of a job, in the open turn or in the journal. */
+import { wholeOfQueue } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
 import { pathKey, type StepRecord } from '../model/step-record.js';
@@ -43,11 +44,11 @@ export function openSteps(job: Job): Job[] {
   return [...(job.steps ?? [])].flatMap((step) => [step, ...openSteps(step)]);
 }
 
-/** An unfinished step that this execution has asked for. One that only an earlier attempt wanted does not count. */
-export function unawaitedStep(core: Core, { job, executionId }: Execution): Job | undefined {
-  const isAsked = ({ step }: Job): boolean =>
-    step !== null && findStep(core, step.root, step.path)?.askedIn === executionId;
-  return job.steps === null ? undefined : [...job.steps].find(isAsked);
+/** The id of the attempt within which a step runs, or a part of a step. */
+export function parentExecutionOf(core: Core, job: Job): string | undefined {
+  if (job.step === null && job.foreign === 'submitted') return undefined;
+  const step = job.step ?? core.jobs.get(wholeOfQueue(job.definition.queue) ?? '')?.step;
+  return step ? core.jobs.get(step.parent)?.execution?.executionId : undefined;
 }
 
 /** Whether `job` is `whole` or one of its steps. */

@@ -1,18 +1,18 @@
 /**
- * Decides what an `enqueue` with `parent` and `step` gets: the job that has succeeded or still runs under that name, a
+ * Decides what an `enqueue` with `parent` and `step` gets: the job that has succeeded under that name, a
  * new job, or a refusal. docs/reference/local-protocol.md, Steps.
  */
 import type { Enqueue } from '@reelhost/protocol';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
-import { hasFailed, isFinal, type Job } from '../model/job.js';
+import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { dependentsFinder } from './dependencies.js';
 import { executionOf } from './executions.js';
 import { sameArgs } from './job-contents.js';
-import { abort, bury } from './settlement.js';
+import { bury } from './settlement.js';
 import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
 
 /** A step that needs a new job. */
@@ -38,7 +38,7 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
   if ('reason' in execution) return execution;
   const { root = parentId, path: outer = [] } = execution.job.step ?? {};
   const path = [...outer, name];
-  const terms: StepTerms = { parent: parentId, root, path, fingerprint, replaces: [] };
+  const terms: StepTerms = { parent: parentId, root, path, fingerprint };
   const record: StepRecord = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
   const earlier = findStep(core, root, path);
   const old = earlier === null ? null : findJob(core, earlier.job);
@@ -48,14 +48,14 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     if (earlier.askedAs === id) return { kind: 'known', job: old };
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
+  // The job of an earlier attempt has ended with that attempt.
+  if (hasFailed(old)) return { kind: 'new', terms, record, old };
   const isSame =
     old.definition.task === request.task &&
     old.step?.fingerprint === fingerprint &&
     sameArgs(core, old, request.args.text);
-  if (hasFailed(old) || !(isSame || isFinal(old.state))) return { kind: 'new', terms, record, old };
   if (!isSame) return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   recordStep(core, { ...record, job: old.id });
-  allowRepeat(core, old);
   return { kind: 'known', job: old };
 }
 
@@ -79,31 +79,18 @@ function limitFault(core: Core, { root, path }: StepTerms): Refusal | undefined 
   return undefined;
 }
 
-/** It is unfinished while any of its steps runs. */
+/** The root job is still in memory, because it cannot end before its steps. */
 function rootOf(core: Core, id: string): Job {
   return core.jobs.get(id) as Job;
-}
-
-/** A crash may have ended this step with its parent, and the broker not know it yet. The parent wants it run again. */
-function allowRepeat(core: Core, job: Job): void {
-  const execution = executionOf(core, job);
-  if (execution === null || execution.connection !== null) return;
-  execution.idempotent = true;
-  core.records.jobs.add(job);
 }
 
 /** Makes a new job the step. Call it before the job is admitted. */
 export function addStep(core: Core, job: Job, { terms, record, old }: NewStep): void {
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
-  else {
-    if (!isFinal(old.state)) abort(core, old, 'its parent has asked for it again with other arguments');
-    // A job that names it in `after` must still find that it has failed.
-    if ([...dependentsFinder(core)(old.id)].length === 0) bury(core, old);
-  }
-  const earlier = old === null ? [] : [old.id, ...(old.step?.replaces ?? [])];
-  const held = new Set([...core.holds.values()].map(({ jobId }) => jobId));
-  job.step = { ...terms, replaces: earlier.filter((id) => held.has(id)) };
+  // A job that names the old one in `after` must still find that it has failed.
+  else if ([...dependentsFinder(core)(old.id)].length === 0) bury(core, old);
+  job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);
   recordStep(core, record);

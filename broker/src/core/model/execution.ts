@@ -40,7 +40,7 @@ export class Execution implements StoredExecution {
     readonly runtimeId: string,
     public pid: number | null,
     readonly extension: boolean,
-    public idempotent: boolean,
+    readonly idempotent: boolean,
     readonly startedAt: number,
     public clock: RunClock,
     readonly job: Job,

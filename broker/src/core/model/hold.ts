@@ -27,6 +27,8 @@ export function isAhead(job: Job, { priority, order }: Place): boolean {
 export class Hold {
   /** Its job has ended or was requeued. Only then does the hold need a row of its own in the journal. */
   isLeftover = false;
+  /** The leftover's own work has stopped, but that of its steps has not. */
+  awaitsSteps = false;
   /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */
   sessionId: string | null = null;
   /** The executor that came back with this work after the broker had given it up, and owes its report. */

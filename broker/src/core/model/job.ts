@@ -61,8 +61,8 @@ export interface ExecutionTerms {
   readonly units?: ResourceUnits | undefined;
   /** For a step: the executions whose resources it uses, nearest first. See sharing/lending.ts. */
   readonly lenders?: readonly string[] | undefined;
-  /** For a step: its outermost job. The step itself may be removed before its work has stopped. */
-  readonly root?: string | undefined;
+  /** For a step and its parts: the parent's execution, whose hold lasts until this one has stopped. */
+  readonly parent?: string | undefined;
   /** It has given up its resources. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
 }

@@ -8,8 +8,6 @@ export interface StepTerms {
   /** The names of the steps from the root down to this one. */
   readonly path: readonly string[];
   readonly fingerprint: string | undefined;
-  /** Earlier jobs of this step that were still stopping when it was enqueued. */
-  readonly replaces: readonly string[];
 }
 
 /** The latest job of a step, and the latest request for it. */

@@ -15,7 +15,7 @@ import { isSameProcess } from '../model/identity.js';
 import { reservationOf } from '../model/job.js';
 import { isExecutorOf, loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
-import { awaitEnd, releaseHold } from '../sharing/holds.js';
+import { awaitEnd, isAwaited, releaseHold } from '../sharing/holds.js';
 import { renewTerms } from '../sharing/policy.js';
 import { reviewStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
@@ -106,7 +106,7 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   const execution = core.executions.get(entry.execution_id);
   if (execution === undefined || reservationOf(entry.execution_id) !== entry.reservation_id) return;
   if (execution.runtimeId !== peer.runtimeId) return;
-  if (execution.phase === 'detached' && execution.terms.needs === null) return;
+  if (execution.phase === 'detached' && !isAwaited(execution.terms)) return;
   // Only its own process may take it from a connection that is still open.
   if (execution.connection !== null && execution.terms.identity !== peer.identity) return;
   if (execution.connection !== null) execution.connection.inFlight--;
@@ -117,6 +117,8 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   execution.pid = peer.pid;
   execution.started = true;
   peer.inFlight++;
+  // Its steps have waited for it.
+  core.dispatchWanted = true;
   renewTerms(core, execution);
   // An executor whose work is still held says so again.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);

@@ -8,7 +8,6 @@ import { holdTimeLimit } from '../jobs/cancellation.js';
 import { freeExecution } from '../jobs/executions.js';
 import { opOf, programFailure } from '../jobs/job-contents.js';
 import { afterFailure, brokerError, endExecution, interrupt } from '../jobs/settlement.js';
-import { unawaitedStep } from '../jobs/step-records.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
@@ -97,7 +96,7 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxResultBytes : core.settings.maxResultBytes;
   const text = `the result has ${resultBytes} bytes, ${limit} are allowed`;
-  const open = unawaitedStep(core, execution)?.step;
+  const open = execution.job.steps?.values().next().value?.step;
   if (open && programFailure(request.result.text) === null) {
     const why = `it ended before its ${stepTitle(open)} did; let it wait for all its steps`;
     endFailed(core, execution, brokerError('step_unfinished', why), true);

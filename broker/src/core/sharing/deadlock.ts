@@ -14,7 +14,7 @@ import { stepTitle } from '../model/step-record.js';
 import { after, type Core } from '../state.js';
 import { Budget, type Counts } from './budget.js';
 import { nextPart } from './coordinator-wait.js';
-import { ancestorsOf, stepLack } from './lending.js';
+import { ancestorsOf, lendersAmong, stepLack } from './lending.js';
 import { queueLimit, serversOf } from './placement.js';
 import { needsOn } from './policy.js';
 
@@ -91,11 +91,19 @@ function allWaits(core: Core): Wait[] {
   return waits;
 }
 
-/** Assumes that all waiters are stuck, and drops those that can end even so, until none can. */
-function stuckAmong(core: Core, waits: readonly Wait[]): Stuck {
+/** The executions whose steps queue for resources, and those that cannot end before them. */
+export function runsBehindSteps(core: Core): Execution[] {
+  const scripts = [...core.executions.values()].filter(
+    (run) => (run.job.steps?.size ?? 0) > 0 && lendersAmong([run, ...ancestorsOf(core, run.job)]).length === 0,
+  );
+  return [...stuckAmong(core, allWaits(core), scripts)].filter((run) => !core.coordinators.has(run));
+}
+
+/** Assumes that all waiters are stuck, and drops those that can end even so, until none can. The `given` ones stay. */
+function stuckAmong(core: Core, waits: readonly Wait[], given: readonly Execution[] = []): Stuck {
   let stuck = new Set(waits.map(({ waiter }) => waiter));
   for (;;) {
-    const left = new Set<Execution>();
+    const left = new Set(given);
     for (const { waiter, job } of waits) {
       if (stuck.has(waiter) && !left.has(waiter) && whyEndless(core, job, stuck) !== undefined) left.add(waiter);
     }
@@ -137,19 +145,25 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   return whyBlocked(core, job, runs, budget);
 }
 
-function among(runs: readonly Execution[]): Counts {
+export function among(runs: readonly Execution[]): Counts {
   return (id) => runs.some(({ executionId }) => executionId === id);
 }
 
 /** An executor may still come for a task that has none. */
-function whyBlocked(core: Core, job: Job, runs: readonly Execution[], budget: Budget): string | undefined {
+export function whyBlocked(
+  core: Core,
+  job: Job,
+  runs: readonly Execution[],
+  budget: Budget,
+  servers: readonly Peer[] = serversOf(core, job),
+): string | undefined {
   const ancestors = ancestorsOf(core, job);
   const isStep = ancestors.length > 0;
   const { queue, sessionId } = job.definition;
   const isInSession = sessionId !== null;
   if (!isInSession && runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
     return `all places of queue ${queue} are held by jobs that wait for others`;
-  const reasons = serversOf(core, job).map((peer) => {
+  const reasons = servers.map((peer) => {
     const executor = `executor ${peer.name ?? peer.runtimeId}`;
     const taken = runs.filter(({ connection }) => connection === peer).length;
     if (taken >= peer.maxConcurrency) return `all slots of ${executor} are held by jobs that wait for others`;

@@ -3,13 +3,14 @@
  * dead and its programs are gone. A cancel, a timeout, a lost connection and a restart of the broker prove none of these.
  *
  * An execution without resources has a hold only as a leftover, because a whole-host job must wait for it too.
+ * A parent's hold also lasts until its steps have stopped: they may use its resources without having asked for them.
  */
 import type { ResumeEntry } from '@reelhost/protocol';
 import { findSession } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { Hold } from '../model/hold.js';
 import { instanceIdOf } from '../model/identity.js';
-import { reservationOf } from '../model/job.js';
+import { type ExecutionTerms, reservationOf } from '../model/job.js';
 import { isExecutorOf, type Peer } from '../model/peer.js';
 import { usedMs } from '../model/run-clock.js';
 import { after, type Core, hostTime, isDead, log } from '../state.js';
@@ -37,10 +38,25 @@ export function releaseHold(core: Core, executionId: string): void {
   if (hold === undefined) return;
   hold.timer?.cancel();
   if (hold.connection !== null) hold.connection.inFlight--;
+  hold.connection = null;
+  core.dispatchWanted = true;
+  hold.awaitsSteps = hold.isLeftover && hasStoppingSteps(core, executionId);
+  if (hold.awaitsSteps) return;
   if (hold.isLeftover) core.records.holds.set(executionId, null);
   core.holds.delete(executionId);
-  core.dispatchWanted = true;
   markSession(core, hold, true);
+  const { parent = '' } = hold.run.terms;
+  if (core.holds.get(parent)?.awaitsSteps === true) releaseHold(core, parent);
+}
+
+export function hasStoppingSteps(core: Core, executionId: string): boolean {
+  for (const { run } of core.holds.values()) if (run.terms.parent === executionId) return true;
+  return false;
+}
+
+/** Whether other work must know when this execution has stopped: the next user of its resources, or its parent. */
+export function isAwaited({ needs, parent }: ExecutionTerms): boolean {
+  return needs !== null || parent !== undefined;
 }
 
 /** Records in the session of a leftover whether its work has stopped. */
@@ -60,7 +76,7 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
   hold.connection = null;
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
-  const leftMs = terms.needs === null ? 0 : Math.max(0, hold.timeoutMs - elapsedMs);
+  const leftMs = isAwaited(terms) ? Math.max(0, hold.timeoutMs - elapsedMs) : 0;
   const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
   const look = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);
@@ -68,7 +84,7 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
       hold.timer = after(core, LOOK_MS, look);
       return;
     }
-    if (terms.needs !== null) log(core, 'warn', 'hold.expired', { jobId: hold.jobId, runtimeId, peerPid: pid });
+    if (isAwaited(terms)) log(core, 'warn', 'hold.expired', { jobId: hold.jobId, runtimeId, peerPid: pid });
     // Nothing proves that the work has stopped.
     hold.sessionId = null;
     releaseHold(core, executionId);
@@ -91,8 +107,8 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 }
 
 /**
- * An executor is back. It owes a report for each holder of resources or of a session that it still runs, because it
- * would not report the end of unwanted work. Other leftovers that still run expire by themselves.
+ * An executor is back. It owes a report for each step, or holder of resources or of a session, that it still runs,
+ * because it would not report the end of unwanted work. Other leftovers that still run expire by themselves.
  */
 export function reviewLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {
@@ -101,7 +117,7 @@ export function reviewLeftovers(core: Core, peer: Peer, entries: readonly Resume
     if (entry === undefined && !isExecutorOf(peer, hold.run)) continue;
     if (entry?.state !== 'running') {
       if (entry !== undefined || hold.connection === null) releaseHold(core, id);
-    } else if (hold.run.terms.needs !== null || hold.sessionId !== null) {
+    } else if (isAwaited(hold.run.terms) || hold.sessionId !== null) {
       hold.timer?.cancel();
       if (hold.connection !== null) hold.connection.inFlight--;
       hold.connection = peer;

@@ -1,6 +1,6 @@
 /**
  * What a step may take of the host while its parent runs. It borrows the resources of the nearest ancestor that holds
- * any. Only running work holds it back: a job that waits with a claim may be waiting for the step's own parent.
+ * any. This file counts only running work; step-queue.ts adds those that wait.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -9,6 +9,7 @@ import type { ExecutionTerms, Job } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
 import { Budget, type Counts, EVERYTHING } from './budget.js';
+import { needsOn } from './policy.js';
 import { lenderOf, pickUnits } from './units.js';
 
 /** The executions that wait for a step, nearest first. Empty for a job that is placed like any other. */
@@ -34,6 +35,19 @@ export function ancestorsOf(core: Core, job: Job): Ancestors {
 /** Those that hold resources. */
 export function lendersAmong(ancestors: Ancestors): Ancestors {
   return ancestors.filter(({ terms }) => Object.keys(terms.needs?.uses ?? {}).length > 0);
+}
+
+/**
+ * The job whose place in the queue this one takes. A part takes that of its whole. A step gets a place of its own, unless
+ * it borrows, or needs only a slot of an executor where an ancestor has one: the jobs ahead wait for that ancestor.
+ */
+export function placeGiver(core: Core, job: Job): Job | undefined {
+  const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
+  if (job.step === null) return whole;
+  const ancestors = ancestorsOf(core, job);
+  const sharesSlots = ({ connection }: Execution): boolean =>
+    connection?.tasks.has(job.definition.task) === true && needsOn(core, job, connection) === null;
+  return lendersAmong(ancestors).length > 0 || ancestors.some(sharesSlots) ? whole : undefined;
 }
 
 /** Why a step may never have what it needs. Two jobs that each hold one resource and wait for another would deadlock. */
@@ -99,7 +113,6 @@ export function takeResources(core: Core, job: Job, needs: Needs): Pick<Executio
   });
   return {
     units: picked.length === 0 ? undefined : Object.fromEntries(picked),
-    // Not its ancestors: one that is interrupted hides those from which the resources came.
     lenders: [lender.executionId, ...(lender.terms.lenders ?? [])],
   };
 }

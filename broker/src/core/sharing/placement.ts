@@ -22,9 +22,20 @@ import { isDraining, needsOn } from './policy.js';
 
 /**
  * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
- * parent of a step.
+ * parent of a step. `parent`: the executor of a step's parent is away, so that attempt may be dead.
  */
-const OBSTACLES = ['executor', 'loan', 'stopping', 'paused', 'capacity', 'queue', 'slot', 'host', 'resource'] as const;
+const OBSTACLES = [
+  'executor',
+  'parent',
+  'loan',
+  'stopping',
+  'paused',
+  'capacity',
+  'queue',
+  'slot',
+  'host',
+  'resource',
+] as const;
 type Obstacle = (typeof OBSTACLES)[number];
 
 export type Placement = { readonly needs: Needs | null } & (
@@ -96,6 +107,7 @@ function ruleAgainst(
   if (sessionId !== null) return null;
   // A reserved job has begun too, on the executor that starts for it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
+  if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
   if (!hasBegun && (ancestors.length === 0 ? isDraining(core, peer) : takesNoStep(core, peer))) return 'stopping';
   // A pause lets the parent of a step finish, unless it suspends it.

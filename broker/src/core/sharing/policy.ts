@@ -1,4 +1,5 @@
 /** Applies the owner's policy to executors and their work. docs/reference/local-protocol.md, Sharing a host. */
+import { parentExecutionOf } from '../jobs/step-records.js';
 import type { Execution } from '../model/execution.js';
 import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
@@ -56,13 +57,13 @@ export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): 
   const { name, identity, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  const root = job.step?.root;
-  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, root, outlives: false };
+  const parent = parentExecutionOf(core, job);
+  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, parent, outlives: false };
   const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
     string,
     unknown
   >;
-  return { name, silenceMs, excused, needs, identity, mark, root, outlives: attributes['outlivesExecutor'] === true };
+  return { name, silenceMs, excused, needs, identity, mark, parent, outlives: attributes['outlivesExecutor'] === true };
 }
 
 /** Running work takes the resources that the policy now gives it, and keeps those that it had, with their units. */
@@ -74,6 +75,7 @@ export function renewTerms(core: Core, execution: Execution): void {
   const terms = {
     ...renewed,
     outlives: renewed.outlives || before.outlives,
+    parent: before.parent ?? renewed.parent,
     units: before.units,
     lenders: before.lenders,
     hasCoordinated: before.hasCoordinated,

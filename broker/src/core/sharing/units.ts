@@ -47,7 +47,7 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
   return { ...needs, uses };
 }
 
-/** The execution in whose hold the resources of a step are counted. A step that outlives its lenders counts itself. */
+/** The execution in whose hold the resources of a step are counted. A coordinator has given its own up. */
 export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
   // A coordinator that is stopping has a hold again, but no resources.
   return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);

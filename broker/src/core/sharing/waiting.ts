@@ -11,6 +11,7 @@ import { Budget } from './budget.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from './lending.js';
 import { isPausedFor, place, queueLimit } from './placement.js';
 import { needsOn } from './policy.js';
+import { placeInQueue } from './step-queue.js';
 import { countedNeeds, lenderOf } from './units.js';
 
 const SHOWN_JOBS = 10;
@@ -25,6 +26,8 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
     return { reason: 'dependency', message: named(jobs), jobs: jobs.slice(0, SHOWN_JOBS) };
   }
   const stopping = stoppingDependency(core, job);
+  if (stopping === job.id)
+    return { reason: 'dependency', message: 'its last attempt, which is still stopping', jobs: [stopping] };
   if (stopping !== undefined)
     return { reason: 'dependency', message: `job ${stopping}, which is still stopping`, jobs: [stopping] };
   const probe = job.timer === null ? core.outages.probeBefore(job) : undefined;
@@ -52,7 +55,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
   const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
-  const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
+  const { obstacle, peer, needs } = placeInQueue(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs);
@@ -62,6 +65,12 @@ function obstacleView(core: Core, job: Job): WaitingView {
       // Some executors withdraw their tasks during a pause.
       if (ancestors.length === 0 && isPausedFor(core, job, null)) return PAUSED;
       return { reason: 'executor', message: `an executor that serves ${task}` };
+    case 'parent':
+      return {
+        reason: 'dependency',
+        message: "its parent's executor to reconnect",
+        jobs: ancestors.map((run) => run.job.id),
+      };
     case 'paused':
       return PAUSED;
     case 'stopping':
@@ -81,9 +90,9 @@ function obstacleView(core: Core, job: Job): WaitingView {
         ...rivals(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
       };
     case 'resource': {
-      const resources =
-        ancestors.length > 0 ? scarceForStep(core, ancestors, needs as Needs) : budget.scarce(needs as Needs);
-      if (lendersAmong(ancestors).length > 0)
+      const borrows = lendersAmong(ancestors).length > 0;
+      const resources = borrows ? scarceForStep(core, ancestors, needs as Needs) : budget.scarce(needs as Needs);
+      if (borrows)
         return {
           reason: 'resource',
           message: `resource ${resources.join(' and ')}, held by another step of its job`,

@@ -58,8 +58,11 @@ export class Coordinator {
     } catch (error) {
       const folder = chunkFolderOf(stateDir, context.jobId);
       if (folder === undefined) throw error;
-      if (!context.signal.aborted) throw await this.#afterFailure(asTaskError(error, folder), folder);
-      if (await this.steps.isCancelled()) await this.discard();
+      // The cancel of a part may arrive before the job's own.
+      const cancellation = await this.steps.cancellation().catch(() => undefined);
+      if (cancellation === 'cancelled') await this.discard();
+      else if (cancellation === 'interrupted') await this.steps.cancelAll();
+      else if (!context.signal.aborted) throw await this.#afterFailure(asTaskError(error, folder), folder);
       throw error;
     } finally {
       this.reporter.end();

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isInterruptedStep } from '@reelhost/daemon/internal';
 import {
   jobFile,
   LOCAL_RUN_TASK,
@@ -20,6 +21,7 @@ import {
   type JobHandle,
   type JobOutcome,
   type JsonObject,
+  type OutcomeError,
   type ProgressReport,
   partsQueue,
   TaskError,
@@ -105,17 +107,17 @@ export class StepJobs {
     return (await (await this.#broker()).status(id)).completedAt !== null;
   }
 
-  /** An abort alone does not tell: the broker also gives up an execution that was away too long, and starts another. */
-  async isCancelled(): Promise<boolean> {
+  /**
+   * How the job was cancelled, if it was: by a user, or with its script's attempt. An abort alone does not tell: the broker
+   * also gives up an execution that was away too long, and starts another.
+   */
+  async cancellation(): Promise<'cancelled' | 'interrupted' | undefined> {
     const client = await this.#broker();
-    if (!client.isConnected) return false;
-    try {
-      return (await client.status(this.job.context.jobId)).state === 'cancelled';
-    } catch (error) {
-      // A script's step that is replaced is cancelled and removed at once.
-      if (error instanceof BrokerError && error.code === 'job_expired') return true;
-      throw error;
-    }
+    if (!client.isConnected) return undefined;
+    const { data } = await client.inspect('job', { id: this.job.context.jobId });
+    const { state, error } = data as { state: string; error: OutcomeError | null };
+    if (state !== 'cancelled') return undefined;
+    return isInterruptedStep(error) ? 'interrupted' : 'cancelled';
   }
 
   /** Cancels the steps of this and earlier runs. */

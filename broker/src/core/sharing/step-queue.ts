@@ -1,0 +1,56 @@
+/**
+ * A step that borrows nothing waits behind the jobs and clients that asked for its resources earlier. It passes only
+ * those that cannot start before a script has ended, because that script may be waiting for the step.
+ */
+import { isAhead } from '../model/hold.js';
+import { isSuspect, type Job, runsBefore } from '../model/job.js';
+import type { Needs } from '../model/needs.js';
+import type { Route } from '../model/ready-lanes.js';
+import type { Core } from '../state.js';
+import { Budget } from './budget.js';
+import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
+import { ancestorsOf, lendersAmong } from './lending.js';
+import { type Placement, place } from './placement.js';
+import { awaitedNeeds } from './units.js';
+
+/** Like {@link place}, which holds a step back only for running work. */
+export function placeInQueue(core: Core, job: Job, route: Route, budget: Budget): Placement {
+  const placement = place(core, job, route, budget);
+  if (placement.obstacle !== null || core.claims.length + core.holdWaiters.size === 0) return placement;
+  const ancestors = ancestorsOf(core, job);
+  if (ancestors.length === 0 || lendersAmong(ancestors).length > 0) return placement;
+  const { needs } = placement;
+  // The budget counts every earlier waiter, so most steps need no closer check.
+  if (budget.lack(needs) === null) return placement;
+  const earlier = needsAhead(core, job);
+  if (earlier.some(({ exclusive }) => exclusive || needs?.exclusive)) return { ...placement, obstacle: 'host' };
+  const left = new Budget(core);
+  for (const each of earlier) left.take(each);
+  return needs !== null && left.scarce(needs).length > 0 ? { ...placement, obstacle: 'resource' } : placement;
+}
+
+/** The needs of the waiters that a step must not pass. */
+function needsAhead(core: Core, step: Job): Needs[] {
+  const runs = runsBehindSteps(core);
+  // What those runs hold, and what the waiters behind them keep from later ones.
+  const blocked = new Budget(core, among(runs));
+  const ahead: Needs[] = [];
+  const clients = new Map(core.holdWaiters);
+  const addClientsBefore = (job: Job): void => {
+    for (const [key, client] of clients) {
+      if (isAhead(job, client) || core.holds.has(key)) continue;
+      clients.delete(key);
+      if (blocked.lack(client.needs) === null) ahead.push(awaitedNeeds(core, client));
+      else blocked.take(client.needs);
+    }
+  };
+  for (const { job, needs, peer } of core.claims) {
+    if (!runsBefore(job, step)) continue;
+    addClientsBefore(job);
+    const isBehindSuspect = isSuspect(job) && runs.some((run) => run.connection === peer && isSuspect(run.job));
+    if (isBehindSuspect || whyBlocked(core, job, runs, blocked, [peer]) !== undefined) blocked.take(needs);
+    else ahead.push(needs);
+  }
+  addClientsBefore(step);
+  return ahead;
+}
