@@ -114,6 +114,14 @@ export const LIMITS = {
     'journal size above which the oldest finished jobs are removed',
   ),
   maxOutputBytes: row('bytes', 64 * MIB, 1_024, 1_024 * GIB, 'the middle is dropped', 'output of a job'),
+  maxStepOutputBytes: row(
+    'bytes',
+    4 * GIB,
+    1_024,
+    1_024 * GIB,
+    'the step says that it cannot be replayed',
+    'standard output of a command step',
+  ),
   maxOutputTotalBytes: row(
     'bytes',
     GIB,
@@ -192,6 +200,8 @@ export function settingsOf(
   const values = Object.fromEntries(given) as Record<LimitKey, number>;
   // Up to 0.2.0 one limit held for all connections, and operators rely on that.
   values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
+  // Up to 0.5.0 an operator raised max_output_bytes for the sake of steps too.
+  values.maxStepOutputBytes = named.maxStepOutputBytes ?? Math.max(values.maxStepOutputBytes, values.maxOutputBytes);
   for (const [inner, outer, room] of INSIDE) {
     if (values[inner] + room <= values[outer]) continue;
     if (named[inner] !== undefined && named[outer] !== undefined) {

@@ -58,6 +58,13 @@ test('the oldest output is evicted, no more than needed, and its marker goes wit
   expect(readdirSync(dir).sort()).toEqual([A, C]);
 });
 
+test('the large output of a step is evicted before older output', async () => {
+  const { print, kept } = await storeOf(12);
+  await print(A);
+  await print(B, 30);
+  expect(kept()).toEqual([A]);
+});
+
 test('a running job counts once, with its latest size, and outlasts finished ones', async () => {
   const { store, running, print, kept } = await storeOf(3);
   running.set('execution', A);

@@ -32,6 +32,8 @@ interface Entry {
 
 /** What a folder or file takes at least. Counting it also bounds their number. */
 const BLOCK_BYTES = 4_096;
+/** The unused ends of the blocks of one job's files. */
+const OVERHEAD_BYTES = 16 * BLOCK_BYTES;
 const SLICE_MS = 5;
 /** The pause after a listing is this many times as long as the listing. */
 const LISTING_PAUSE = 50;
@@ -129,9 +131,11 @@ export class OutputStore implements Chore {
     });
     const { maxOutputTotalBytes } = this.limits;
     if (this.#bytes <= maxOutputTotalBytes) return;
+    // Only a step's output gets this large. It goes first, or it would push out that of every earlier job.
+    const isOversized = ({ bytes }: Entry): boolean => bytes > 2 * (this.limits.maxOutputBytes + OVERHEAD_BYTES);
     const oldestFirst = [...this.#entries]
       .filter(([, { bytes }]) => bytes > 0)
-      .sort(([, a], [, b]) => a.writtenAt - b.writtenAt)
+      .sort(([, a], [, b]) => Number(isOversized(b)) - Number(isOversized(a)) || a.writtenAt - b.writtenAt)
       .map(([id]) => id);
     let neededBytes = 0;
     await this.#each(oldestFirst, (id) => {

@@ -3,7 +3,7 @@
  * ignores unknown fields. The files in sdk/conformance/corpus show each message, and a test compares the broker's own
  * messages with them.
  */
-import type { ResourceCounts, ResourceUnits } from './host-policy.js';
+import type { ResourceCounts, ResourceUnits, TaskPolicy } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
 import type { ConnectionMode, EnqueueOptions, ProgressReport } from './request-messages.js';
 
@@ -242,6 +242,10 @@ export interface Execute extends Base<'execute'> {
   readonly foreign?: boolean;
   /** The job may pin cached sources in its session. */
   readonly may_pin?: boolean;
+  /** For a step and its parts: the limit of its standard output, and the rules that it inherits. */
+  readonly step_rules?: Pick<TaskPolicy, 'ignore_pause' | 'cpu_priority'> & {
+    readonly max_output_bytes?: number | undefined;
+  };
   readonly session_id?: string;
 }
 

@@ -3,10 +3,11 @@
  * unknown ones. For an unknown type it returns undefined, and the caller ignores the message.
  */
 
-import type { BrokerMessage, DependencyView, JobError, WireError } from './broker-messages.js';
+import type { BrokerMessage, DependencyView, Execute, JobError, WireError } from './broker-messages.js';
 import type { Envelope } from './envelope.js';
 import { readProgress } from './extension-requests.js';
 import type { ResourceCounts, ResourceUnits } from './host-policy.js';
+import { readCpuPriority } from './host-policy.js';
 import { type JsonObject, type JsonValue, RAW_NULL, RawJson } from './json/raw.js';
 
 /** A message of the broker lacks a required field. */
@@ -95,6 +96,7 @@ export function readPush(envelope: Envelope): Push | undefined {
       const uses = envelope.value('uses');
       const units = envelope.value('units');
       const after = envelope.value('after');
+      const stepRules = envelope.value('step_rules');
       const sessionId = envelope.value('session_id');
       return {
         type: 'execute',
@@ -116,6 +118,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
         ...(envelope.value('foreign') === true ? { foreign: true } : {}),
         ...(envelope.value('may_pin') === true ? { may_pin: true } : {}),
+        ...(isObject(stepRules) ? { step_rules: readStepRules(stepRules) } : {}),
       };
     }
     case 'cancel_execution': {
@@ -173,4 +176,13 @@ export function readPush(envelope: Envelope): Push | undefined {
     }
   }
   return undefined;
+}
+
+function readStepRules(rules: Readonly<Record<string, unknown>>): NonNullable<Execute['step_rules']> {
+  const { max_output_bytes: bytes, ignore_pause: ignoresPause, cpu_priority: priority } = rules;
+  return {
+    max_output_bytes: typeof bytes === 'number' && bytes > 0 ? bytes : undefined,
+    ignore_pause: ignoresPause === true || undefined,
+    cpu_priority: readCpuPriority(priority),
+  };
 }

@@ -22,6 +22,13 @@ export type ResourceUnits = Readonly<Record<string, readonly string[]>>;
 /** Programs get several units joined by commas, and may get one as an argument. */
 const UNIT_NAME = /^(?![- ])[^,\p{Cc}\p{Cs}]{1,128}(?<! )$/u;
 
+const CPU_PRIORITIES = ['normal', 'low', 'lowest'] as const;
+
+/** Undefined for any other value. */
+export function readCpuPriority(value: unknown): TaskPolicy['cpu_priority'] {
+  return CPU_PRIORITIES.find((known) => known === value);
+}
+
 /** Rules for every job of a task. */
 export interface TaskPolicy {
   /** A list takes one unit for each entry. */
@@ -30,6 +37,8 @@ export interface TaskPolicy {
   readonly exclusive?: boolean | undefined;
   /** Jobs start even while the host is paused or outside its hours. */
   readonly ignore_pause?: boolean | undefined;
+  /** The broker only passes it on to the steps of each job. */
+  readonly cpu_priority?: 'normal' | 'low' | 'lowest' | undefined;
 }
 
 /** Rules for every job that an executor runs. */
@@ -134,7 +143,7 @@ function readCapacity(counted: unknown, units: unknown): ResourceCounts | string
   return readCounts(Object.entries(capacityOf({ resources: counted, units } as HostPolicy)));
 }
 
-const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause'];
+const TASK_KEYS = ['uses', 'exclusive', 'ignore_pause', 'cpu_priority'];
 const KEYS = {
   tasks: [...TASK_KEYS, 'retries'],
   executors: [
@@ -176,7 +185,9 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
   const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
-  const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...flags } = rest;
+  const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...more } = rest;
+  const { cpu_priority: priority = 'normal', ...flags } = more;
+  if (readCpuPriority(priority) === undefined) return 'cpu_priority must be "normal", "low" or "lowest"';
   if (typeof privacy !== 'boolean' && privacy !== 'auto') return 'private_socket must be true, false or "auto"';
   if (!isCount(idleMs, Number.MAX_SAFE_INTEGER)) return 'idle_stop_ms must be a whole number above 0';
   if (!Array.isArray(tasks) || !tasks.every((task) => isBoundedText(task, MAX_KEY_BYTES)))

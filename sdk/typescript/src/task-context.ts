@@ -26,6 +26,8 @@ export interface TaskContext {
   readonly cwd?: string | undefined;
   /** True if the job may pin cached sources in its session. Only for a task with the attribute `knowsPins`. */
   readonly mayPin?: boolean | undefined;
+  /** Set for a step of another job: what it inherits from that job, as the broker has sent it. */
+  readonly stepRules?: Execute['step_rules'];
   /** The submitter's umask, if it sent one. */
   readonly umask?: number | undefined;
   /** True if another user of a shared socket has submitted the job. */
@@ -85,6 +87,7 @@ export function taskContext(source: ContextSource): TaskContext {
     attempt: order.attempt ?? 1,
     cwd: order.cwd,
     mayPin: order.may_pin,
+    stepRules: order.step_rules,
     umask: order.umask,
     isForeign: order.foreign,
     units: order.units ?? {},

@@ -11,8 +11,14 @@ const GAPS: Readonly<Record<GapReason, string>> = {
   failed: 'a file could not be written, or is damaged',
 };
 
-export function gapText({ reason, bytes }: { readonly reason: GapReason; readonly bytes?: number }): string {
-  return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${GAPS[reason]}`;
+const STEP_LIMITS = 'over the limit max_step_output_bytes, or max_output_bytes for standard error';
+
+export function gapText(
+  { reason, bytes }: { readonly reason: GapReason; readonly bytes?: number },
+  isStep = false,
+): string {
+  const why = isStep && reason === 'limit' ? STEP_LIMITS : GAPS[reason];
+  return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${why}`;
 }
 
 /** The end of each stream in the job's last run. Undefined if none is kept, or if it is another user's. */

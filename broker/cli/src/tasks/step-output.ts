@@ -1,8 +1,10 @@
 /**
  * Passes the output of a command step on, byte for byte. Standard output is a value to the script: it is that of one run
  * and whole, or the step is an error. So it is live only for a new job with one attempt, and otherwise follows the
- * job's end. Standard error is a log, which shows all runs.
+ * job's end. If a live run is interrupted, the next one continues it only if it has begun with the same bytes. Standard
+ * error is a log, which shows all runs.
  */
+import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
 import { type OutputPart, OutputReader, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
@@ -13,6 +15,7 @@ import { gapText } from '../logs/job-output.js';
 import { remark } from '../terminal/terminal.js';
 
 const POLL_MS = 50;
+const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
 
 /** What a job's outcome says about its standard output. */
@@ -21,6 +24,8 @@ interface Stdout {
   /** Set if the outcome holds all of it. */
   readonly whole: Buffer | undefined;
   readonly hasStderr: boolean;
+  /** Why the files lack something, if the executor has said so. */
+  readonly loss: string | undefined;
 }
 
 export class StepOutput {
@@ -29,6 +34,8 @@ export class StepOutput {
   #passed: number | 'all' | undefined;
   #run = 0;
   #printedBytes = 0;
+  readonly #printed = createHash('sha256');
+  /** Another run has begun after something was printed. */
   #isMixed = false;
   #isInLine = false;
 
@@ -52,11 +59,17 @@ export class StepOutput {
     const stdout = stdoutOf(outcome);
     if (stdout === undefined) return;
     if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);
-    if (!this.#isMixed && this.#printedBytes < stdout.bytes) await this.#printRest(stdout);
+    const delivery = await this.#printRest(stdout);
     if (outcome.state !== 'completed') return;
-    if (this.#isMixed || this.#printedBytes > stdout.bytes)
-      throw this.#error('ran again after a part of its output was passed on; for its last output, retry the script');
-    if (this.#printedBytes < stdout.bytes) throw this.#notWhole();
+    if (delivery === 'differs')
+      throw this.#error(
+        'ran again with other output after a part was passed on; for its last output, retry the script',
+      );
+    if (delivery === 'lost') throw this.#notWhole(stdout);
+    const { loss, whole, bytes } = stdout;
+    if (this.step.parent === undefined || loss === undefined || whole !== undefined) return;
+    if (this.#wholeRun(bytes) === undefined)
+      this.#note(`step "${this.step.name}" cannot be replayed, as its output is not kept: ${loss}; ${USE_A_FILE}`);
   }
 
   /** Lets a message begin on a line of its own. */
@@ -69,7 +82,7 @@ export class StepOutput {
   async #prepareReplay(): Promise<void> {
     const stdout = stdoutOf(await this.handle.outcome);
     this.#passed = this.#wholeRun(stdout?.bytes);
-    if (this.#passed === undefined && stdout?.whole === undefined) throw this.#notWhole();
+    if (this.#passed === undefined && stdout?.whole === undefined) throw this.#notWhole(stdout);
   }
 
   async #copyFiles(): Promise<void> {
@@ -94,24 +107,37 @@ export class StepOutput {
       this.#run = part.run;
       this.#isMixed ||= this.#printedBytes > 0;
     } else if (part.kind === 'gap') {
-      this.#note(gapText(part));
+      this.#note(gapText(part, this.step.parent !== undefined));
       if (this.#passed === 'all') this.#passed = undefined;
     } else if (part.stream === 'stderr' || (!this.#isMixed && [this.#run, 'all'].includes(this.#passed ?? ''))) {
       await this.#write(part.stream, part.bytes);
     }
   }
 
-  /** Prints nothing unless all of it is kept. */
-  async #printRest({ bytes, whole }: Stdout): Promise<void> {
-    if (whole !== undefined) return this.#write('stdout', whole.subarray(this.#printedBytes));
-    if (this.#wholeRun(bytes) === undefined) return;
-    let offset = 0;
-    for (const part of readOutput(this.#folder, this.handle.jobId)) {
-      if (part.kind !== 'bytes' || part.stream !== 'stdout') continue;
-      const rest = part.bytes.subarray(this.#printedBytes - offset);
-      offset += part.bytes.length;
-      await this.#write('stdout', rest);
+  /** Prints nothing unless the last run's output is kept whole, and begins with what was printed. */
+  async #printRest({ bytes, whole }: Stdout): Promise<'whole' | 'differs' | 'lost'> {
+    if (this.#printedBytes > bytes) return 'differs';
+    if (whole === undefined) {
+      if (!this.#isMixed && this.#printedBytes === bytes) return 'whole';
+      if (this.#wholeRun(bytes) === undefined) return 'lost';
     }
+    const head = createHash('sha256');
+    let unchecked = this.#printedBytes;
+    for (const chunk of whole === undefined ? this.#keptStdout() : [whole]) {
+      const repeated = chunk.subarray(0, unchecked);
+      unchecked -= repeated.length;
+      if (repeated.length > 0) {
+        head.update(repeated);
+        if (unchecked === 0 && !head.digest().equals(this.#printed.copy().digest())) return 'differs';
+      }
+      await this.#write('stdout', chunk.subarray(repeated.length));
+    }
+    return unchecked === 0 && this.#printedBytes === bytes ? 'whole' : 'lost';
+  }
+
+  *#keptStdout(): Generator<Buffer> {
+    for (const part of readOutput(this.#folder, this.handle.jobId))
+      if (part.kind === 'bytes' && part.stream === 'stdout') yield part.bytes;
   }
 
   /** The last run, if its files have this much standard output. A gap may be in standard error only. */
@@ -127,7 +153,10 @@ export class StepOutput {
 
   async #write(stream: OutputStream, bytes: Buffer): Promise<void> {
     if (bytes.length === 0) return;
-    if (stream === 'stdout') this.#printedBytes += bytes.length;
+    if (stream === 'stdout') {
+      this.#printedBytes += bytes.length;
+      this.#printed.update(bytes);
+    }
     if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) => {
       process[stream].write(bytes, resolve);
@@ -143,9 +172,10 @@ export class StepOutput {
     remark(`reelhost: ${text}`);
   }
 
-  #notWhole(): CommandError {
-    const advice = `let it write large output to a file; ${START_AFRESH}`;
-    return this.#error(`has succeeded, but its output is no longer whole; ${advice}`);
+  #notWhole(stdout: Stdout | undefined): CommandError {
+    const why = stdout?.loss === undefined ? '' : `: ${stdout.loss}`;
+    const more = this.step.parent === undefined ? 'outside a job, only max_output_bytes are kept' : START_AFRESH;
+    return this.#error(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
   }
 
   #error(what: string): CommandError {
@@ -164,5 +194,6 @@ function stdoutOf(outcome: JobOutcome): Stdout | undefined {
     bytes: numberOf(fields['stdoutBytes']) ?? Buffer.byteLength(text),
     whole: isWhole ? Buffer.from(text) : undefined,
     hasStderr: Boolean(textOf(fields['stderr'])),
+    loss: textOf(fields['outputNotKept']) ?? undefined,
   };
 }

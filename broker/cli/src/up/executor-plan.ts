@@ -110,6 +110,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     uses,
     exclusive,
     ignore_pause,
+    cpu_priority: block.cpu_priority,
     max_silence_ms: max_silence_sec && max_silence_sec * 1_000,
   };
   const part = { ...base, name: `executor ${name}`, workingDir: block.working_dir, rules };
@@ -153,7 +154,11 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
   const isInPolicy = host.config.broker.enabled;
   return {
     ...base,
-    rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
+    rules: {
+      ...base.rules,
+      cpu_priority: block.cpu_priority,
+      ...(isInPolicy && { max_concurrency: block.concurrency }),
+    },
     name: `task ${block.name}`,
     file: process.execPath,
     args: [

@@ -344,9 +344,9 @@ export class HostParts {
     return {
       ...resourcePolicy(config.resources),
       tasks: Object.fromEntries(
-        config.task.map(({ name, uses, exclusive, ignore_pause, retries }) => [
+        config.task.map(({ name, uses, exclusive, ignore_pause, cpu_priority, retries }) => [
           name,
-          { uses, exclusive, ignore_pause, retries },
+          { uses, exclusive, ignore_pause, cpu_priority, retries },
         ]),
       ),
       executors: Object.fromEntries(executors),

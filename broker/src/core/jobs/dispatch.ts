@@ -20,6 +20,7 @@ import type { Placement } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
 import { requestStart } from '../sharing/standby.js';
 import { placeInQueue } from '../sharing/step-queue.js';
+import { stepRulesOf } from '../sharing/step-rules.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { limitTime } from './cancellation.js';
@@ -230,6 +231,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units });
+    const stepRules = stepRulesOf(core, job);
+    if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
     // Another user could make the owner's files writable, and put code into them.
     if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;

@@ -19,6 +19,7 @@ import type { Budget } from './budget.js';
 import { freeSlots, takenPlaces } from './coordinators.js';
 import { type Ancestors, ancestorsOf, loanFault, stepLack } from './lending.js';
 import { isDraining, needsOn } from './policy.js';
+import { stepRulesOf } from './step-rules.js';
 
 /**
  * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
@@ -131,8 +132,9 @@ function isSuspended({ job }: Execution): boolean {
   return typeof job.suspension?.since === 'number';
 }
 
-export function isPausedFor(core: Core, { definition }: Job, peer: Peer | null): boolean {
-  if (!core.isPaused || definition.sessionId !== null) return false;
+export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
+  const { definition } = job;
+  if (!core.isPaused || definition.sessionId !== null || stepRulesOf(core, job)?.ignore_pause) return false;
   return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;
 }
 

@@ -42,6 +42,18 @@ test('makes private files, and none before the first byte', () => {
   expect([join(dir, jobId), ...files()].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
 });
 
+test("keeps a step's standard output up to its own limit, in place of an earlier run's", () => {
+  const limits = { maxValueBytes: 1_600 };
+  say(writer({}, limits), 'x'.repeat(1_000));
+  const output = writer({ executionId: 'second' }, limits);
+  say(output, 'a'.repeat(1_600));
+  output.write('stderr', Buffer.alloc(5_000));
+  expect([shown().includes('a'.repeat(1_600)), output.problem]).toEqual([true, undefined]);
+  expect(files().reduce((sum, path) => sum + statSync(path).size, 0)).toBeLessThan(2_000);
+  say(output, 'a');
+  expect(output.problem).toContain('max_step_output_bytes');
+});
+
 test('begins with the last lines, across pieces and streams, and goes on from there', () => {
   const output = writer();
   const tail = (lines) => {

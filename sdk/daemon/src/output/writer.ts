@@ -2,11 +2,15 @@
  * Writes the output of one execution, within the limit of its job. Over the limit, earlier runs go first. Then the first
  * quarter stays, and the oldest piece after it makes room for the newest.
  *
- * It never throws, flushes, or keeps a file open, and touches no file before the first byte. It leaves the host's
+ * A step's standard output is a value. The pieces that hold any of it have a limit of their own, and never make room for
+ * those that hold only standard error.
+ *
+ * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. It leaves the host's
  * reserve of free space alone, so output cannot starve the journal.
  */
 import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
 import { diskSpaceSync } from '../platform/disk-space.js';
+import { flushFile, flushFolder } from '../platform/flush.js';
 import {
   type GapReason,
   HEADER_BYTES,
@@ -29,10 +33,14 @@ export interface OutputSource {
 
 export interface OutputLimits {
   readonly maxOutputBytes: number;
+  /** Set for a step. */
+  readonly maxValueBytes?: number | undefined;
   readonly hostReserveBytes: number;
 }
 
 const PIECES = 16;
+/** A reader of the last lines holds a whole piece in memory. */
+const MAX_VALUE_PIECE_BYTES = 16 * 1_048_576;
 const HEAD_SHARE = 1 / 4;
 const MAX_RECORD_BYTES = 1_048_576;
 /** Free space is measured again after this many bytes. */
@@ -42,6 +50,7 @@ const MARGIN_BYTES = 8 * 1_048_576;
 
 interface Kept {
   readonly piece: Piece;
+  readonly isValue?: boolean;
   bytes: number;
 }
 
@@ -83,6 +92,18 @@ export class OutputWriter {
     }
   }
 
+  /** Makes a step's standard output survive a power cut. A failure becomes the {@link problem}. */
+  async flushValue(): Promise<void> {
+    const pieces = this.#kept.filter(({ isValue }) => isValue);
+    if (pieces.length === 0) return;
+    try {
+      for (const { piece } of pieces) await flushFile(pathOf(this.#folder, piece));
+      await Promise.all([this.#folder, this.outputDir].map(flushFolder));
+    } catch (error) {
+      this.problem ??= (error as Error).message;
+    }
+  }
+
   /** After a restart of the broker, this continues the run that the execution has begun. */
   #begin(): Omit<Piece, 'offset'> {
     const { jobId, executionId, attempt } = this.source;
@@ -108,9 +129,11 @@ export class OutputWriter {
   /** Writes one record, with as many of the bytes as fit. */
   #append(run: Omit<Piece, 'offset'>, stream: OutputStream, bytes: Uint8Array): void {
     this.#requireSpace();
+    const isValue = stream === 'stdout' && this.limits.maxValueBytes !== undefined;
+    if (isValue && this.#kept.at(-1)?.isValue !== true) this.#room = 0;
     const last = this.#room > 0 ? this.#kept.at(-1) : undefined;
-    const kept = last ?? { piece: { ...run, offset: this.#offset }, bytes: 0 };
-    if (last === undefined) this.#room = this.#makeRoom(run.run);
+    const kept = last ?? { piece: { ...run, offset: this.#offset }, isValue, bytes: 0 };
+    if (last === undefined) this.#room = this.#makeRoom(run.run, isValue);
     const length = Math.min(bytes.length, this.#room, MAX_RECORD_BYTES);
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt8(STREAMS.indexOf(stream) + 1);
@@ -141,13 +164,17 @@ export class OutputWriter {
   }
 
   /** @returns the size of the next piece */
-  #makeRoom(run: number): number {
-    const { maxOutputBytes } = this.limits;
+  #makeRoom(run: number, isValue: boolean): number {
+    const limit = (isValue && this.limits.maxValueBytes) || this.limits.maxOutputBytes;
     for (;;) {
-      const free = maxOutputBytes - this.#kept.reduce((sum, { bytes }) => sum + bytes, 0);
-      if (free > 0) return Math.min(free, Math.ceil(maxOutputBytes / PIECES));
-      const at = this.#kept.findIndex(({ piece }) => piece.run !== run || piece.offset >= maxOutputBytes * HEAD_SHARE);
-      for (const { piece } of this.#kept.splice(at, 1)) removePiece(this.#folder, piece, run);
+      const rivals = this.#kept.filter((kept) => kept.piece.run !== run || (kept.isValue === true) === isValue);
+      const free = limit - rivals.reduce((sum, { bytes }) => sum + bytes, 0);
+      if (free > 0) return Math.min(free, Math.ceil(limit / PIECES), isValue ? MAX_VALUE_PIECE_BYTES : free);
+      const isSpare = ({ piece }: Kept): boolean => piece.run !== run || piece.offset >= limit * HEAD_SHARE;
+      const spare = (rivals.find(isSpare) ?? rivals.at(-1)) as Kept;
+      this.#kept.splice(this.#kept.indexOf(spare), 1);
+      removePiece(this.#folder, spare.piece, run);
+      if (spare.isValue) this.problem ??= `it has more than ${limit} bytes (max_step_output_bytes)`;
     }
   }
 

@@ -3,7 +3,7 @@
  * output files itself, which is much faster than through the broker and goes on while the broker is away.
  */
 import { isUtf8 } from 'node:buffer';
-import { type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
+import { isCommandTask, type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';
@@ -31,8 +31,10 @@ export class Capture {
     this.#warn = job.log.warn;
     const { maxOutputBytes, hostReserveBytes } = job.terms;
     const stateDir = stateDirOf(job.terms);
+    // The step of a task gives its script the result instead.
+    const maxValueBytes = isCommandTask(job.task) ? job.stepRules?.max_output_bytes : undefined;
     if (stateDir !== undefined && maxOutputBytes !== undefined)
-      this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, hostReserveBytes });
+      this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, maxValueBytes, hostReserveBytes });
     const copied = (level: keyof JobLog) => (message: string) => {
       job.log[level](message);
       const isInLine = (this.#stderrTail.bytes().at(-1) ?? LINE_FEED) !== LINE_FEED;
@@ -68,6 +70,11 @@ export class Capture {
 
   end(): void {
     this.#log.end();
+  }
+
+  /** Puts a step's standard output on the disk, unless its result holds all of it. */
+  async flush(): Promise<void> {
+    if (this.#stdout.truncated || !isUtf8(this.#stdout.bytes())) await this.#files?.flushValue();
   }
 
   /** The fields of a result. `stdoutBytes` lets a dependent job check the files, if it must read them. */

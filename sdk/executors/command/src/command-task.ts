@@ -95,6 +95,7 @@ async function runJob(
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal, warnings } = outcome;
   if (exitCode === 0) {
+    await capture.flush();
     await flushRun({ ...launch, isChanged }, job, scripts);
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }

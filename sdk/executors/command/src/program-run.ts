@@ -39,7 +39,8 @@ export async function runProgram(
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
-  const { priority } = host;
+  const wanted = job.stepRules?.cpu_priority ?? host.priority;
+  const priority = wanted === 'normal' ? undefined : wanted;
   const start = await startCommand(launch, priority, job.signal);
   if (start === undefined) return { kind: 'not_started', code: NO_DIRECTORY, message: '', warnings: [] };
   const { program, argv, isNiced } = start;
@@ -75,6 +76,7 @@ export async function runProgram(
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
+      if (job.stepRules?.ignore_pause === true) return;
       release = host.hold.attend(tree, {
         timeLimitMs: Number.POSITIVE_INFINITY,
         sessionDir: cwd,

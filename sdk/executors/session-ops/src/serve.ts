@@ -265,9 +265,17 @@ function localDefinition<Own extends object>(
     handler: (_args, context) => {
       const { jobId, terms, signal } = context;
       const progress = holdAware(context.progress.bind(context));
-      return logged({}, context, services, log, () => local.run({ jobId, terms, signal, progress }, services));
+      const own = withStepRules(services, context);
+      return logged({}, context, services, log, () => local.run({ jobId, terms, signal, progress }, own));
     },
   };
+}
+
+/** A step runs by the rules of its script. A new `WorkHold` follows no gate, so it suspends nothing. */
+function withStepRules<All extends Services>(services: All, { stepRules }: TaskContext): All {
+  const { cpu_priority: priority = services.priority, ignore_pause: ignoresPause = false } = stepRules ?? {};
+  if (priority === services.priority && !ignoresPause) return services;
+  return { ...services, priority, hold: ignoresPause ? new WorkHold() : services.hold };
 }
 
 /** Runs the work while the source cache gives way to it, and writes a line about how it ended. */

@@ -26,7 +26,7 @@ export interface Services {
   /** Bounds the memory and the processes of all programs. */
   resources: ResourceWatch;
   /** How much the programs give way to those of the owner. */
-  priority: Priority;
+  priority: Priority | 'normal';
   /** Lets programs stand still while this host may not work. */
   hold: WorkHold;
   /** Free space that its ops need besides the host's reserve, bytes. The source cache leaves it free. */

@@ -38,7 +38,8 @@ export function limited<C extends Command>(command: C, fileBytes: number, thread
  * Makes a program that was just started give way to all others, and, if `isExpendable`, the first to be ended when the
  * computer runs out of memory. `isNiced`: it starts under `nice`, whose increment would add to a priority that is set here.
  */
-export function yieldToOthers(pid: number, priority: Priority, isNiced = false, isExpendable = true): void {
+export function yieldToOthers(pid: number, priority: Priority | 'normal', isNiced = false, isExpendable = true): void {
+  if (priority === 'normal') return;
   try {
     if (!isNiced) setPriority(pid, NICENESS[priority]);
   } catch {
@@ -80,7 +81,8 @@ function setOomScore(pid: number | 'self', score: number): void {
  * Makes the sessions of these processes give way. Linux shares the processor between sessions first, and a niceness
  * counts only inside one. Every sandbox has a session of its own, so this is repeated while a program runs.
  */
-export function yieldSessions(pids: readonly number[], priority: Priority): void {
+export function yieldSessions(pids: readonly number[], priority: Priority | 'normal'): void {
+  if (priority === 'normal') return;
   const wanted = NICENESS[priority];
   const done = new Set<string>();
   for (const pid of pids) {

@@ -106,7 +106,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
           breach ??= error;
           stop('bound');
         };
-        ends.push(services.resources.watch(tree, (found) => end(resourceError(name, found))));
+        ends.push(services.resources.watch(tree, (found) => end(resourceError(name, found)), services.priority));
         if (writes) ends.push(watchSession(sessionDir, bounds, before.files, end).stop);
       },
     },

@@ -39,6 +39,7 @@ const FULL_SCAN_EVERY = 240;
 
 interface Watched {
   readonly tree: ProcessTree;
+  readonly priority: Priority | 'normal';
   /** As of the last scan. */
   members: readonly number[];
   threads: number;
@@ -61,8 +62,12 @@ export class ResourceWatch {
   ) {}
 
   /** Watches a program and all that it starts. Returns a function that ends this; `onBreach` is called at most once. */
-  watch(tree: ProcessTree, onBreach: (breach: ResourceBreach) => void): () => void {
-    const watched = { tree, onBreach, members: [], threads: 0 };
+  watch(
+    tree: ProcessTree,
+    onBreach: (breach: ResourceBreach) => void,
+    priority: Watched['priority'] = this.priority,
+  ): () => void {
+    const watched = { tree, priority, onBreach, members: [], threads: 0 };
     this.#watched.add(watched);
     this.#unrelated.clear();
     this.#lastPids = [0, 0];
@@ -109,7 +114,7 @@ export class ResourceWatch {
     for (const watched of this.#watched) {
       const members = treeMembers(watched.tree, table, marked);
       for (const pid of members) this.#unrelated.delete(pid);
-      yieldSessions(members, this.priority);
+      yieldSessions(members, watched.priority);
       watched.members = members;
       watched.threads = members.reduce((sum, pid) => sum + (table.get(pid)?.threads ?? 0), 0);
     }
