@@ -89,6 +89,11 @@ export class Backlog {
     return { name, identity, attempt, results: known?.results ?? [] };
   }
 
+  /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */
+  returnTo(memo: Attempt): void {
+    this.#memory.add({ ...memo, state: 'again' });
+  }
+
   /** Call it before the job is submitted. */
   expect(job: string): void {
     setAwaited(this.#stateDir, job, true);

@@ -1,6 +1,8 @@
 /** Finds or submits the job of a watched file, so that the file's work is not done twice. */
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { findEntries } from '../client/history.js';
+import { readSteps } from '../client/steps.js';
+import { retryAsOwner } from '../tasks/retry-orders.js';
 import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
 import { jobIdOf } from './identity.js';
@@ -13,6 +15,22 @@ export async function findRetried(
   for (let earlier = attempt - 1; earlier >= 0; earlier -= 1) {
     const [job] = await findEntries(client, jobIdOf(identity, earlier));
     if (job !== undefined && job.state !== 'failed' && job.state !== 'cancelled') return client.attach(job.id);
+  }
+  return undefined;
+}
+
+/**
+ * Retries the file's last job if it has finished steps, which a new job would repeat.
+ * @returns the attempt of that job, or undefined if the file needs a new job
+ */
+export async function continueSteps(client: BrokerClient, memo: Attempt): Promise<Attempt | undefined> {
+  if (memo.attempt === 0) return undefined;
+  for (let attempt = memo.attempt; attempt >= 0; attempt -= 1) {
+    const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
+    if (job === undefined) continue;
+    if (attempt === memo.attempt || !(await readSteps(client, job)).some(({ state }) => state === 'done')) break;
+    await retryAsOwner(client, job.id);
+    return { ...memo, attempt };
   }
   return undefined;
 }

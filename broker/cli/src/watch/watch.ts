@@ -12,6 +12,7 @@
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
+import { EndlessWait } from '../client/endless-wait.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
 import { takeOwnerUmask } from '../config/owner-umask.js';
@@ -22,7 +23,7 @@ import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
-import { findRetried, submitOnce } from './file-job.js';
+import { continueSteps, findRetried, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
 import { jobIdOf } from './identity.js';
 import { stemOf } from './out-names.js';
@@ -41,7 +42,7 @@ const UNCONFINED = '/sandbox';
 
 /** @returns 0; with `--once` 1 when a film failed */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
-  const feed = feedOf(words, options);
+  const feed = feedOf(words, { ...options, wait: options.once });
   const isSeen = process.stdout.isTTY === true && options.json !== true;
   const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
@@ -61,6 +62,8 @@ class Watcher {
   #heldUntil = 0;
   #isStopped = false;
   #isOpening = false;
+  /** Set if this watch runs within a job that keeps a file's job from starting. That one stays queued. */
+  #endless: CommandError | undefined;
   /** Whether something happened since the last pause began. */
   #isWoken = false;
   #endPause: () => void = () => undefined;
@@ -101,6 +104,10 @@ class Watcher {
       if (this.#running.size === 0) await this.#leaveHost();
       await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), tookMs / LOOK_SHARE));
     }
+    if (this.#endless !== undefined) {
+      await this.#leaveHost();
+      throw this.#endless;
+    }
     // `up` says itself that it stops.
     const isTold = options.attached !== true && (options.once !== true || this.#isStopped);
     if (isTold) voice.tell({ event: 'ends', running: this.#running.size });
@@ -125,12 +132,18 @@ class Watcher {
   async #begin(film: Film, waiting: number): Promise<void> {
     const { out, feed, options, voice } = this.setup;
     const { name } = film;
-    const memo = this.#backlog.attemptAt(film);
+    let memo = this.#backlog.attemptAt(film);
     const id = jobIdOf(memo.identity, memo.attempt);
     try {
       const client = await this.#host();
       const outName = this.#backlog.outNameOf(film);
-      const retried = await findRetried(client, memo);
+      let retried = await findRetried(client, memo);
+      const continued = retried === undefined ? await continueSteps(client, memo) : undefined;
+      if (continued !== undefined) {
+        memo = continued;
+        this.#backlog.returnTo(memo);
+        retried = client.attach(jobIdOf(memo.identity, memo.attempt));
+      }
       this.#backlog.expect(retried?.jobId ?? id);
       const job = retried ?? (await submitOnce(client, feed, { id, film, out, outName, results: memo.results }));
       voice.forget(HELD);
@@ -173,8 +186,15 @@ class Watcher {
         voice.tell({ event: 'waiting', file: memo.name, job: job.jobId, reason: withShortIds(detail) });
       voice.progress(memo.name, percent, detail);
     });
+    const endless = this.setup.options.once === true ? new EndlessWait(client, () => job.jobId) : undefined;
+    void endless?.found.then(() => {
+      this.#endless = endless.error;
+      this.#isStopped = true;
+      this.#wake();
+    });
     // The client was closed: the next look finds the job again.
     const outcome = await job.outcome.catch(() => undefined);
+    endless?.stop();
     await shown;
     if (outcome === undefined) return;
     this.#backlog.record(memo, job.jobId, outcome);
