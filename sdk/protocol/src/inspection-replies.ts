@@ -108,7 +108,7 @@ const runtime = object(
     tasks_omitted: number,
     standby: text,
     foreign: flag,
-    jobs: list(object({ job_id: text, task: text, repeatable: flag })),
+    jobs: list(object({ job_id: text, task: text, repeatable: flag }, { awaited: flag })),
   },
 );
 

@@ -13,6 +13,8 @@ export interface HeldJob {
   readonly task: string;
   /** It would run again after a graceful interruption. */
   readonly repeatable: boolean;
+  /** A job of another executor waits for it. */
+  readonly awaited?: true;
 }
 
 /** An executor that is connected, or on standby. */
@@ -180,7 +182,12 @@ function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] 
 function readExecutor(runtime: RuntimeView): ExecutorStatus {
   return {
     name: runtime.name || null,
-    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable }) => ({ jobId: job_id, task, repeatable })),
+    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited }) => ({
+      jobId: job_id,
+      task,
+      repeatable,
+      ...(awaited && { awaited }),
+    })),
     runtimeId: runtime.runtime_id,
     software: runtime.software || null,
     pid: runtime.pid,

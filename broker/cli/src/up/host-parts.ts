@@ -247,7 +247,10 @@ export class HostParts {
       const isInForce = await this.#applyPolicy();
       const patience = this.#stopPatience ?? departure.patience;
       if (patience === 'none') return;
-      const jobs = awaitedJobs(await readBrokerStatus(socket, ANSWER_WITHIN_MS), [part.executor], patience);
+      const status = await readBrokerStatus(socket, ANSWER_WITHIN_MS);
+      // A script is interrupted before the job that it waits for. Otherwise it would fail instead of starting over.
+      const isAwaited = this.isStopping && awaitedJobs(status, [part.executor], 'all')?.some(({ awaited }) => awaited);
+      const jobs = awaitedJobs(status, [part.executor], isAwaited ? 'all' : patience);
       // A host must be able to stop even if a full disk keeps the policy from being written.
       if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
       if (jobs !== null && jobs.length > 0) this.#wake(name);

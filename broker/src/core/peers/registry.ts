@@ -6,10 +6,10 @@
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
 import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import { mayOffer } from '../jobs/ownership.js';
-import { isRepeatable } from '../model/execution.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
 import { takenSlots } from '../sharing/coordinators.js';
+import { isRepeatableWithWaiters, waitersOf } from '../sharing/nested-waits.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -127,7 +127,8 @@ function jobsText(core: Core, peer: Peer): string {
     running.map((each) => ({
       job_id: each.job.id,
       task: each.job.definition.task,
-      repeatable: isRepeatable(each),
+      repeatable: isRepeatableWithWaiters(core, each),
+      ...(waitersOf(core, each.job).some(({ connection }) => connection !== peer) && { awaited: true }),
     })) satisfies RuntimeView['jobs'],
   );
 }

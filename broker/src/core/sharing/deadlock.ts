@@ -15,6 +15,7 @@ import { after, type Core } from '../state.js';
 import { Budget, type Counts } from './budget.js';
 import { nextPart } from './coordinator-wait.js';
 import { ancestorsOf, lendersAmong, stepLack } from './lending.js';
+import { isAwaitedPart } from './nested-waits.js';
 import { queueLimit, serversOf } from './placement.js';
 import { needsOn } from './policy.js';
 
@@ -134,7 +135,8 @@ function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined 
 function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   if (stuck.size === 0) return undefined;
   const isStep = ancestorsOf(core, job).length > 0;
-  const hasBegun = isStep || job.isReserved || job.definition.sessionId !== null;
+  const isServedPart = isAwaitedPart(core, job) && serversOf(core, job).some(({ rules }) => rules.draining !== true);
+  const hasBegun = isStep || isServedPart || job.isReserved || job.definition.sessionId !== null;
   if (!hasBegun && core.policy.draining) return 'the host is stopping, and starts no further job';
   const runs = [...stuck].filter((execution) => !core.coordinators.has(execution));
   if (runs.length === 0) return undefined;

@@ -2,6 +2,7 @@
 import type { StatsView } from '@reelhost/protocol/internal';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import type { Core } from '../state.js';
+import { isRepeatableWithWaiters } from './nested-waits.js';
 
 type HeldSlot = NonNullable<StatsView['held_slots']>[number];
 
@@ -11,7 +12,7 @@ export function heldSlots(core: Core): HeldSlot[] {
     if (!job.isReserved) continue;
     const { task } = job.definition;
     const idempotent = peer.tasks.get(task)?.idempotent === true;
-    const repeatable = isRepeatable({ job, session: null, idempotent, extension: true });
+    const repeatable = isRepeatableWithWaiters(core, { job, session: null, idempotent, extension: true });
     slots.push({ job_id: job.id, task, executor: peer.name ?? peer.runtimeId, repeatable, reason: 'starting' });
   }
   for (const execution of core.executions.values()) {

@@ -18,6 +18,7 @@ import type { Core } from '../state.js';
 import type { Budget } from './budget.js';
 import { freeSlots, takenPlaces } from './coordinators.js';
 import { type Ancestors, ancestorsOf, loanFault, stepLack } from './lending.js';
+import { isAwaitedPart } from './nested-waits.js';
 import { isDraining, needsOn } from './policy.js';
 import { stepRulesOf } from './step-rules.js';
 
@@ -110,7 +111,8 @@ function ruleAgainst(
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
-  if (!hasBegun && (ancestors.length === 0 ? isDraining(core, peer) : takesNoStep(core, peer))) return 'stopping';
+  const isNewWork = ancestors.length === 0 && !isAwaitedPart(core, job);
+  if (!hasBegun && (isNewWork ? isDraining(core, peer) : takesNoStep(core, peer))) return 'stopping';
   // A pause lets the parent of a step finish, unless it suspends it.
   if (!hasBegun && isPausedFor(core, job, peer) && (ancestors.length === 0 || ancestors.some(isSuspended)))
     return 'paused';

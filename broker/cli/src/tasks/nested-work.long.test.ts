@@ -1,0 +1,99 @@
+/** What becomes of a script's steps and plain runs at a pause, a restart of their executor and a stop. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { requires, until } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { User } from '../../tests/user.js';
+import { COMMAND_PARTS } from '../config/part.js';
+
+const task = (name: string, keys = ''): string =>
+  `[[task]]\nname = "${name}"\ncommand = ["sh", "-e", "{file}"]\noutputs = []\n${keys}\n`;
+const CONFIG = [
+  '[[executor]]\nname = "ffmpeg"\nstop_sec = 1\n',
+  task('plain'),
+  // The default is "low". With "lowest", a busy machine would starve the script.
+  task('urgent', 'ignore_pause = true\ncpu_priority = "normal"'),
+  task('repeatable', 'idempotent = true\nstop_sec = 5'),
+].join('');
+const PATIENT = { timeoutMs: 120_000 };
+
+let user: User;
+const read = (name: string): string =>
+  existsSync(join(user.dir, name)) ? readFileSync(join(user.dir, name), 'utf8') : '';
+const end = async (id: string) => JSON.parse((await user.run('wait', id, '--json', '--timeout', '2m')).out);
+function queue(name: string, text: string): Promise<string> {
+  user.write('script', text);
+  return user.ok('submit', name, 'script');
+}
+
+/** Waits for the ffmpeg that has this argument. */
+async function nicenessOfFfmpeg(word: string): Promise<number> {
+  let line: string | undefined;
+  await until(async () => {
+    const { out } = await user.spawn('ps', '-Awwo', 'nice=,args=').ended;
+    line = out.split('\n').find((each) => /^ *\S+ +\S*ffmpeg /.test(each) && each.includes(word));
+    return line !== undefined;
+  }, PATIENT);
+  return Number.parseInt(line ?? '', 10);
+}
+
+/** A source that no other test run has. With `-re` it lasts this long. */
+const sine = (seconds: number): string => `sine=f=100.${process.pid}:d=${seconds}`;
+
+describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 }, () => {
+  beforeAll(() => {
+    user = new User(CONFIG);
+  });
+  afterAll(() => user.leave(), 90_000);
+
+  it('a step that runs again continues its output only after the same bytes', async () => {
+    user.write('print', 'seq 200000; echo $1; while ! test -e go; do sleep 0.1; done; echo end');
+    const id = await queue(
+      'repeatable',
+      `reelhost submit --no-outputs --step same -- sh print mark > same & same=$!
+       reelhost submit --no-outputs --step other -- sh -c 'sh print $$mark' > other || echo $?
+       wait $same`,
+    );
+    await until(() => read('same').endsWith('mark\n') && read('other').endsWith('mark\n'), PATIENT);
+    const [same, other] = [read('same'), read('other')];
+    await user.ok('restart', COMMAND_PARTS.withUses, '--now');
+    user.write('go');
+    expect((await end(id)).result).toMatchObject({
+      stdout: '1\n',
+      stderr: expect.stringContaining('step "other" ran again with other output'),
+    });
+    expect([read('same') === `${same}end\n`, read('other') === other]).toEqual([true, true]);
+  });
+
+  it('steps of each kind and depth have its ignore_pause and cpu_priority', async () => {
+    await user.ok('pause', '--now');
+    user.write('inner', 'nice >> niceness; reelhost submit --no-outputs --step deep -- nice >> niceness');
+    const id = await queue(
+      'urgent',
+      `nice > own
+       reelhost submit --no-outputs --step command -- sh -c 'sleep 0.3; nice' > niceness
+       reelhost submit --step task plain inner
+       reelhost run --step brief -- ffmpeg -re -f lavfi -i ${sine(1)} -f null -
+       reelhost run --step long -- ffmpeg -re -f lavfi -i ${sine(500)} -f null -`,
+    );
+    expect(`${await nicenessOfFfmpeg(sine(500))}\n`).toBe(read('own'));
+    expect(read('niceness')).toBe(read('own').repeat(3));
+    await user.ok('cancel', id);
+    await user.ok('resume');
+  });
+
+  it('a plain run finishes during a stop that waits for the script', async () => {
+    const id = await queue('plain', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(8)} whole.wav`);
+    await nicenessOfFfmpeg(sine(8));
+    expect(await user.ok('stop', '--wait')).not.toContain('start over');
+    expect(await user.job(id)).toMatchObject({ state: 'done' });
+    expect(readFileSync(join(user.dir, 'whole.wav')).length).toBeGreaterThan(8 * 44_100 * 2);
+  });
+
+  it('a plain run does not fail a script that starts over after a stop', async () => {
+    const id = await queue('repeatable', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(600)} -f null -`);
+    await nicenessOfFfmpeg(sine(600));
+    expect(await user.ok('stop', '--wait')).toContain('start over');
+    expect(await user.job(id)).toMatchObject({ state: 'waiting' });
+  });
+});
