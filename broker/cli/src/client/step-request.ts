@@ -5,6 +5,7 @@ import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { awaitHost } from './await-host.js';
 import { enclosingJob, withJobHost } from './enclosing-job.js';
+import type { StepWork } from './step-change.js';
 
 export interface Step {
   readonly name: string;
@@ -16,7 +17,7 @@ export const START_AFRESH = 'to run all steps afresh: reelhost rerun JOB';
 
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
 const ADVICE: Readonly<Record<string, string>> = {
-  changed: `its folder, --env and --stdin count too; restore them or rename the step; ${START_AFRESH}`,
+  changed: `restore them or rename the step; ${START_AFRESH}`,
   parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
   limit: 'use fewer steps, or raise that limit in [broker] args',
   owner_only: 'run the script as that user, or use --wait in place of --step',
@@ -44,10 +45,22 @@ export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'pare
 }
 
 /** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */
-export function asStepError(step: Step | undefined, error: unknown): unknown {
-  if (step === undefined || !(error instanceof BrokerError) || error.code !== 'step_rejected') return error;
+export async function asStepError(
+  client: BrokerClient,
+  step: Step | undefined,
+  work: StepWork,
+  error: unknown,
+): Promise<unknown> {
+  if (step?.parent === undefined || !(error instanceof BrokerError) || error.code !== 'step_rejected') return error;
+  let message = naming(step, 'was refused', error.message);
+  if (error.details.reason === 'changed') {
+    const { describeChange } = await import('./step-change.js');
+    // The refusal matters more than a failure to explain it.
+    const change = await describeChange(client, step.parent, step.name, work).catch(() => undefined);
+    message += change === undefined ? '; its folder, --env and --stdin count too' : `: ${change}`;
+  }
   const advice = ADVICE[error.details.reason ?? ''];
-  const message = naming(step, 'was refused', error.message) + (advice === undefined ? '' : `; ${advice}`);
+  if (advice !== undefined) message += `; ${advice}`;
   return new CommandError(ExitCode.usage, message, { cause: error });
 }
 

@@ -8,7 +8,7 @@ import type { RetryOptions } from '../tasks/retry.js';
 import type { ScheduleOptions } from '../tasks/schedules.js';
 import type { SubmitOptions } from '../tasks/submit.js';
 import type { WaitOptions } from '../tasks/wait.js';
-import { parseDelay, parseDurationMs, parseFuture, parseTimeout } from '../terminal/flag-values.js';
+import { parseDelay, parseDurationMs, parseStart, parseTimeout } from '../terminal/flag-values.js';
 import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { parseInteger, withDependencyFlags, withJobFlags, withNameFlags } from './job-flags.js';
@@ -41,12 +41,18 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--delay <duration>', 'start no earlier than this from now', parseDelay)
     .addOption(
       new Option('--at <time>', "start no earlier than this: 22:00, 'tomorrow 8:00', 2027-01-31")
-        .argParser((text) => parseFuture(text))
+        .argParser((text) => parseStart(text))
         .conflicts('delay'),
     )
     .option('--json', 'print one JSON line per job');
   withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
     if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
+    // A script that runs again asks for its steps with the same times.
+    for (const flag of options.step === undefined ? (['at', 'delay'] as const) : []) {
+      const start = options[flag];
+      if (start instanceof Date && start <= new Date())
+        submit.error(`error: option '--${flag}' is invalid. That time has passed.`);
+    }
     const words = task === undefined ? [] : [task, ...operands];
     maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator(maker, words), options));
   });

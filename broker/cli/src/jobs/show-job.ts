@@ -19,7 +19,7 @@ import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } fr
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
 import { NO_HOST, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
 import { retryAdvice, stepAdvice } from './retry-advice.js';
-import { stepLines } from './step-table.js';
+import { stepLines, unsuccessfulStepNotes } from './step-table.js';
 
 /** How much is shown without `--log`. */
 const LOG_LINES_SHOWN = 20;
@@ -69,6 +69,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   }
   const colors = colorsFor(process.stdout, options.color);
   printHead(job, place, colors);
+  for (const note of unsuccessfulStepNotes(job, steps)) print(note);
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined) print('', ...factLines(details, job, host.stateDir, isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);
@@ -90,7 +91,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   section('traceback', traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
   if (isWhole || job.state !== 'done') section('standard output', stdout);
-  if (lines.length === 0) section('standard error', output?.stderr);
+  // The broker's notes of replayed steps do not stand in for standard error.
+  const hasOwnLines = lines.some((line) => line['replayed'] === undefined);
+  if (!hasOwnLines) section('standard error', output?.stderr);
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
   for (const [at, { stdout, stderr }] of iterations.entries()) {
     if (!isWhole && at < iterations.length - 1) continue;
@@ -103,7 +106,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   for (const [at, op] of job.ops.entries()) {
     const stderr = ofOps[at]?.stderr;
     // A command task logs its standard error too.
-    const isShown = lines.length > 0 ? logged.includes(stderr?.trim().split('\n').at(-1) ?? '') : output?.stderr;
+    const isShown = hasOwnLines ? logged.includes(stderr?.trim().split('\n').at(-1) ?? '') : output?.stderr;
     if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
   }
   if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${shortId(job)}`));

@@ -12,6 +12,14 @@ const MAX_STEPS_SHOWN = 24;
 const KEPT = 4;
 const NAME_SHARE = 0.3;
 
+/** A script may ignore a step's failure, or skip the step at a retry because half of its output is there. */
+export function unsuccessfulStepNotes(job: JobEntry, steps: readonly JobEntry[]): string[] {
+  const undone = job.state === 'done' ? steps.filter(({ state }) => state !== 'done') : [];
+  const names = undone.slice(0, KEPT).map(({ stepPath = [] }) => `step "${plain(stepName(stepPath))}"`);
+  const more = undone.length > KEPT ? [`note: nor did ${count(undone.length - KEPT, 'other step')}`] : [];
+  return [...names.map((name) => `note: ${name} never succeeded; its files may be incomplete`), ...more];
+}
+
 export function stepLines(job: JobEntry, steps: readonly JobEntry[], isWhole: boolean, colors: Colors): string[] {
   const undone = steps.filter(({ state }) => state !== 'done');
   const kept = new Set([steps, undone].flatMap((list) => [...list.slice(0, KEPT), ...list.slice(-KEPT)]));

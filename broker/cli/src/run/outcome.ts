@@ -30,6 +30,11 @@ export function ffmpegExitCode(outcome: JobOutcome): number | null {
   return outcome.state === 'completed' ? null : numberOf(fieldsOf(outcome.error.details)['exitCode']);
 }
 
+/** Whether a success has shown ffmpeg's log. A preset shows none. */
+export function hadLog(outcome: JobOutcome, { preset }: { preset?: unknown }): boolean {
+  return outcome.state === 'completed' && !preset && Boolean(fieldsOf(outcome.result)['stderrTail']);
+}
+
 /** The result of the ffmpeg executor. */
 interface RunResult {
   readonly outputs?: readonly { readonly path: string; readonly bytes: number }[];

@@ -6,7 +6,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
-import { jobFile } from '@reelhost/daemon/local-run';
+import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
@@ -17,7 +17,7 @@ import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { keepHost, openHost, untilLost } from '../client/local-host.js';
-import { asStepError, openJobHost, stepFailure, stepOf, stepTerms } from '../client/step-request.js';
+import { asStepError, openJobHost, START_AFRESH, stepFailure, stepOf, stepTerms } from '../client/step-request.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -27,7 +27,7 @@ import { type Confinement, readConfinement, unconfinedWarning } from './confinem
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { LogFollower } from './log-follower.js';
-import { ffmpegExitCode, kindOf, resultOf, tell } from './outcome.js';
+import { ffmpegExitCode, hadLog, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { refusalOf } from './refusal.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
@@ -127,7 +127,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         ? client.attach(id)
         : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
     id = job.jobId;
-    if (isNested && job.job?.state !== 'completed') await requireFfmpeg(options);
+    const isReplayed = isNested && job.job?.state === 'completed';
+    if (isNested && !isReplayed) await requireFfmpeg(options);
     let confinement = await tellConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
@@ -140,7 +141,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     let ended: Ended | undefined;
     for (;;) {
-      // A signal must not cancel a step, so that the parent's next attempt can join it.
+      // A signal ends only this process. The broker ends the step with the attempt of its parent.
       if (isNested) ended = { outcome: await job.outcome, isCancelled: false };
       else ended = await follow(client, job, showsProgress ? line : undefined);
       if (ended !== undefined) break;
@@ -165,6 +166,9 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     // A replay shows the log again, because a script may read measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
+    // Logs are removed by age, with their orders.
+    if (isReplayed && !isLogShown && (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null))
+      remark(`reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${START_AFRESH}`);
     // A paused host may have started its executor only now.
     confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);
@@ -177,7 +181,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
     return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
   } catch (error) {
-    throw asCommandError(asStepError(step, error));
+    throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK }, error));
   } finally {
     releaseHost();
     pipes?.close();

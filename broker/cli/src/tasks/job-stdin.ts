@@ -1,5 +1,6 @@
 /** `submit --stdin`: the bytes that are copied for the job. */
-import { accessSync, constants, createReadStream, statSync } from 'node:fs';
+import { accessSync, constants, createReadStream, existsSync, fstatSync, statSync } from 'node:fs';
+import type { Step } from '../client/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
@@ -22,6 +23,25 @@ export function stdinFrom(file: string): AsyncIterable<Buffer> {
   }
   if (size > MAX_STDIN_BYTES) throw stdinTooLarge();
   return chunksOf(file);
+}
+
+/** The same for a step, whose user may expect a replay to need no input. */
+export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterable<Buffer> {
+  try {
+    return stdinFrom(file);
+  } catch (cause) {
+    if (parent === undefined || existsSync(file)) throw cause;
+    const why = `step "${name}" needs its --stdin for a replay too, because the content counts as an argument`;
+    throw new CommandError(ExitCode.usage, `${(cause as Error).message}; ${why}`, { cause });
+  }
+}
+
+/** For a step without `--stdin`. It reads nothing, because the input may be that of a `while read` loop around it. */
+export function warnOfDroppedInput({ name, parent }: Step): void {
+  const input = fstatSync(0);
+  // The pipes of ksh are sockets. Outside a job, so is the idle input that sshd or Node gives a program.
+  if (input.isFIFO() || (input.isFile() && input.size > 0) || (input.isSocket() && parent !== undefined))
+    remark(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
 }
 
 export function stdinTooLarge(): CommandError {

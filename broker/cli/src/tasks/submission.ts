@@ -2,6 +2,7 @@
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
+import { stepOf } from '../client/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { remark } from '../terminal/terminal.js';
@@ -9,7 +10,7 @@ import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
-import { stdinFrom } from './job-stdin.js';
+import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
 import {
   carriedValues,
   type EnvFlags,
@@ -54,7 +55,9 @@ export async function readSubmission(
 ): Promise<Submission | undefined> {
   if (hasUndecodedArgument()) throw usage('an argument is not UTF-8, which all arguments of a job must be');
   const env = readEnvFlags(flags.env);
-  const stdin = flags.stdin === undefined ? undefined : stdinFrom(flags.stdin);
+  const step = stepOf(flags);
+  const stdin =
+    flags.stdin === undefined ? undefined : step ? stepStdinFrom(flags.stdin, step) : stdinFrom(flags.stdin);
   if (flags.batch !== undefined) {
     if (words.length > 0 && !isAfterSeparator)
       throw usage('--batch queues commands, which go after "--"; for the jobs of a task, use --jsonl');
@@ -73,6 +76,7 @@ export async function readSubmission(
     const order = { ...commandOrder(words, env, flags), stdin };
     const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
     if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
+    else if (step && stdin === undefined) warnOfDroppedInput(step);
     return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
   }
   refuseOutputs(flags);
@@ -94,6 +98,8 @@ export async function readSubmission(
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
+  const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';
+  if (step && stdin === undefined && takesInput) warnOfDroppedInput(step);
   return {
     task,
     inputs,

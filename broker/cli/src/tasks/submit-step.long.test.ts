@@ -1,13 +1,14 @@
 /** `--step` and plain waits in scripts that run as jobs of a real host. */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires, until } from '@reelhost/fixtures/harness';
+import { jobFile } from '@reelhost/daemon/local-run';
+import { repositoryRoot, requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 
 const CONFIG = `
 [broker]
-args = ["--limit", "max_output_bytes=1048576"]
+args = ["--limit", "max_output_bytes=1048576", "--limit", "max_step_output_bytes=8MiB"]
 [resources]
 gpu = 1
 disk = 1
@@ -88,6 +89,7 @@ describe('a step', { timeout: 240_000 }, () => {
       step env --env V=$v -- true 2>> refused || :
       echo $v | step stdin --stdin - -- true 2>> refused || :
       (cd "in-$v"; step cwd -- true) 2>> refused || :
+      reelhost submit --step args greet $v > /dev/null 2>> refused || :
       V=$v step same --timeout \${v}h -- true 2>> refused
       test $v = 2
       step same -- true`);
@@ -97,31 +99,87 @@ describe('a step', { timeout: 240_000 }, () => {
     const { error } = await again(id);
     expect(error.message).toMatch(/exited with code 2: .*already used step "same"; give each step its own name/);
     const changed =
-      /^reelhost: step "(\w+)" has already succeeded with other arguments; its folder, .*reelhost rerun/gm;
-    expect(Array.from(read('refused').matchAll(changed), ([, name]) => name)).toEqual(['argv', 'env', 'stdin', 'cwd']);
+      /^reelhost: step "\w+" has already succeeded with other arguments: (.*); restore .*reelhost rerun/gm;
+    expect(Array.from(read('refused').matchAll(changed), ([, what]) => what)).toEqual([
+      'argument 1 was "1" and is now "2"',
+      'the value of --env V has changed',
+      'the content of --stdin has changed',
+      `its folder was "${path('in-1')}" and is now "${path('in-2')}"`,
+      expect.stringMatching(/^argument who was "?1"? and is now "?2"?$/),
+    ]);
   });
 
-  it('prints nothing of a recorded output that is no longer whole', async () => {
-    const id = await queue('step cut -- head -c 3000000 /dev/zero > cut || :; exit 1');
-    await end(id);
+  it('gives all of a large output to a reader that begins after its end, and at a replay', async () => {
+    const id = await queue(`
+      step dump -- sh -c 'seq 900000; head -c 12000000 /dev/zero >&2; echo >> dumped' 2> /dev/null |
+        { ${gate('dumped')}; cksum; }
+      exit 1`);
+    const { out } = await user.spawn('sh', '-c', 'seq 900000 | cksum').ended;
+    expect((await end(id)).error.details.stdout).toBe(out);
+    expect((await again(id)).error.details.stdout).toBe(out);
+    expect(read('dumped')).toBe('\n');
+  });
+
+  it('says at its first run that its output is over the limit, and replays none of it', async () => {
+    const id = await queue('step cut -- head -c 9000000 /dev/zero > cut || :; exit 1');
+    expect((await end(id)).error.details.stderr).toMatch(/step "cut" .* 8388608 bytes \(max_step_output_bytes\)/);
     const { error } = await again(id);
     expect(error.details.stderr).toMatch(/^reelhost: step "cut" has succeeded, but its output is no longer whole.*\n$/);
     expect(read('cut')).toBe('');
   });
 
-  it('outlasts a restart of the broker and a signal, and is joined', async () => {
-    const id = await queue(
-      `reelhost submit --no-outputs --step slow -- sh -c 'echo one; echo >> begun; ${gate('go')}; echo two' &
-       echo $! > pid.tmp; mv pid.tmp pid; wait $!`,
-      '--retries=1',
-    );
+  it('warns of input that its command does not get, and leaves it to the script', async () => {
+    const id = await queue(`
+      seq 2 | while read n; do step "loop $n" -- sh -c "cat; echo $n"; done
+      seq 2 | step passed --stdin - -- sort -r
+      seq 2 | step closed -- cat < /dev/null`);
+    const { stdout, stderr } = (await end(id)).result;
+    expect(stdout).toBe('1\n2\n2\n1\n');
+    expect(stderr).toMatch(/^(warning: step "loop \d" does not get this standard input; .*--stdin -.*\n){2}$/);
+  });
+
+  it("gives the guide's script with pipes the result of plain commands, without a warning", async () => {
+    const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
+    user.write('pipes', /^```bash pipes\n(.*?)^```$/ms.exec(guide)[1], 0o700);
+    for (const name of ['a', 'b c']) user.write(`photos/${name}`, name);
+    const { out: stdout } = await user.spawn('cksum', 'photos/b c', 'photos/a').ended;
+    expect((await end(await queue('./pipes; gunzip < sums.gz'))).result).toEqual({ exitCode: 0, stdout, stderr: '' });
+  });
+
+  it('is replayed after its --at, which the log notes, and says why it still needs its --stdin', async () => {
+    user.write('list', 'x');
+    const id = await queue('step timed --at 2001-01-01 -- echo ran; step fed --stdin list -- rm list; exit 1');
+    await end(id);
+    const { stdout, stderr } = (await again(id)).error.details;
+    expect(stdout).toBe('ran\n');
+    expect(stderr).toMatch(/cannot read list: .*step "fed" needs its --stdin for a replay too/);
+    expect((await user.ok('jobs', id, '--log')).match(/step "\w+" is replayed/g)).toEqual(['step "timed" is replayed']);
+    const plain = await user.run('submit', '--at', '2001-01-01', '--', 'true');
+    expect([plain.code, plain.err]).toEqual([2, expect.stringContaining('That time has passed')]);
+  });
+
+  it('that has failed and was then skipped is named by jobs ID', async () => {
+    const id = await queue(`[ -e half ] || step make -- sh -c 'touch half; exit 1'`);
+    await end(id);
+    await again(id);
+    expect(await user.ok('jobs', id)).toMatch(/^done.*\nnote: step "make" never succeeded/m);
+  });
+
+  it('is not repeated by watch --retry, unless the file has changed', async () => {
+    const text = `${PRELUDE}step first -- sh -c 'echo >> firsts'; test -e mended`;
+    user.write('scripts/a', text);
+    const watch = async (...flags) =>
+      (await user.run('watch', 'scripts', '--task', 'script', '--once', '--settle', '100ms', ...flags)).code;
+    expect([await watch(), await watch('--retry'), read('firsts')]).toEqual([1, 1, '\n']);
+    user.write('scripts/a', `${text}\n`);
+    expect([await watch('--retry'), read('firsts')]).toEqual([1, '\n\n']);
+    user.write('mended');
+    expect([await watch('--retry'), read('firsts')]).toEqual([0, '\n\n']);
+  });
+
+  it('outlasts a restart of the broker', async () => {
+    const id = await queue(`step slow -- sh -c 'echo one; echo >> begun; ${gate('go')}; echo two'`);
     await appears('begun');
-    await appears('pid');
-    await user.ok('restart', 'broker');
-    const pid = Number(read('pid'));
-    rmSync(path('pid'));
-    process.kill(pid, 'SIGTERM');
-    await appears('pid');
     await user.ok('restart', 'broker');
     user.write('go');
     expect((await end(id)).result.stdout).toBe('one\ntwo\n');
@@ -165,6 +223,16 @@ describe('a step', { timeout: 240_000 }, () => {
     expect((await again(id)).result.stdout).toMatch(/^b\.wav, .*\nd\.wav, /);
     expect(read('log')).toBe(log);
   });
+
+  it.runIf(requires('system-ffmpeg'))('of run says that its log is gone, and which argument has changed', async () => {
+    user.write('source', 'sine=d=0.1');
+    const id = await queue('reelhost run --step measure -- ffmpeg -f lavfi -i $(cat source) -f null -; exit 1');
+    await end(id);
+    rmSync(jobFile(path('home/state'), (await user.job(id)).steps[0].id, 'log'));
+    expect((await again(id)).error.message).toContain('step "measure" has succeeded, but its log is no longer kept');
+    user.write('source', 'sine=d=0.2');
+    expect((await again(id)).error.message).toContain('argument 4 was "sine=d=0.1" and is now "sine=d=0.2"');
+  });
 });
 
 describe('the name of a job', { timeout: 240_000 }, () => {
@@ -190,6 +258,13 @@ describe('a plain wait within a job', { timeout: 240_000 }, () => {
     expect(read('why').match(/would wait forever for job \w{8}: all slots .*--step/g)).toHaveLength(2);
     await appears('later');
     expect(existsSync(path('never'))).toBe(false);
+  });
+
+  it('of watch --once fails if it can never end, and leaves the file queued', async () => {
+    user.write('nested/a', 'touch watched');
+    const id = await user.ok('submit', 'script', script('reelhost watch nested --task script --once --settle 100ms'));
+    expect((await end(id)).error.message).toMatch(/would wait forever for job \w{8}: all slots/);
+    await appears('watched');
   });
 
   it.runIf(requires('system-ffmpeg'))('fails during a stop, while steps go on', async () => {

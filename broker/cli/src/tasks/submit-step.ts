@@ -11,7 +11,8 @@ import { asStepError, type Step, stepFailure, stepTerms } from '../client/step-r
 import { ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { endOf, printResult } from './job-end.js';
-import { type Order, withOrder } from './order-writer.js';
+import { namesOf } from './job-variables.js';
+import { type Input, type Order, withOrder } from './order-writer.js';
 import { StepOutput } from './step-output.js';
 
 export interface EnqueuedStep {
@@ -24,7 +25,7 @@ export interface EnqueuedStep {
 export async function enqueueStep(
   client: BrokerClient,
   step: Step,
-  request: EnqueueRequest,
+  request: EnqueueRequest & Pick<Input, 'args'>,
   order: Order | undefined,
 ): Promise<EnqueuedStep> {
   const input = createHash('sha256');
@@ -42,7 +43,9 @@ export async function enqueueStep(
   try {
     return await withOrder(client, hashed, (submit) => submit(enqueue));
   } catch (error) {
-    throw asStepError(step, error);
+    const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
+    const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };
+    throw await asStepError(client, step, work, error);
   }
 }
 
@@ -63,7 +66,7 @@ export async function awaitStep(
   const isCommand = isCommandTask(task);
   const output = isCommand && !json ? new StepOutput(requireStateDir(client), step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
-  // Within a job a signal ends only this process, so that the parent's next attempt can join the step.
+  // Within a job a signal ends only this process. The broker ends the step with the attempt of its parent.
   if (step.parent === undefined) {
     const interrupt = interruptSignal(ended);
     await awaitJobs(client, {

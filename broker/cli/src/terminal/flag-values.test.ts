@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseDelay, parseDurationMs, parseFuture, parsePast, parseTimeout } from './flag-values.js';
+import { parseDelay, parseDurationMs, parsePast, parseStart, parseTimeout } from './flag-values.js';
 
 const NOW = new Date(2026, 11, 31, 21, 30);
 
@@ -8,17 +8,15 @@ it.each([
   ['21:30', new Date(2027, 0, 1, 21, 30)],
   ['8:05:30', new Date(2027, 0, 1, 8, 5, 30)],
   ['tomorrow 23:00', new Date(2027, 0, 1, 23, 0)],
+  ['today 21:00', new Date(2026, 11, 31, 21, 0)],
   ['2027-02-28', new Date(2027, 1, 28)],
   ['2027-03-01T08:30:00+02:00', new Date(Date.UTC(2027, 2, 1, 6, 30))],
 ])('reads the start time %s', (text, moment) => {
-  expect(parseFuture(text, NOW)).toEqual(moment);
+  expect(parseStart(text, NOW)).toEqual(moment);
 });
 
-it.each([
-  ...['', '25:00', '22:60', '22', '2027-02-30', '2027-13-01', 'soon'].map((text) => [text, 'Write it like']),
-  ...['today 21:00', '2026-12-31'].map((text) => [text, 'has passed']),
-])('refuses the start time "%s"', (text, advice) => {
-  expect(() => parseFuture(text, NOW)).toThrow(advice);
+it.each(['', '25:00', '22:60', '22', '2027-02-30', '2027-13-01', 'soon'])('refuses the start time "%s"', (text) => {
+  expect(() => parseStart(text, NOW)).toThrow('Write it like');
 });
 
 it('reads a delay in either form, and a timeout that may be absent', () => {

@@ -25,16 +25,16 @@ export function parseTimeout(text: string): number {
   return parseDurationMs(text);
 }
 
-/** A duration, or a moment as for {@link parseFuture}. @throws InvalidArgumentError */
+/** A duration, or a moment as for {@link parseStart}. @throws InvalidArgumentError */
 export function parseDelay(text: string): number | Date {
-  return /\d[:-]\d|tomorrow/.test(text) ? parseFuture(text) : parseDurationMs(text);
+  return /\d[:-]\d|tomorrow/.test(text) ? parseStart(text) : parseDurationMs(text);
 }
 
 /**
- * A moment to come: the next "22:00", "tomorrow 8:00", "2027-01-31" or "2027-01-31 08:30". It is in local time unless it
- * ends with Z or an offset. @throws InvalidArgumentError saying which forms are understood
+ * When to start: the next "22:00", "tomorrow 8:00", "2027-01-31" or "2027-01-31 08:30". It is in local time unless it
+ * ends with Z or an offset. With a day, it may have passed. @throws InvalidArgumentError saying which forms are understood
  */
-export function parseFuture(text: string, now: Date = new Date()): Date {
+export function parseStart(text: string, now: Date = new Date()): Date {
   const pattern = /^(today|tomorrow|\d{4}-\d\d-\d\d)?[ T]?(?:(\d\d?:\d\d)(:\d\d)?(Z|[+-]\d\d:\d\d)?)?$/;
   const [whole, day, clock = '00:00', seconds = '', zone = ''] = pattern.exec(text.trim()) ?? [];
   const inDays = (days: number): string => formatDay(new Date(now.getFullYear(), now.getMonth(), now.getDate() + days));
@@ -46,9 +46,7 @@ export function parseFuture(text: string, now: Date = new Date()): Date {
   if (!whole || Number.isNaN(Number(moments[0]))) {
     throw new InvalidArgumentError("Write it like 22:00, 'tomorrow 8:00' or '2027-01-31 08:30'.");
   }
-  const next = moments.find((moment) => moment > now);
-  if (next === undefined) throw new InvalidArgumentError('That time has passed.');
-  return next;
+  return moments.find((moment) => moment > now) ?? (moments[0] as Date);
 }
 
 /** The value of `--chunk`. @throws InvalidArgumentError */

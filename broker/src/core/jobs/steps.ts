@@ -8,7 +8,7 @@ import type { Execution } from '../model/execution.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
-import type { Core } from '../state.js';
+import { type Core, log } from '../state.js';
 import { dependentsFinder } from './dependencies.js';
 import { executionOf } from './executions.js';
 import { sameArgs } from './job-contents.js';
@@ -56,6 +56,11 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     sameArgs(core, old, request.args.text);
   if (!isSame) return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   recordStep(core, { ...record, job: old.id });
+  log(core, 'info', 'job.log', {
+    jobId: root,
+    replayed: old.id,
+    msg: `${stepTitle(terms)} is replayed from an earlier attempt`,
+  });
   return { kind: 'known', job: old };
 }
 
