@@ -66,17 +66,64 @@ test('a delayed job says when it really starts after the clock is set back', () 
   expect(bench.status(bench.client(), id)['state']).toBe('available');
 });
 
-test.each([false, true])('a delay counts a sleep after the clock was set back (restart between: %s)', (restarts) => {
-  const bench = new CoreBench();
-  const id = bench.enqueue(bench.client(), 't', { delay_ms: 2 * HOUR });
-  const state = () => bench.status(bench.client(), id)['state'];
-  bench.pass(HOUR);
-  bench.pass(20, -5 * HOUR);
-  if (restarts) bench.crash();
-  bench.pass(20, 0.9 * HOUR);
-  expect(state()).toBe('scheduled');
-  bench.pass(20, 0.1 * HOUR);
-  expect(state()).toBe('available');
+test.each([
+  [8 * HOUR, true],
+  [8 * HOUR, false],
+  [400 * DAY, true],
+])('nothing runs early when a clock that was %d ms behind is corrected (at a start: %s)', (behindMs, isDown) => {
+  const timings = [{ every: { hours: 6 } }, { cron: '0 20 * * *' }, { cron: '0 20 * * *', timezone: 'Europe/Berlin' }];
+  for (const timing of timings) {
+    const { bench, view, runs, jump } = host({ ...timing, catch_up: 'all' });
+    const id = bench.enqueue(bench.client(), 'delayed', { delay_ms: 4 * HOUR });
+    const state = () => bench.status(bench.client(), id)['state'];
+    const { next_at: next } = view();
+    runs();
+    if (isDown) bench.crash(10, -behindMs);
+    else jump(-behindMs);
+    bench.pass(HOUR);
+    jump(behindMs);
+    expect([state(), runs(), view().next_at]).toEqual(['scheduled', 0, next]);
+    bench.crash();
+    bench.pass(3 * HOUR - 1_000);
+    expect([state(), runs()]).toEqual(['scheduled', 0]);
+    bench.pass(next - bench.wall + 20);
+    expect([state(), runs()]).toEqual(['available', 1]);
+  }
+});
+
+test('an interval is never early while the clock is right or behind', () => {
+  const step = fc.record({
+    behindMs: fc.constantFrom(0, HOUR, 8 * HOUR, 400 * DAY),
+    hours: fc.nat(14),
+    isDown: fc.boolean(),
+  });
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 5 }), (steps) => {
+      const { bench, runs, jump } = host({ every: { hours: 6 }, catch_up: 'all' });
+      let [count, behind, passed] = [runs(), 0, 0];
+      for (const { behindMs, hours, isDown } of [...steps, { behindMs: 0, hours: 0, isDown: false }]) {
+        if (isDown) bench.crash(0, behind - behindMs);
+        jump(isDown ? 0 : behind - behindMs);
+        bench.pass(hours * HOUR);
+        [count, behind, passed] = [count + runs(), behindMs, passed + hours];
+        expect(count).toBeLessThanOrEqual(1 + Math.floor(passed / 6));
+      }
+    }),
+    { numRuns: 40, examples: [[[{ behindMs: 8 * HOUR, hours: 7, isDown: true }]]] },
+  );
+});
+
+test.each([{ cron: '30 3 * * *' }, { every: { hours: 24 } }])('%j goes on after a clock was a year ahead', (timing) => {
+  const { bench, runs, jump } = host(timing);
+  runs();
+  jump(365 * DAY);
+  runs();
+  jump(-365 * DAY);
+  for (let day = 0; day < 3; day++) {
+    bench.pass(DAY + 20);
+    expect(runs()).toBe(1);
+    bench.crash();
+  }
 });
 
 test('a delayed job says when it really starts if the clock was set back while the host was down', () => {
@@ -87,7 +134,7 @@ test('a delayed job says when it really starts if the clock was set back while t
   expect(jobs).toMatchObject([{ waiting: { reason: 'time', until: bench.wall + 2 * HOUR } }]);
 });
 
-test('after any changes of the clock and restarts, a daily schedule is due within a day', () => {
+test('after any changes of the clock and restarts, a daily schedule does not stall', () => {
   const timing = fc.constantFrom(
     { cron: '30 3 * * *' },
     { cron: '30 3 * * *', timezone: 'Europe/Berlin' },
@@ -103,12 +150,12 @@ test('after any changes of the clock and restarts, a daily schedule is due withi
         runs();
       }
       const { next_at: next } = view();
-      // The slot that has fired last is not repeated, and a day can have 25 hours.
-      const slack = view().last_at > bench.wall && view().last_at <= bench.wall + DAY + HOUR ? DAY + HOUR : HOUR;
-      expect(next - bench.wall).toBeLessThanOrEqual(DAY + slack);
+      // The last cron time before the recorded one is not repeated, and a day can have 25 hours.
+      expect(next - bench.wall).toBeLessThanOrEqual('cron' in timing ? 2 * DAY + HOUR : DAY);
       runs();
+      const { revision } = view();
       bench.pass(next - bench.wall + 20);
-      expect(view().last_at).toBe(next);
+      expect(view().revision).toBe(revision + 1);
     }),
     { numRuns: 60 },
   );

@@ -176,11 +176,11 @@ function restoreWaiting(core: Core, job: Job): void {
     job.timer = core.timers.atUtc(job.dueAt, due);
     return;
   }
-  const most = job.state === 'retryable' ? MAX_RETRY_WAIT_MS : (job.definition.delayMs ?? 0);
-  // The wall clock may have been set back meanwhile.
-  job.dueAt = Math.min(job.dueAt, core.now.wall + most);
-  const wait = Math.max(0, job.dueAt - core.now.wall);
-  job.timer = job.state === 'retryable' ? after(core, wait, due) : core.timers.afterWait(core.now, wait, due);
+  // The wall clock may have been set back meanwhile, so no wait is longer than it can have been at first.
+  job.timer =
+    job.state === 'retryable'
+      ? after(core, Math.min(MAX_RETRY_WAIT_MS, Math.max(0, job.dueAt - core.now.wall)), due)
+      : core.timers.afterWait(core.now, job.dueAt, job.definition.delayMs ?? 0, due);
 }
 
 function restoreSessions(core: Core): void {

@@ -236,3 +236,21 @@ test('a wall clock set back an hour does not stall an interval', () => {
   bench.pass(2100);
   expect(runs(bench, worker)).toBe(1);
 });
+
+test('a name for its jobs does not make a new schedule', () => {
+  const bench = new CoreBench();
+  const client = bench.client();
+  const declare = (options: object) =>
+    bench.request(client, 'schedule', { task: 't', declaration_id: 's', every: { hours: 24 }, options })['schedule'];
+  const worker = bench.worker(['t']);
+  const { next_at: first } = declare({});
+  bench.pass(20);
+  expect(runs(bench, worker)).toBe(1);
+  expect(declare({ name: 'nightly' }).next_at).toBe(first + 86_400_000);
+  bench.pass(20);
+  expect(runs(bench, worker)).toBe(0);
+  bench.crash(86_400_000);
+  bench.pass(20);
+  const jobs = bench.request(bench.client(), 'inspect', { what: 'jobs' })['data'];
+  expect(jobs).toContainEqual(expect.objectContaining({ name: 'nightly', state: 'available' }));
+});

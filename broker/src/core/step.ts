@@ -12,12 +12,11 @@ import { type Effect, noRecords, type Records } from './effects.js';
 import { dispatch } from './jobs/dispatch.js';
 import { jobEnded } from './jobs/end-watch.js';
 import { sessionUnpinned } from './jobs/pinned-sources.js';
-import { moveDelays } from './jobs/submission.js';
 import { recordTaskName } from './jobs/task-names.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
-import type { Moment } from './model/timers.js';
+import { CLOCK_STEP_MS, type Moment } from './model/timers.js';
 import { executorHeard, executorSilent, peerClosed } from './peers/absent-executors.js';
 import { peerConnected } from './peers/hello.js';
 import { spaceMeasured } from './peers/registry.js';
@@ -105,10 +104,7 @@ export class Engine {
     const core = this.#core;
     const backMs = Math.round(core.now.wall - core.now.mono - (now.wall - now.mono));
     core.now = now;
-    if (backMs > CLOCK_STEP_MS) {
-      clockSetBack(core, backMs);
-      moveDelays(core);
-    }
+    if (backMs > CLOCK_STEP_MS) clockSetBack(core);
     switch (input.kind) {
       case 'connected':
         return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
@@ -184,7 +180,5 @@ export class Engine {
   }
 }
 
-/** A smaller step of the wall clock delays a schedule by no more than that. */
-const CLOCK_STEP_MS = 5000;
 /** Arguments up to this size stay in memory when the journal has them. */
 const KEPT_ARGS_BYTES = 2048;

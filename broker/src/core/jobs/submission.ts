@@ -169,27 +169,13 @@ export function admit(core: Core, job: Job): void {
   if (delayMs > 0) {
     job.state = 'scheduled';
     job.dueAt = core.now.wall + delayMs;
-    job.timer = core.timers.afterWait(core.now, delayMs, () => jobDue(core, job));
+    job.timer = core.timers.afterWait(core.now, job.dueAt, delayMs, () => jobDue(core, job));
   } else if (runAt !== null && runAt > core.now.wall) {
     job.state = 'scheduled';
     job.dueAt = runAt;
     job.timer = core.timers.atUtc(runAt, () => jobDue(core, job));
   } else if (job.blockers > 0) job.state = 'scheduled';
   else makeReady(core, job);
-}
-
-/** The wall clock was set back. A delay keeps its length, so its due time moves, and a later sleep counts in full. */
-export function moveDelays(core: Core): void {
-  for (const job of core.jobs.values()) {
-    const { timer, dueAt } = job;
-    if (timer === null || timer.twin === null || dueAt === null) continue;
-    const end = Math.round(core.now.wall + timer.at - core.now.mono);
-    if (end >= dueAt) continue;
-    job.dueAt = end;
-    core.records.jobs.add(job);
-    timer.cancel();
-    job.timer = core.timers.afterWait(core.now, end - core.now.wall, () => jobDue(core, job));
-  }
 }
 
 /** A restart lost the secrets of this job. It ends if nobody sends them again in time. */

@@ -32,6 +32,8 @@ export interface ScheduleDefinition {
 export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
+  /** A cron time before `nextAt` that fires if the wall clock stays behind until then. It is never recorded. */
+  interimAt: number | null = null;
   lastAt: number | null = null;
   cancelledAt: number | null = null;
   lastJobId: string | null = null;
@@ -58,7 +60,7 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
-  // Journals up to 0.2.0 lack it, and a new declaration would fire an `every` at once.
-  const { explicit_retries: _, ...options } = definition.options;
+  // Journals of earlier releases lack these two, and a new declaration would fire an `every` at once.
+  const { explicit_retries: _, name: __, ...options } = definition.options;
   return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
 }

@@ -9,6 +9,9 @@ export interface Moment {
   readonly mono: number;
 }
 
+/** A smaller step of the wall clock is not worth a new plan. */
+export const CLOCK_STEP_MS = 5000;
+
 const nothing = (): void => undefined;
 
 /** One deadline and what happens then. */
@@ -51,16 +54,16 @@ export class Timers {
   }
 
   /**
-   * Plans the end of a wait of `ms` that a person chose. It ends by the earlier clock: only the wall clock goes on during
-   * sleep, and only the monotonic one is never set back.
+   * Plans the end of a wait that a person chose: at `dueAt` in UTC ms, and at most `longestMs` from now. It ends by the
+   * earlier clock: only the wall clock goes on during sleep, and only the monotonic one is never set back.
    */
-  afterWait(now: Moment, ms: number, run: () => void): Timer {
+  afterWait(now: Moment, dueAt: number, longestMs: number, run: () => void): Timer {
     const end = (): void => {
       timer.cancel();
       run();
     };
-    const timer = this.at(now.mono + ms, end);
-    timer.twin = this.atUtc(now.wall + ms, end);
+    const timer = this.at(now.mono + Math.min(longestMs, Math.max(0, dueAt - now.wall)), end);
+    timer.twin = this.atUtc(dueAt, end);
     return timer;
   }
 
@@ -75,6 +78,13 @@ export class Timers {
     const wait = Math.min(duration - now.mono, appointment - now.wall);
     return wait === Number.POSITIVE_INFINITY ? null : Math.max(0, wait);
   }
+}
+
+/** When a wait will end on the present wall clock. That is before `dueAt` while the clock is behind. */
+export function expectedEnd(now: Moment, dueAt: number, timer: Timer | null): number {
+  if (timer === null || timer.twin === null) return dueAt;
+  const end = Math.round(now.wall + timer.at - now.mono);
+  return dueAt - end > CLOCK_STEP_MS ? end : dueAt;
 }
 
 const isLess = (a: number, b: number): boolean => a < b;

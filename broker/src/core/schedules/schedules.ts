@@ -2,8 +2,8 @@
  * Declares, fires and cancels schedules. A firing and the schedule's next time are records of one turn. The id of the
  * job comes from the schedule and the due time. So no firing is lost and none happens twice, not even over a restart.
  *
- * Cron follows the wall clock. `every` fires by the earlier of the two clocks, so it is due after a sleep. When the wall
- * clock is set back, both go on from the new time.
+ * Cron follows the wall clock. `every` fires by the earlier of the two clocks, so it is due after a sleep. The recorded
+ * next time never moves back: a wall clock that is behind may be corrected, and the schedule would then fire early.
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
@@ -38,9 +38,9 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
     // It is the owner's as soon as the owner has declared it.
     const isForeign = known.definition.isForeign && definition.isForeign;
-    const { explicit_retries: explicitRetries } = known.definition.options;
+    const { explicit_retries: explicitRetries, name } = known.definition.options;
     const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
-    if (explicitRetries !== request.options.explicit_retries || hasOtherDeclarer) {
+    if (explicitRetries !== request.options.explicit_retries || name !== request.options.name || hasOtherDeclarer) {
       known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
       core.records.schedules.add(known);
     }
@@ -141,53 +141,47 @@ function planSchedule(core: Core, schedule: Schedule): void {
   const { nextAt, cancelledAt, definition } = schedule;
   if (nextAt === null || cancelledAt !== null) return;
   const due = (): void => scheduleDue(core, schedule);
-  const waitMs = Math.max(0, nextAt - core.now.wall);
-  schedule.timer =
-    definition.kind === 'every' ? core.timers.afterWait(core.now, waitMs, due) : core.timers.atUtc(nextAt, due);
+  if (definition.kind === 'every') {
+    const longestMs = awaitsChosenStart(schedule) ? Number.POSITIVE_INFINITY : definition.everyMs;
+    schedule.timer = core.timers.afterWait(core.now, nextAt, longestMs, due);
+  } else {
+    schedule.interimAt = interimSlot(core, schedule);
+    schedule.timer = core.timers.atUtc(schedule.interimAt ?? nextAt, due);
+  }
+}
+
+function awaitsChosenStart({ lastAt, definition }: Schedule): boolean {
+  return lastAt === null && definition.startsAtOnce !== true;
+}
+
+/** The next cron time on a clock that is behind. Without it, a moment in the wrong year would cost a year of firings. */
+function interimSlot(core: Core, schedule: Schedule): number | null {
+  if (awaitsChosenStart(schedule) || !isBehind(schedule, core.now.wall)) return null;
+  const slot = nextCron(schedule.definition, core.now.wall + 1);
+  return slot !== null && isBehind(schedule, slot) ? slot : null;
+}
+
+/** Whether another cron time lies between `wall` and the recorded one. */
+function isBehind({ definition, nextAt }: Schedule, wall: number): boolean {
+  return nextAt !== null && (nextCron(definition, wall + 1) ?? nextAt) < nextAt;
 }
 
 function fireIn(core: Core, schedule: Schedule, ms: number): void {
   schedule.timer = after(core, ms, () => scheduleDue(core, schedule));
 }
 
-/** Restores a schedule from the journal. The wall clock may have been set back meanwhile. */
 export function restoreSchedule(core: Core, schedule: Schedule): void {
   core.schedules.set(schedule.id, schedule);
-  schedule.nextAt = correctedNext(core, schedule);
   planSchedule(core, schedule);
 }
 
-/** The wall clock was set back by `backMs`. No schedule waits until it has caught up. */
-export function clockSetBack(core: Core, backMs: number): void {
+/** The wall clock was set back. No cron schedule waits until it has caught up. */
+export function clockSetBack(core: Core): void {
   for (const schedule of core.schedules.values()) {
-    const { nextAt, cancelledAt, definition } = schedule;
-    if (nextAt === null || cancelledAt !== null) continue;
-    const next =
-      definition.kind === 'every' ? intervalEnd(core, schedule, nextAt, backMs) : correctedNext(core, schedule);
-    if (next === nextAt) continue;
-    schedule.nextAt = next;
-    core.records.schedules.add(schedule);
+    if (schedule.definition.kind === 'every' || interimSlot(core, schedule) === schedule.interimAt) continue;
     cancelFiring(core, schedule);
     planSchedule(core, schedule);
   }
-}
-
-/** The end of an interval by the earlier clock, so that a step forward and back again does not shorten it. */
-function intervalEnd({ now }: Core, { definition, lastAt, timer }: Schedule, nextAt: number, backMs: number): number {
-  const isOverdue = nextAt - backMs <= now.wall;
-  const end =
-    isOverdue || timer === null ? nextAt - backMs : Math.min(nextAt, Math.round(now.wall + timer.at - now.mono));
-  // A job's id comes from its due time, so a time that has had its job would get none.
-  const repeatsTimes = lastAt !== null && end <= lastAt && (lastAt - end) % definition.everyMs === 0;
-  return repeatsTimes ? end + 1 : end;
-}
-
-/** The next firing, but no later than the present time allows. A chosen start stays. */
-function correctedNext(core: Core, { definition, nextAt, lastAt }: Schedule): number | null {
-  if (nextAt === null || (lastAt === null && definition.startsAtOnce !== true)) return nextAt;
-  if (definition.kind === 'every') return Math.min(nextAt, core.now.wall + (lastAt === null ? 0 : definition.everyMs));
-  const next = nextCron(definition, core.now.wall + 1);
-  return next === null || next === lastAt ? nextAt : Math.min(nextAt, next);
 }
 
 /** Ends a definition that is cancelled or replaced. */
@@ -204,8 +198,11 @@ function cancelFiring(core: Core, schedule: Schedule): void {
 }
 
 function scheduleDue(core: Core, schedule: Schedule): void {
-  const { id, definition, nextAt } = schedule;
+  const { id, definition, nextAt, interimAt } = schedule;
   if (nextAt === null) return;
+  // The clock has been corrected, so the recorded time holds again.
+  if (interimAt !== null && !isBehind(schedule, core.now.wall)) return planSchedule(core, schedule);
+  const dueAt = interimAt ?? nextAt;
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
   const busy = activeJobIds(core, schedule).at(-1);
   if (busy !== undefined && definition.overlap === 'queue') {
@@ -215,13 +212,13 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   if (busy !== undefined && definition.overlap === 'skip') {
     // After a power cut the job only seems to run, and must not cost the firing that was missed.
     if (isExecutorAway(core, busy)) return fireIn(core, schedule, RETRY_MS);
-    log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt: nextAt });
+    log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt });
     return moveOn(core, schedule);
   }
   if (core.draining || core.degraded !== null || core.space.low || core.jobs.size >= core.settings.maxLiveJobs) {
     return fireIn(core, schedule, RETRY_MS);
   }
-  fire(core, schedule, definition.catchUp === 'all' ? nextAt : latestSlot(definition, nextAt, core.now.wall));
+  fire(core, schedule, definition.catchUp === 'all' ? dueAt : latestSlot(definition, dueAt, core.now.wall));
   moveOn(core, schedule);
 }
 
@@ -271,11 +268,10 @@ function moveOn(core: Core, schedule: Schedule): void {
   const { wall } = core.now;
   if (definition.kind === 'cron') {
     const from = definition.catchUp === 'all' ? due : Math.max(due, wall);
-    schedule.nextAt = nextCron(definition, from + 1);
+    if (schedule.interimAt === null) schedule.nextAt = nextCron(definition, from + 1);
   } else {
     const next = due + definition.everyMs;
-    if (next > wall + definition.everyMs) schedule.nextAt = wall + definition.everyMs;
-    else if (next > wall || definition.catchUp === 'all') schedule.nextAt = next;
+    if (next > wall || definition.catchUp === 'all') schedule.nextAt = next;
     else schedule.nextAt = next + Math.ceil((wall - next + 1) / definition.everyMs) * definition.everyMs;
   }
   schedule.revision++;

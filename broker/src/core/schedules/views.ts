@@ -4,6 +4,7 @@ import type { ScheduleView } from '@reelhost/protocol/internal';
 import { fitsPlainClient, isLarge } from '../jobs/job-view.js';
 import type { Peer } from '../model/peer.js';
 import { recentJobIds, type Schedule } from '../model/schedule.js';
+import { expectedEnd } from '../model/timers.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
 
 /** In a page, the arguments lie three levels deep. */
@@ -28,12 +29,16 @@ export function scheduleText(core: Core, schedule: Schedule): string {
     timezone,
     overlap,
     catch_up: catchUp,
-    next_at: schedule.cancelledAt === null ? schedule.nextAt : null,
+    next_at: nextFiring(core, schedule),
     last_at: schedule.lastAt,
     cancelled_at: schedule.cancelledAt,
     revision: schedule.revision,
     active_job_id: activeJobIds(core, schedule).at(-1) ?? null,
   } satisfies ScheduleView);
+}
+
+function nextFiring(core: Core, { cancelledAt, nextAt, interimAt, timer }: Schedule): number | null {
+  return cancelledAt !== null || nextAt === null ? null : (interimAt ?? expectedEnd(core.now, nextAt, timer));
 }
 
 export function scheduleStatus(core: Core, peer: Peer, request: RequestOf<'schedule_status'>): void {

@@ -6,6 +6,7 @@ import { routeOf } from '../jobs/settlement.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { expectedEnd } from '../model/timers.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from './lending.js';
@@ -33,7 +34,7 @@ export function waitingView(core: Core, job: Job): WaitingView | undefined {
   const probe = job.timer === null ? core.outages.probeBefore(job) : undefined;
   if (probe !== undefined)
     return { reason: 'dependency', message: `a service that job ${probe.id} has found down`, jobs: [probe.id] };
-  const until = job.dueAt ?? job.createdAt;
+  const until = expectedEnd(core.now, job.dueAt ?? job.createdAt, job.timer);
   if (job.state === 'scheduled') return { reason: 'time', message: 'its start time', until };
   if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };
   if (job.secrets === 'missing') return { reason: 'secrets', message: 'its secrets, which a restart has lost' };
