@@ -26,6 +26,10 @@ describe('the thread that judges argvs', () => {
     expect(await judgeArgv(order(['-i', '/etc/passwd', 'out.mp4']))).toMatchObject({ rule: 'path.absolute' });
   });
 
+  it.each(['in.mp4', './in.mp4'])('points at the output %s that would overwrite the input', async (name) => {
+    expect(await judgeArgv(order(['-i', 'in.mp4', name]))).toMatchObject({ rule: 'output.is-input', index: 2 });
+  });
+
   it('refuses an argv that takes too long, and this process goes on meanwhile', async () => {
     let turns = 0;
     const counter = setInterval(() => turns++, 5);

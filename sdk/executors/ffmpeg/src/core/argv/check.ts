@@ -3,6 +3,7 @@
  * its questions about session files. It checks the words, splits them into files and options, checks each option and
  * each file, and last the argv as a whole (an output may not be an input). It stops at the first problem.
  */
+
 import { gpuKindOf, vaapiProblem } from '../gpu.js';
 import { checkAvOption } from './av-options.js';
 import { type CommandLine, type GivenFile, type GivenOption, splitFfmpeg, splitFfprobe } from './command-line.js';
@@ -14,7 +15,7 @@ import { LOCAL_DEMUXERS, type LocalMode } from './local-policy.js';
 import { type CommandModel, type ModelOption, type RebuildOptions, rebuildArgv } from './model.js';
 import { checkOption, type OptionContext } from './option-check.js';
 import { type NamedAt, outputProblem } from './output-check.js';
-import { extensionOf } from './path-rules.js';
+import { extensionOf, normalPath } from './path-rules.js';
 import { replaceRemoved } from './removed-options.js';
 import type { SessionFiles } from './session-files.js';
 import { SessionPaths } from './session-paths.js';
@@ -90,7 +91,10 @@ export function checkArgv(question: ArgvQuestion): ArgvVerdict {
   }
   const overlap = paths.overlap();
   if (overlap !== undefined) {
-    const index = question.argv.findIndex((word) => word.includes(overlap.path));
+    const output = split.line.files.findLast(
+      ({ kind, name }) => kind === 'output' && normalPath(name) === overlap.path,
+    );
+    const index = output?.index ?? question.argv.findIndex((word) => word.includes(overlap.path));
     return denial(overlap, index, index < 0 ? overlap.path : (question.argv[index] ?? ''));
   }
   const durations = model.files.flatMap((file) =>
