@@ -120,9 +120,9 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
 
   describe.runIf(requires('program:cc'))('that is a link to a package manager', () => {
     beforeEach(() => {
-      execFileSync('cc', ['-x', 'c', '-o', join(user.dir, 'manager'), '-'], { input: MANAGER });
+      execFileSync('cc', ['-x', 'c', '-o', join(user.dir, 'mise'), '-'], { input: MANAGER });
       Object.assign(user.env, { REELHOST_FFPROBE: 'ffprobe' });
-      for (const name of Object.keys(REAL)) symlinkSync('../manager', join(user.dir, 'bin', name));
+      for (const name of Object.keys(REAL)) symlinkSync('../mise', join(user.dir, 'bin', name));
     });
 
     it.each([
@@ -140,7 +140,7 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     it("shows the manager's own error, and the way out", async () => {
       const { code, err } = await user.run('run', ...ENCODE);
       expect(code).not.toBe(0);
-      expect(err).toMatch(/manager: no version is set; it is a link to .*manager, so set REELHOST_FF/);
+      expect(err).toMatch(/manager: no version is set; it is a link to .*mise, so set REELHOST_FF/);
     });
   });
 });

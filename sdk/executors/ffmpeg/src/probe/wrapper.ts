@@ -3,10 +3,11 @@
  * shell and no package manager, so only the real program can start there.
  *
  * The wrapper runs once, and /proc shows what it has started, with which arguments and variables. Jobs then start that
- * program with the same additions. A wrapper is bypassed only if nothing would be lost.
+ * program with the same additions. One run says nothing about the next, so only known shims and scripts of constants are
+ * bypassed.
  */
-import { closeSync, openSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
-import { basename, isAbsolute, normalize } from 'node:path';
+import { closeSync, existsSync, openSync, readFileSync, readlinkSync, readSync, realpathSync, statSync } from 'node:fs';
+import { basename, isAbsolute, join, normalize } from 'node:path';
 import { processTable } from '@reelhost/daemon/platform';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { MARKER_VARIABLE } from '@reelhost/session-ops/process/marker';
@@ -23,6 +24,11 @@ export interface Launch {
   readonly variables: Readonly<Record<string, string>>;
 }
 
+interface Trace extends Launch {
+  /** The wrapper's own process has become the program, so no other waits for it. */
+  readonly isLeader: boolean;
+}
+
 const TRACE_TIMEOUT_MS = 10_000;
 const MAX_SCRIPT_BYTES = 65_536;
 /** Commands that print without end, so that the program is still there when its first output arrives. */
@@ -37,11 +43,14 @@ const BOOKKEEPING = /^(?:_|PATH|PWD|OLDPWD|SHLVL|_*MISE_\w+|ASDF_\w+)$/;
 const LIBRARY_PATH = 'LD_LIBRARY_PATH';
 /** The sandbox shows these folders to every job, so none may hold private data, as a home and /var/lib do. */
 const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/lib\/snapd)\/[^/]/;
-/** A word of a shell command, with its quotes. */
-const WORD = /(?:"[^"]*"|'[^']*'|\$\([^)]*\)|\S)+/g;
-/** What may precede the program: variables, and commands that only start it, with their options. */
-const PREFIX = /^(?:\w+=.*|-.*|\$0|(?:.*\/)?(?:exec|command|env))$/;
+/** A word in which the shell expands nothing, with its quotes. */
+const CONSTANT = /(?:"[^"$`\\]*"|'[^']*'|[\p{L}\p{N}_@%+=:,./-])+/gu;
+const ASSIGNMENT = /^\w+=/;
+const SHELL = /^#!\s*\S*\/(?:env\s+)?(?:ba|da|z|k)?sh(?:\s+-[eu]+)?\s*$/;
+/** Commands that only start the next word. */
+const STARTERS = ['exec', 'command', 'env', '/usr/bin/env'];
 const MANAGERS = ['asdf', 'mise', 'snap'];
+const MANAGER_WORDS = ['exec', 'x', 'run', '--'];
 
 /** Whether the file begins with `#!`. */
 export function isScript(path: string): boolean {
@@ -75,10 +84,13 @@ export async function unwrap(
   env: Readonly<Record<string, string>>,
   marker: string,
 ): Promise<Launch | string> {
-  if (isScript(wrapper) && !onlyStartsProgram(tool, wrapper)) return `does more than start ${tool}`;
+  const named = isScript(wrapper) ? namedProgram(tool, constantCommand(wrapper) ?? [], env) : wrapper;
+  const doesMore = `does more than start ${tool} with constant settings`;
+  if (named === undefined) return doesMore;
   const seen = await trace(wrapper, ENDLESS[tool], env, marker);
   if (seen === undefined || !(basename(seen.program).includes(tool) || isSameInode(seen.program, wrapper)))
     return `does not show which ${tool} it starts`;
+  if (!isSameInode(named, seen.program) && !(isManager(named) && seen.isLeader)) return doesMore;
   const { program, argv } = seen;
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(seen.variables)) {
@@ -100,26 +112,46 @@ export async function unwrap(
   return { program, argv, variables };
 }
 
-/** Whether a shell script only sets variables, and then passes all its arguments to the tool. */
-function onlyStartsProgram(tool: Tool, path: string): boolean {
-  if (statSync(path).size > MAX_SCRIPT_BYTES) return false;
-  const [first = '', ...rest] = readFileSync(path, 'utf8').replaceAll('\\\n', ' ').split('\n');
-  const lines = rest.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('#'));
+/** The program and arguments of a shell script that only sets constants, and then passes on all its arguments. */
+function constantCommand(path: string): string[] | undefined {
+  if (statSync(path).size > MAX_SCRIPT_BYTES) return undefined;
+  const [first = '', ...rest] = readFileSync(path, 'utf8').split('\n');
+  const code = rest.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('#'));
+  const lines = code.join('\n').replaceAll('\\\n', ' ').split('\n');
   const command = /^(.*) "\$(?:@|\{@\})"$/.exec(lines.pop() ?? '')?.[1];
-  if (!/\b(?:ba|da|z|k)?sh\b/.test(first) || command === undefined || !startsTool(tool, command)) return false;
-  const isSetting = (line: string): boolean => /^(?:export |set -[a-z]|\w+=\S*$|\w+=["'$])/.test(line);
-  const readsArguments = (line: string): boolean => /\$\{?[@*#1-9]/.test(line);
-  return lines.every(isSetting) && ![...lines, command].some((line) => /[;&|<>]/.test(line) || readsArguments(line));
+  if (!SHELL.test(first) || command === undefined || !lines.every(isSetting)) return undefined;
+  const words = constantWords(command);
+  return words?.slice(words.findIndex((word) => !ASSIGNMENT.test(word) && !STARTERS.includes(word)));
 }
 
-/** Another program in front of the tool may hold a lock or set a limit, as `flock` and `taskset` do. */
-function startsTool(tool: Tool, command: string): boolean {
-  const words = (command.match(WORD) ?? []).map((word) => word.replace(/["']/g, ''));
-  const [program = '', ...rest] = words.slice(words.findIndex((word) => !PREFIX.test(word)));
-  const name = basename(program);
-  if (name.includes(tool) || MANAGERS.includes(name)) return true;
-  // A variable stands for the tool only if no other program follows it.
-  return name.includes('$') && (rest[0] ?? '-').startsWith('-') && !rest.join(' ').toLowerCase().includes(tool);
+function isSetting(line: string): boolean {
+  if (/^set -[eu]*(?:o pipefail)?$/.test(line)) return true;
+  const words = constantWords(line);
+  return words !== undefined && (words[0] === 'export' || words.every((word) => ASSIGNMENT.test(word)));
+}
+
+/** Undefined if the line has anything else. */
+function constantWords(line: string): string[] | undefined {
+  if (line.replace(CONSTANT, '').trim() !== '') return undefined;
+  return line.match(CONSTANT)?.map((word) => word.replace(/["']/g, ''));
+}
+
+/** The tool's binary or a package manager. Any other may hold a lock or set a limit, as `flock` and a second wrapper do. */
+function namedProgram(
+  tool: Tool,
+  [name = '', ...rest]: readonly string[],
+  env: Launch['variables'],
+): string | undefined {
+  const folders = isAbsolute(name) ? ['/'] : (env['PATH'] ?? '').split(':');
+  const file = folders.map((folder) => join(folder, name)).find((path) => isAbsolute(path) && existsSync(path));
+  if (name === '' || file === undefined) return undefined;
+  if (isManager(file))
+    return rest.every((word) => MANAGER_WORDS.includes(word) || word.includes(tool)) ? file : undefined;
+  return basename(file).includes(tool) && !isScript(file) ? file : undefined;
+}
+
+function isManager(path: string): boolean {
+  return MANAGERS.includes(basename(realpathSync(path)));
 }
 
 async function trace(
@@ -127,8 +159,8 @@ async function trace(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,
   marker: string,
-): Promise<Launch | undefined> {
-  let seen: Launch | undefined;
+): Promise<Trace | undefined> {
+  let seen: Trace | undefined;
   let onOutput = (): void => undefined;
   await runChild({
     program,
@@ -150,11 +182,13 @@ async function trace(
 }
 
 /** The last process below `leader` that has these arguments. A wrapper that does not `exec` has them too. */
-function innermost(leader: number, argv: readonly string[]): Launch | undefined {
+function innermost(leader: number, argv: readonly string[]): Trace | undefined {
   const table = [...processTable()];
   const family = [leader];
   for (const pid of family) family.push(...table.filter(([, { parent }]) => parent === pid).map(([child]) => child));
-  return family.map((pid) => launchOf(pid, argv)).findLast((launch) => launch !== undefined);
+  const launches = family.map((pid) => launchOf(pid, argv));
+  const last = launches.findLast((launch) => launch !== undefined);
+  return last && { ...last, isLeader: last === launches[0] };
 }
 
 function launchOf(pid: number, own: readonly string[]): Launch | undefined {
