@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
+import { passedVariables } from '@reelhost/daemon/internal';
 import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FoundFile,
@@ -23,7 +24,6 @@ import { codeOf, inspect, requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
 import type { Distribution } from './distribution.js';
-import { passedVariables } from './environment.js';
 
 /** What to run, and where. */
 export interface Command extends Distribution {

@@ -1,24 +1,28 @@
 /** What `reelhost doctor` says about GPU encoders: which work, and whether the sandbox is why one does not. */
 import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host-check';
+import { passedVariables } from '@reelhost/daemon/internal';
 import { GPU_KINDS, type GpuSettings, gpuKindOf } from './core/gpu.js';
-import { trialEncoders } from './probe/capabilities.js';
+import { type CapabilityQuestion, trialEncoders, tryEncoder, unconfined } from './probe/capabilities.js';
 import { nodeAdvice } from './probe/gpu-advice.js';
 import { gpuDevices } from './probe/gpu-devices.js';
 import { blockedAdvice, blockedText, diagnoseEncoder, type EncoderState } from './probe/gpu-diagnosis.js';
 import type { Toolchain } from './toolchain.js';
 
-/** A GPU is optional, so only one that the sandbox blocks is a warning. */
+/** `unchecked`: it works only as `run --unchecked` starts it. */
+type Finding = EncoderState | { kind: 'unchecked'; reason: string };
+
+/** A GPU is optional, so only one that works elsewhere is a warning. A trial gets what `run` passes from this shell. */
 export async function checkGpu(
   toolchain: Toolchain,
   gpu: GpuSettings,
   nextMarker: () => string,
 ): Promise<CheckResult[]> {
   const { programs, capabilities, sandbox, environment, home } = toolchain;
-  const question = { ffmpeg: programs.ffmpeg, sandbox, environment, folder: home, nextMarker, gpu };
+  const userVariables = passedVariables(false);
+  const question = { ffmpeg: programs.ffmpeg, sandbox, environment, folder: home, nextMarker, gpu, userVariables };
   if (gpu.for === 'off') return [skip('gpu', 'off; gpu = "local" in [[executor]] enables it')];
-  const states = new Map<string, EncoderState>();
-  for (const encoder of trialEncoders(capabilities.encoders))
-    states.set(encoder, await diagnoseEncoder(question, encoder));
+  const states = new Map<string, Finding>();
+  for (const encoder of trialEncoders(capabilities.encoders)) states.set(encoder, await examine(question, encoder));
   const working = [...states].filter(([, { kind }]) => kind === 'works').map(([encoder]) => encoder);
   const checks = [
     working.length > 0
@@ -27,16 +31,40 @@ export async function checkGpu(
   ];
   for (const [reason, encoders] of byReason(states, 'blocked'))
     checks.push(warn('gpu_sandbox', blockedText(encoders, sandbox.name, reason), blockedAdvice(sandbox.name)));
+  for (const [reason, encoders] of byReason(states, 'unchecked')) {
+    const message = `${encoders}: a test frame needs a variable of this shell that a job does not get, such as a library path; without it: "${reason}"`;
+    checks.push(
+      warn(
+        'gpu_driver',
+        message,
+        'only "reelhost run --unchecked" passes it on; use that for commands and media that you trust',
+      ),
+    );
+  }
   for (const [reason, encoders] of byReason(states, 'broken'))
     checks.push(skip('gpu_driver', `${encoders}: a test frame fails even without a sandbox, with "${reason}"`));
+  if (gpu.for === 'all' && working.length > 0 && userVariables['LIBVA_DRIVER_NAME'] !== undefined)
+    checks.push(
+      skip(
+        'gpu_driver',
+        "the test had LIBVA_DRIVER_NAME from this shell; a gateway's jobs get it only from a wrapper script",
+      ),
+    );
   const unusable = GPU_KINDS.filter((kind) => !working.some((encoder) => gpuKindOf(encoder) === kind));
   for (const advice of new Set(unusable.map((kind) => nodeAdvice(kind, gpuDevices(kind, gpu.device)))))
     if (advice !== undefined) checks.push(skip('gpu_device', advice));
   return checks;
 }
 
+async function examine(question: CapabilityQuestion, encoder: string): Promise<Finding> {
+  const state = await diagnoseEncoder(question, encoder);
+  if (state.kind !== 'broken') return state;
+  const answer = await tryEncoder({ ...unconfined(question), userVariables: passedVariables(true) }, encoder);
+  return answer?.kind === 'printed' ? { kind: 'unchecked', reason: state.reason } : state;
+}
+
 /** For each reason, the encoders that fail with it. */
-function byReason(states: ReadonlyMap<string, EncoderState>, kind: 'blocked' | 'broken'): Map<string, string> {
+function byReason(states: ReadonlyMap<string, Finding>, kind: 'blocked' | 'broken' | 'unchecked'): Map<string, string> {
   const groups = new Map<string, string>();
   for (const [encoder, state] of states) {
     if (state.kind !== kind) continue;

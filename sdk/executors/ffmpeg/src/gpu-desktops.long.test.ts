@@ -155,3 +155,29 @@ describe.each([
     expect(output).toMatch(/^exit 1$.*^exit 0\nh264_nvenc 3$/ms);
   });
 });
+
+describe.runIf(canSimulate)('a driver that needs a variable', () => {
+  const needing = (name: string, value: string): Desktop => ({
+    ...RADEON,
+    defines: [`DRIVER_VARIABLE="${name}"`],
+    variables: { [name]: value },
+  });
+
+  it('gets its name in the trial after a failed job, so it is not blamed', async () => {
+    const script = [encodeWith('h264_vaapi').replace('-c:v', '-map 0:a -c:v'), encodeWith('h264_vaapi')];
+    const output = await onDesktop(needing('LIBVA_DRIVER_NAME', 'radeonsi'), 'bubblewrap', script.join('\n'));
+    expect(output).toMatch(/^exit [1-9].*^exit 0$/ms);
+    expect(output).not.toContain('test frame');
+  });
+
+  it('gets a library path only with --unchecked, and the failed job says so', async () => {
+    const unchecked = encodeWith('h264_vaapi').replace(
+      'run -- ffmpeg',
+      'run --unchecked -- ffmpeg -vaapi_device /dev/dri/renderD128',
+    );
+    const script = [encodeWith('h264_vaapi'), unchecked, countFrames('h264_vaapi')];
+    const output = await onDesktop(needing('LD_LIBRARY_PATH', '/opt/va/lib'), 'bubblewrap', script.join('\n'));
+    expect(output).toMatch(/needs LD_LIBRARY_PATH.*only "reelhost run --unchecked"/);
+    expect(output).toMatch(/^exit 1$.*^exit 0\nh264_vaapi 3$/ms);
+  });
+});

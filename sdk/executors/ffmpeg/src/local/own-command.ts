@@ -103,7 +103,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
         return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
       }),
   });
-  const problem = end.exitCode === 0 ? undefined : await gpuProblem(verdict.model, services, true);
+  const problem = end.exitCode === 0 ? undefined : await gpuProblem(verdict.model, services, true, order.variables);
   if (problem !== undefined) throw gpuFailure(end.exitCode, withTypedNames(end.stderrTail, renamed), problem);
   return end;
 }

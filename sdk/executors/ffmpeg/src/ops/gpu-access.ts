@@ -9,6 +9,9 @@ import { blockedAdvice, blockedText, diagnoseEncoder } from '../probe/gpu-diagno
 import type { ShownDevices } from '../sandbox/sandbox.js';
 import type { MediaServices } from './services.js';
 
+const PATH_ADVICE =
+  'if its driver needs LD_LIBRARY_PATH or LIBVA_DRIVERS_PATH, only "reelhost run --unchecked" passes them on';
+
 /** The devices for one argv. The nodes for VAAPI and QSV must stand in its words. */
 export type GpuAccess = ShownDevices & Readonly<Record<'vaapiDevice' | 'qsvDevice', string | undefined>>;
 
@@ -51,9 +54,10 @@ export async function gpuProblem(
   model: CommandModel,
   services: MediaServices,
   isLocal: boolean,
+  userVariables?: Readonly<Record<string, string>>,
 ): Promise<string | undefined> {
   const { programs, capabilities, sandbox, environment, gpu } = services;
-  const question = { ...services, ffmpeg: programs.ffmpeg, folder: environment['HOME'] ?? tmpdir() };
+  const question = { ...services, ffmpeg: programs.ffmpeg, folder: environment['HOME'] ?? tmpdir(), userVariables };
   const named = gpuEncodersOf(model);
   // The names come from ffmpeg's list, so no word of the job reaches a trial.
   for (const encoder of capabilities.encoders.filter((name) => named.includes(name))) {
@@ -63,7 +67,8 @@ export async function gpuProblem(
       return `${blockedText(encoder, sandbox.name, state.reason)}; ${advice}`;
     }
     const kind = gpuKindOf(encoder);
-    if (state.kind === 'broken' && isLocal && kind !== undefined) return nodeAdvice(kind, gpuDevices(kind, gpu.device));
+    if (state.kind === 'broken' && isLocal && kind !== undefined)
+      return nodeAdvice(kind, gpuDevices(kind, gpu.device)) ?? `${encoder} fails a test frame too; ${PATH_ADVICE}`;
   }
   return undefined;
 }

@@ -39,6 +39,8 @@ export interface CapabilityQuestion {
   ffmpeg: string;
   sandbox: Sandbox;
   environment: Readonly<Record<string, string>>;
+  /** What a local job has from its user's shell. As for the job, they override those of the device. */
+  userVariables?: Readonly<Record<string, string>> | undefined;
   /** An empty folder that stands for a session. */
   folder: string;
   nextMarker(): string;
@@ -123,7 +125,12 @@ export async function tryEncoder(question: CapabilityQuestion, name: string): Pr
   const filters = kind === 'vaapi' ? `-vf ${UPLOAD} ` : '';
   const trial = `-v error ${device}-f lavfi -i color=size=256x256:rate=1 -frames:v 1 ${filters}-c:v ${name} -f null -`;
   // libva's notes would push the error out of the part of the log that is kept.
-  const environment = { ...question.environment, ...devices.variables, LIBVA_MESSAGING_LEVEL: '1' };
+  const environment = {
+    ...question.environment,
+    ...devices.variables,
+    ...question.userVariables,
+    LIBVA_MESSAGING_LEVEL: '1',
+  };
   return await askFfmpeg({ ...question, environment }, trial.split(' '), TRIAL_TIMEOUT_MS, devices);
 }
 

@@ -23,7 +23,7 @@ vi.mock('./gpu-devices.js', async (original) => {
 
 const kit = await openMediaKit(process.env, 'off');
 afterAll(() => kit.close());
-afterEach(() => vi.restoreAllMocks());
+afterEach(() => vi.restoreAllMocks().unstubAllEnvs());
 const [ffmpeg, bareRuns] = [join(kit.folder, 'ffmpeg'), join(kit.folder, 'bare-runs')];
 beforeEach(() => writeFileSync(bareRuns, ''));
 
@@ -32,7 +32,7 @@ const FAIL = `{ echo '[${ENCODER} @ 0x1] /Users/ann/lib/vt.dylib: cannot create 
 const sandbox: Sandbox = {
   ...noSandbox,
   name: 'sandbox-exec',
-  wrap: (command) => noSandbox.wrap({ ...command, environment: { INSIDE: '1' } }),
+  wrap: (command) => noSandbox.wrap({ ...command, environment: { ...command.environment, INSIDE: '1' } }),
 };
 
 function hostWith(script: string) {
@@ -93,4 +93,13 @@ it('doctor tries the GPU of a Mac, unless it is switched off', async () => {
     { code: 'gpu_driver', state: 'skip', message: expect.stringContaining('cannot create a session') },
   ]);
   expect(await doctor('', 'off')).toMatchObject([{ code: 'gpu', state: 'skip' }]);
+});
+
+it('doctor gives a trial the variables that a job gets, and says where only --unchecked works', async () => {
+  vi.stubEnv('LIBVA_DRIVER_NAME', 'iHD').stubEnv('LIBVA_DRIVERS_PATH', '/opt/dri');
+  expect(await doctor(`[ "$LIBVA_DRIVER_NAME" = iHD ] || ${FAIL}`)).toMatchObject([{ code: 'gpu', state: 'pass' }]);
+  expect(await doctor(`[ "$LIBVA_DRIVERS_PATH" ] || ${FAIL}`)).toMatchObject([
+    { code: 'gpu', state: 'skip' },
+    { code: 'gpu_driver', state: 'warn', fix: expect.stringContaining('only "reelhost run --unchecked"') },
+  ]);
 });
