@@ -169,7 +169,7 @@ export async function serveLocked(
     walWatch,
     spaceWatch,
     diskGuard(reserve, degradation, shrinkWal),
-    retention(maintenance, degradation, log),
+    retention(maintenance, stateDirectory, degradation, log),
     lockGuard(locks, log),
     socketGuard(server, isLocked, log),
     executorSockets,

@@ -5,8 +5,9 @@
  * jobs may still end. New work is taken again as soon as the reader is gone.
  */
 import { statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
+import { RetentionClock } from '@reelhost/daemon/internal';
 import { Refusal } from '@reelhost/daemon/refusal';
 import type { Maintenance } from '../journal/maintenance.js';
 import type { OpenedJournal } from '../journal/opening.js';
@@ -90,7 +91,8 @@ const SLICE_PAUSE_MS = 40;
 /** A session whose orders have megabytes each writes a lot in a second. */
 const PAUSE_MS = 1000;
 
-export function retention(maintenance: Maintenance, degradation: Degradation, log: Logger): Chore {
+export function retention(maintenance: Maintenance, stateDir: string, degradation: Degradation, log: Logger): Chore {
+  const clock = new RetentionClock(join(stateDir, 'broker.clock'));
   const chore = {
     everyMs: PAUSE_MS,
     get hasBacklog(): boolean {
@@ -101,7 +103,7 @@ export function retention(maintenance: Maintenance, degradation: Degradation, lo
       // Forgetting writes as well: not while the WAL must not grow.
       if (degradation.has('wal')) return;
       try {
-        if (maintenance.slice(Date.now(), () => performance.now())) chore.everyMs = SLICE_PAUSE_MS;
+        if (maintenance.slice(clock.now(), () => performance.now())) chore.everyMs = SLICE_PAUSE_MS;
       } catch (error) {
         log.warn({ event: 'journal.maintenance_failed', reason: (error as Error).message });
       }

@@ -8,6 +8,7 @@ export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/order-claims.js';
 export { pauseEndIn } from './contracts/pause-end.js';
 export * from './contracts/pins.js';
+export { RetentionClock } from './contracts/retention-clock.js';
 export { passedVariables } from './contracts/run-variables.js';
 export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';

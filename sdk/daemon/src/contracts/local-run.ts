@@ -6,16 +6,7 @@
  * ops of its sessions write in their own folders only. Neither can another user who may open the broker's socket.
  */
 
-import {
-  type BigIntStats,
-  existsSync,
-  lstatSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
 import { removeTree } from '../fs/folder-tree.js';
@@ -26,6 +17,7 @@ import { bootId, isEarlierBoot } from '../platform/boot.js';
 import { flushFolderSync } from '../platform/flush.js';
 import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
 import { hasProcessEnded, processMark } from '../platform/processes.js';
+import { RetentionClock } from './retention-clock.js';
 
 export { LOCAL_RUN_TASK } from './local-run-task.js';
 
@@ -150,7 +142,7 @@ export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRun
 
 /** Whether the next order of a new job removes the old ones. */
 export function isOrderSweepDue(stateDir: string): boolean {
-  return ageMs(join(stateDir, FOLDER, SWEPT)) >= SWEEP_EVERY_MS;
+  return Math.abs(ageMs(join(stateDir, FOLDER, SWEPT))) >= SWEEP_EVERY_MS;
 }
 
 /** Creates the private folder of the orders. @returns its path */
@@ -180,14 +172,16 @@ export function removeLocalOrder(stateDir: string, jobId: string): void {
     rmSync(join(stateDir, FOLDER, jobId + ending), { force: true });
 }
 
-function ageMs(path: string): number {
-  return Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0);
+function ageMs(path: string, now: number = Date.now()): number {
+  return now - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0);
 }
 
 function removeOldOrders(folder: string): void {
+  // The clock writes its file once an hour, which also dates the sweep.
+  const now = new RetentionClock(join(folder, SWEPT)).now();
   for (const name of readdirSync(folder))
-    if (ageMs(join(folder, name)) > KEPT_MS) rmSync(join(folder, name), { force: true, recursive: true });
-  writeFileSync(join(folder, SWEPT), '', { mode: 0o600 });
+    if (name !== SWEPT && ageMs(join(folder, name), now) > KEPT_MS)
+      rmSync(join(folder, name), { force: true, recursive: true });
 }
 
 /** Where a local run works until its outputs are complete: a hidden folder beside them. */

@@ -1,0 +1,44 @@
+/**
+ * The time against which old data is removed. A removal cannot be undone, so this clock follows a step forward of the wall
+ * clock only after that has gone on for an hour. A file carries it over restarts, for a host that starts with a wrong clock.
+ */
+import { readFileSync } from 'node:fs';
+import { writeWhole } from '../fs/whole-file.js';
+
+const SETTLE_MS = 3_600_000;
+
+export class RetentionClock {
+  /** Two readings of the wall clock, at least {@link SETTLE_MS} apart. Only the earlier one is trusted. */
+  #readings: readonly [earlier: number, later: number];
+
+  /** Without a readable file, nothing is old for an hour. */
+  constructor(private readonly file: string) {
+    this.#readings = readingsIn(file);
+  }
+
+  /** UTC ms. It equals `wallMs` while that runs evenly, and is never later. */
+  now(wallMs: number = Date.now()): number {
+    const [earlier, later] = this.#readings;
+    if (wallMs >= later + SETTLE_MS) this.#record(later, wallMs);
+    else if (wallMs < later) this.#record(Math.min(earlier, wallMs), wallMs);
+    return Math.min(wallMs, this.#readings[0] + 2 * SETTLE_MS);
+  }
+
+  #record(earlier: number, later: number): void {
+    this.#readings = [earlier, later];
+    try {
+      writeWhole(this.file, `${earlier} ${later}\n`, { flush: false });
+    } catch {
+      // A full disk must not stop the removal of old data.
+    }
+  }
+}
+
+function readingsIn(file: string): [number, number] {
+  try {
+    const [, earlier = 0, later = 0] = /^(\d+) (\d+)\n$/.exec(readFileSync(file, 'utf8')) ?? [];
+    return [Number(earlier), Number(later)];
+  } catch {
+    return [0, 0];
+  }
+}
