@@ -321,6 +321,7 @@ export function createEngine(
       bytes: sizeOf(path),
       wal_bytes: sizeOf(`${path}-wal`),
       finished: journal.census.byState(),
+      finishedSteps: journal.census.stepsByState(),
       set_aside: setAside,
       lost: lost?.reason ?? null,
     }),

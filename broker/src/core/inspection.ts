@@ -191,14 +191,16 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
 function statsText(core: Core): string {
   let inFlight = 0;
   for (const peer of core.peers.values()) inFlight += takenSlots(core, peer);
-  const { durability, finished, ...journal } = core.world.facts();
+  const { durability, finished, finishedSteps, ...journal } = core.world.facts();
   // The unfinished jobs are all in memory, the others were counted by the journal.
   const jobs: Record<string, number> = { ...finished };
+  const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();
   let waitingParts = 0;
-  for (const { state, definition } of core.jobs.values()) {
+  for (const { state, definition, step } of core.jobs.values()) {
     if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
     jobs[state] = (jobs[state] ?? 0) + 1;
+    if (step !== null) steps[state] = (steps[state] ?? 0) + 1;
     if (state === 'available' && awaited.size < MAX_AWAITED_TASKS) awaited.add(definition.task);
   }
   return JSON.stringify({
@@ -220,6 +222,7 @@ function statsText(core: Core): string {
     ...(waitingParts > 0 && { waiting_parts: waitingParts }),
     sessions_open: core.sessions.size,
     counters: core.counters,
+    steps: { jobs: steps, counters: core.stepCounters },
     limits: Object.fromEntries([...LIMIT_KEYS].map(([name, key]) => [name, core.settings[key]])),
   } satisfies StatsView);
 }

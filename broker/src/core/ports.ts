@@ -78,6 +78,8 @@ export interface JournalFacts {
   readonly wal_bytes: number;
   /** Finished jobs by state. */
   readonly finished: Readonly<Record<string, number>>;
+  /** The steps among them. */
+  readonly finishedSteps?: Readonly<Record<string, number>>;
   /** The damaged journal that was set aside at this start, if any. */
   readonly set_aside: string | null;
   /** Why accepted jobs of the last run are missing, or null. */

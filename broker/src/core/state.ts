@@ -123,6 +123,8 @@ export class Core {
   space: { readonly freeBytes: number | null; readonly low: boolean } = { freeBytes: null, low: false };
   /** What has happened since this process began, as `inspect` `stats` shows it. */
   readonly counters = newCounters();
+  /** The share of steps in the counters of the same names. */
+  readonly stepCounters = { enqueued: 0, completed: 0, discarded: 0, cancelled: 0 };
 
   /** `nextSeq`: the number of the next job in the journal. `now`: the moment of the input being handled. */
   constructor(

@@ -10,18 +10,36 @@ import type { Job } from '../core/index.js';
 import { STATE_NUMBER } from './rows.js';
 import { TOMBSTONE } from './schema.js';
 
+/** A finished job, as far as it is counted. */
+export interface Counted {
+  readonly state: number;
+  readonly isStep: boolean;
+}
+
+/** SQL for a row of `jobs`. The table `steps` loses a step's row before the step's job is removed. */
+export const IS_STEP = `iif(json_valid(terms), json_type(terms, '$.step') IS 'object', 0)`;
+
 const COMPLETED = STATE_NUMBER['completed'] as number;
 
 export class Census {
   /** By state; null until the first question. */
   #numbers: Map<number, number> | null = null;
+  /** The steps among them. */
+  #steps: Map<number, number> | null = null;
 
   constructor(private readonly database: Database) {}
 
   /** Finished jobs by state name. `expired` counts the jobs of which only the id is kept. */
   byState(): Record<string, number> {
-    const named = [...this.#counted()].map(([state, count]) => [JOB_STATES[state] ?? 'expired', count] as const);
-    return Object.fromEntries(named.filter(([, count]) => count > 0));
+    return named(this.#counted());
+  }
+
+  /** The steps among the jobs of {@link byState}. */
+  stepsByState(): Record<string, number> {
+    // The first count reads every job, which a host without scripts is spared.
+    if (this.#steps === null && this.database.prepare('SELECT min(root) FROM steps').pluck().get() === null) return {};
+    this.#steps ??= this.#countSteps();
+    return named(this.#steps);
   }
 
   total(): number {
@@ -32,23 +50,29 @@ export class Census {
 
   /** Adds committed jobs. A job is written only once after it has ended. */
   written(jobs: Iterable<Job>): void {
-    if (this.#numbers === null) return;
-    for (const job of jobs) if (job.completedAt !== null) this.#add(STATE_NUMBER[job.state] as number, 1);
+    for (const { completedAt, state, step } of jobs)
+      if (completedAt !== null) this.#add(STATE_NUMBER[state] as number, step !== null, 1);
   }
 
-  /** Counts finished jobs as tombstones. `states` are their previous states. */
-  buried(states: readonly number[]): void {
-    this.removed(states);
-    this.#add(TOMBSTONE, states.length);
+  /** Counts finished jobs as tombstones. They come with their previous states. */
+  buried(jobs: readonly Counted[]): void {
+    this.removed(jobs);
+    for (const { isStep } of jobs) this.#add(TOMBSTONE, isStep, 1);
   }
 
-  /** Subtracts jobs that retention has removed. `states` are their previous states. */
-  removed(states: readonly number[]): void {
-    for (const state of states) this.#add(state, -1);
+  /** Subtracts jobs that retention has removed. */
+  removed(jobs: readonly Counted[]): void {
+    for (const { state, isStep } of jobs) this.#add(state, isStep, -1);
   }
 
-  #add(state: number, change: number): void {
+  #add(state: number, isStep: boolean, change: number): void {
     this.#numbers?.set(state, (this.#numbers.get(state) ?? 0) + change);
+    if (isStep) this.#steps?.set(state, (this.#steps.get(state) ?? 0) + change);
+  }
+
+  #countSteps(): Map<number, number> {
+    const text = `SELECT outcomes.state, count(*) FROM jobs CROSS JOIN outcomes USING (seq) WHERE ${IS_STEP} GROUP BY 1`;
+    return new Map(this.database.prepare(text).raw().all() as [number, number][]);
   }
 
   /** Counts all outcomes, which is cheap, and all but the completed ones through a covering index. */
@@ -64,4 +88,9 @@ export class Census {
     this.#numbers = numbers;
     return numbers;
   }
+}
+
+function named(numbers: ReadonlyMap<number, number>): Record<string, number> {
+  const entries = [...numbers].map(([state, count]) => [JOB_STATES[state] ?? 'expired', count] as const);
+  return Object.fromEntries(entries.filter(([, count]) => count > 0));
 }

@@ -2,7 +2,9 @@
  * Writes jobs to the journal: a row for a new job, a row for its end, and updates in between. It works within the
  * caller's transaction. The rows can be read after {@link JobWriter.finish}.
  */
+
 import { hasFailed, type Job } from '../core/index.js';
+import { type Counted, IS_STEP } from './census.js';
 import type { Frontier } from './frontier.js';
 import { executionText, JOB_COLUMNS, STATE_NUMBER, termsText } from './rows.js';
 import { INLINE_BYTES } from './schema.js';
@@ -13,11 +15,12 @@ const RARE_COLUMNS = ['delay_ms', 'run_at', 'due_at', 'session_id', 'error', 'te
 const UNLINK = 'DELETE FROM dependencies WHERE child = ?';
 
 /** Removes all rows of a job. Returns the state of its outcome, if it had one. */
-export function deleteJob(sql: Sql, seq: number): number | undefined {
+export function deleteJob(sql: Sql, seq: number): Counted | undefined {
   sql('DELETE FROM payloads WHERE key IN (?, ?)').run(seq * 2, seq * 2 + 1);
-  sql('DELETE FROM jobs WHERE seq = ?').run(seq);
+  const isStep = sql(`DELETE FROM jobs WHERE seq = ? RETURNING ${IS_STEP}`).pluck().get(seq) === 1;
   sql(UNLINK).run(seq);
-  return sql('DELETE FROM outcomes WHERE seq = ? RETURNING state').pluck().get(seq) as number | undefined;
+  const state = sql('DELETE FROM outcomes WHERE seq = ? RETURNING state').pluck().get(seq) as number | undefined;
+  return state === undefined ? undefined : { state, isStep };
 }
 
 export class JobWriter {

@@ -28,7 +28,7 @@ import type {
   StoredState,
 } from '../core/index.js';
 import { hasFailed } from '../core/index.js';
-import { Census } from './census.js';
+import { Census, type Counted, IS_STEP } from './census.js';
 import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
 import { FAILED_STEPS, listEnded, listJobs, listSessions, listSteps } from './listing.js';
@@ -113,8 +113,8 @@ export class Journal implements Archive {
    * @throws Refusal when a later start has claimed the journal; nothing was written
    */
   commit(records: Records): void {
-    const buried: number[] = [];
-    const replaced: number[] = [];
+    const buried: Counted[] = [];
+    const replaced: Counted[] = [];
     this.#sql('BEGIN IMMEDIATE').run();
     try {
       const gone = this.#laterClaim();
@@ -148,7 +148,7 @@ export class Journal implements Archive {
     this.census.buried(buried);
   }
 
-  #deleteJob(id: string, states: number[]): void {
+  #deleteJob(id: string, states: Counted[]): void {
     const row = this.#jobRow(id);
     if (row === undefined) return;
     const state = deleteJob(this.#sql, row.seq);
@@ -207,16 +207,17 @@ export class Journal implements Archive {
     ).run(id, JSON.stringify({ ...definition, revision, earlierJobIds }), nextAt, lastAt, cancelledAt, lastJobId);
   }
 
-  #writeTombstone(id: string, buried: number[]): void {
+  #writeTombstone(id: string, buried: Counted[]): void {
     const row = this.#jobRow(id);
     if (row === undefined || row.endState === null || row.endState === TOMBSTONE) return;
-    this.#sql('UPDATE jobs SET args = NULL, args_bytes = 0, error = NULL WHERE seq = ?').run(row.seq);
+    const clear = `UPDATE jobs SET args = NULL, args_bytes = 0, error = NULL WHERE seq = ? RETURNING ${IS_STEP}`;
+    const isStep = this.#sql(clear).pluck().get(row.seq) === 1;
     this.#sql(
       `UPDATE outcomes SET state = ${TOMBSTONE}, result = NULL, error = NULL, failure = NULL, result_bytes = 0 WHERE seq = ?`,
     ).run(row.seq);
     this.#sql('DELETE FROM payloads WHERE key IN (?, ?)').run(row.seq * 2, row.seq * 2 + 1);
     this.#sql('DELETE FROM dependencies WHERE child = ?').run(row.seq);
-    buried.push(row.endState);
+    buried.push({ state: row.endState, isStep });
   }
 
   #jobRow(id: string): JobRow | undefined {

@@ -9,7 +9,7 @@
  */
 
 import type { Database } from 'better-sqlite3';
-import { Census } from './census.js';
+import { Census, type Counted } from './census.js';
 import { deleteJob } from './job-writer.js';
 import { type Sql, statementsOf } from './statements.js';
 
@@ -72,12 +72,12 @@ export class Maintenance {
 
   /** Removes the oldest finished jobs. A closed session follows when all of its jobs are gone. */
   #dropBatch(before: number, limit: number): number {
-    const removed: number[] = [];
+    const removed: Counted[] = [];
     const dropped = this.database
       .transaction((): number => {
         const jobs = this.#finished(before, limit);
         for (const { seq, id } of jobs) {
-          removed.push(deleteJob(this.#sql, seq) as number);
+          removed.push(deleteJob(this.#sql, seq) as Counted);
           this.#sql('DELETE FROM steps WHERE root = ?').run(id);
           this.onForgotten(id);
         }

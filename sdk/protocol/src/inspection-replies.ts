@@ -93,6 +93,7 @@ const stats = object(
     space: object({ free_bytes: maybeNumber, reserve_bytes: number, low: flag }),
     ...{ host_taken: flag, host_busy: flag, awaited_tasks: list(text) },
     waiting_parts: number,
+    steps: object({ jobs: record(number), counters: record(number) }),
     held_slots: list(object({ job_id: text, task: text, executor: text, repeatable: flag, reason: text })),
   },
 );

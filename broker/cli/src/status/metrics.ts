@@ -51,6 +51,7 @@ export function metricsOf({
 }: HostStatus): string {
   const { stats } = broker;
   const counters = Object.entries(stats?.counters ?? {});
+  const steps = stats?.steps;
   const gauge = (name: string, help: string, ...samples: Sample[]): string => known(name, 'gauge', help, samples);
   const counter = (name: string, help: string, ...samples: Sample[]): string =>
     known(`${name}_total`, 'counter', help, samples);
@@ -76,8 +77,13 @@ export function metricsOf({
     gauge('executions', 'Programs of jobs that run now.', [stats?.in_flight ?? (state === 'not_running' ? 0 : null)]),
     gauge(
       'jobs',
-      'Jobs in the journal. Finished jobs count until retention removes them.',
+      'Jobs in the journal, steps included. Finished jobs count until retention removes them.',
       ...JOB_STATES.map((name): Sample => [stats === null ? null : (stats.journal.jobs[name] ?? 0), ['state', name]]),
+    ),
+    gauge(
+      'steps',
+      'The steps among reelhost_jobs.',
+      ...JOB_STATES.map((name): Sample => [steps === undefined ? null : (steps.jobs[name] ?? 0), ['state', name]]),
     ),
     gauge('resource_capacity', 'Units of a resource.', ...perResource('capacity')),
     gauge('resource_used', 'Units that jobs hold.', ...perResource('used')),
@@ -89,6 +95,11 @@ export function metricsOf({
       'broker_events',
       'Broker events since its start.',
       ...counters.map(([name, value]): Sample => [value, ['event', name]]),
+    ),
+    counter(
+      'step_events',
+      'The events of steps among reelhost_broker_events_total.',
+      ...Object.entries(steps?.counters ?? {}).map(([name, value]): Sample => [value, ['event', name]]),
     ),
     counter(
       'part_restarts',

@@ -175,6 +175,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   // Its message quotes that of the dependency.
   if (job.error?.type === 'dependency_failed') inheritForeign(core, job);
   core.counters[end.to]++;
+  if (job.step !== null) core.stepCounters[end.to]++;
   if (job.secrets !== null && job.secrets !== 'missing') core.secretsHeld -= job.secrets.held;
   job.secrets = null;
   core.jobs.delete(job.id);

@@ -73,6 +73,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (step !== undefined) addStep(core, job, step);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
+  if (job.step !== null) core.stepCounters.enqueued++;
   admit(core, job);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${id}","job":${jobText(core, peer, job, false)}`);
   if (request.watch === true) watchOrTell(core, peer, job);
