@@ -101,10 +101,11 @@ export function printResults(results: readonly CheckResult[], color: boolean | u
     fail: colors.red('FAIL'),
     skip: colors.dim('skip'),
   };
-  const indent = 18;
+  const codeWidth = Math.max(11, ...results.map(({ code }) => code.length));
+  const indent = codeWidth + 7;
   for (const { code, state, message, fix } of results) {
     const [first = '', ...rest] = folded(message, indent);
-    print(`${word[state]}  ${code.padEnd(11)} ${first}`, ...rest.map((line) => ' '.repeat(indent) + line));
+    print(`${word[state]}  ${code.padEnd(codeWidth)} ${first}`, ...rest.map((line) => ' '.repeat(indent) + line));
     for (const line of fix === null ? [] : folded(fix, indent)) print(' '.repeat(indent) + colors.dim(line));
   }
 }
