@@ -8,7 +8,7 @@ import { readGuest } from '@reelhost/daemon/work-gate';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { readBridgeStatus } from './bridge-status.js';
-import { isUpAlive, readUpStatus, writeUpStatus } from './status-file.js';
+import { isUpAlive, readUpStatus, signalUp, writeUpStatus } from './status-file.js';
 
 const scope = new Scope();
 afterEach(() => scope.close());
@@ -42,4 +42,16 @@ test('the file of an earlier release names a running host, but never the reader'
   expect(readUpStatus(dir)).toBeNull();
   change(dir, 'up', { pid: process.ppid, mark: processMark(process.ppid) });
   expect(isUpAlive(readUpStatus(dir))).toBe(true);
+});
+
+test('a host whose process cannot be identified counts as running, but gets no signal', async () => {
+  const dir = await scope.tempDir('boot');
+  writeUpStatus(dir, { config: 'a.toml', startedAt: 0, parts: [] });
+  const unknown = { ...readUpStatus(dir), mark: null };
+  expect(isUpAlive(unknown)).toBe(true);
+  expect(() => signalUp(unknown, 'SIGCONT')).toThrow('cannot tell whether process');
+  for (const gone of [{ pid: 0x7ffffffe }, { mark: 'of an earlier process' }]) {
+    expect(isUpAlive({ ...unknown, ...gone })).toBe(false);
+    expect(() => signalUp({ ...unknown, ...gone }, 'SIGCONT')).not.toThrow();
+  }
 });

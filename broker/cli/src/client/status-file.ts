@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/internal';
-import { processMark } from '@reelhost/daemon/processes';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/processes';
 import type { BencherConfig } from '../config/bencher-table.js';
 import type { ConfigSource } from '../config/config-source.js';
 import type { PartVariable, PartView } from '../config/part.js';
@@ -85,8 +85,13 @@ export function removeUpStatus(stateDir: string): void {
   rmSync(upStatusFile(stateDir), { force: true });
 }
 
-/** Whether the process that wrote the file still runs. */
+/** Whether the process that wrote the file still runs. True when in doubt, as when /proc or `ps` cannot be read. */
 export function isUpAlive({ pid, mark }: UpStatus): boolean {
+  return !hasProcessEnded(pid, mark);
+}
+
+/** Whether the file's process id certainly still belongs to the process that wrote it. */
+export function isUpIdentified({ pid, mark }: UpStatus): boolean {
   return mark !== null && processMark(pid) === mark;
 }
 
@@ -95,10 +100,15 @@ export function isUpStopping(up: UpStatus | null): boolean {
   return up === null || (up.stopping ?? up.parts.some(({ phase }) => phase === 'stopping' || phase === 'stopped'));
 }
 
-/** Signals it, unless it is gone. @throws CommandError if it belongs to another user */
+/** Signals it, unless it is gone. @throws CommandError if it belongs to another user, or cannot be identified */
 export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
+  if (!isUpIdentified(up)) {
+    if (!isUpAlive(up)) return;
+    const message = `cannot tell whether process ${up.pid} is still "reelhost up", so it got no signal; check it with: ps -p ${up.pid}`;
+    throw new CommandError(ExitCode.unhealthy, message);
+  }
   try {
-    if (isUpAlive(up)) process.kill(up.pid, signal);
+    process.kill(up.pid, signal);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ESRCH') return;
     const message = `process ${up.pid} belongs to another user; run this command as the one who started it`;

@@ -13,7 +13,7 @@ import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { processMark } from '@reelhost/daemon/processes';
 import type { UpLog } from '../client/host-log.js';
 import { askToStop } from '../client/requests.js';
-import { isUpAlive, readUpStatus, type UpStatus } from '../client/status-file.js';
+import { isUpAlive, isUpIdentified, readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { defaultStateDir, notedSocket } from '../config/paths.js';
@@ -41,9 +41,9 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
       if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
       if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;
     }
-    // Earlier releases take no lock.
+    // Earlier releases take no lock. When in doubt the lock decides, so a stale file never prevents a start.
     const before = readUpStatus(stateDir);
-    if (before !== null && isUpAlive(before)) {
+    if (before !== null && isUpIdentified(before)) {
       if (before.config === LOCAL_HOST && file !== LOCAL_HOST) continue;
       throw running(before.pid);
     }
@@ -72,7 +72,7 @@ async function loadSqlite(): Promise<OpenLockDatabase> {
 /** Stops it as `reelhost stop` does, so no job is lost. False if none runs. */
 async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
   const host = readUpStatus(stateDir);
-  if (host?.config !== LOCAL_HOST || !isUpAlive(host)) return false;
+  if (host?.config !== LOCAL_HOST || !isUpIdentified(host)) return false;
   log('info', 'up.ends_predecessor', { parts: [LOCAL_HOST] });
   await askToStop(stateDir, host, { type: 'stop', by: 'reelhost up' });
   for (let isTold = false; isUpAlive(host); await wait(LOOK_EVERY_MS)) {

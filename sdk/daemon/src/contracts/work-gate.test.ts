@@ -76,8 +76,10 @@ it.each([
     write('up.status.json', JSON.stringify({ ...up, ...notStopping }));
     expect(seen()).toEqual([false, holds, isNow]);
   }
-  write('up.status.json', JSON.stringify(up));
-  expect(seen()).toEqual([false, false, false]);
+  for (const mark of [up.mark, null]) {
+    write('up.status.json', JSON.stringify({ ...up, mark }));
+    expect(seen()).toEqual([false, false, false]);
+  }
 });
 
 it('a watch follows each change, and an unreadable version changes nothing', async () => {

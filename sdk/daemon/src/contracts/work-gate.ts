@@ -10,7 +10,7 @@
 
 import { type FSWatcher, watch } from 'node:fs';
 import { isEarlierBoot } from '../platform/boot.js';
-import { isProcessAlive, processMark } from '../platform/processes.js';
+import { hasProcessEnded, isProcessAlive } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 
@@ -84,8 +84,10 @@ function withGuestRules(pause: WorkGate, guest: GuestStatusFile | null): WorkGat
 /** A file that an ended `up` has left behind says nothing. */
 function isHostStopping(stateDir: string): boolean {
   const { stopping, pid, mark, boot } = objectIn(textOf(stateDir, 'upStatus') ?? '') ?? {};
-  if (stopping !== true || typeof pid !== 'number' || typeof mark !== 'string') return false;
-  return !isEarlierBoot(boot as string | null | undefined) && processMark(pid) === mark;
+  if (stopping !== true || typeof pid !== 'number') return false;
+  return (
+    !isEarlierBoot(boot as string | null | undefined) && !hasProcessEnded(pid, typeof mark === 'string' ? mark : null)
+  );
 }
 
 function currentPause(stateDir: string, text: string, wallMs: number): WorkGate | null {
