@@ -16,6 +16,8 @@ export interface UpPartStatus {
   /** The name by which the broker knows it, if it is an executor. */
   readonly executor?: string | undefined;
   readonly variables?: readonly PartVariable[] | undefined;
+  /** An executor's `stop_sec`. Missing before 0.6.0. */
+  readonly stopSec?: number | undefined;
   /** It is about to stop or restart, after these jobs. */
   readonly leavesAfter?: readonly string[] | null;
   readonly phase: PartView['state']['phase'];
@@ -117,12 +119,13 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 }
 
 /** What the supervisor knows of a part. */
-export function describePart({ name, executor, variables, state }: PartView): Omit<UpPartStatus, 'lastError'> {
+export function describePart({ name, executor, variables, stopSec, state }: PartView): Omit<UpPartStatus, 'lastError'> {
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
     executor,
     variables,
+    stopSec,
     phase: state.phase,
     since: state.since,
     pid,

@@ -15,6 +15,8 @@ export interface PartPlan {
   readonly workingDir: string | undefined;
   /** Longest orderly stop, in milliseconds. Then the part is killed. */
   readonly stopWithinMs: number;
+  /** An executor's `stop_sec`. */
+  readonly stopSec?: number;
   /** `up` ends when this part is given up. */
   readonly vital: boolean;
   /** One of our programs, which knows `--check`. */

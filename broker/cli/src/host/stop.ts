@@ -48,7 +48,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
-    else print(...announcement(jobs, limited));
+    else print(...announcement(jobs, limited, local?.stopSec));
     if (limited > 0 && local?.hasSteps === true && !wasStopping) print(KEEPS_STEPS);
     if (local === null) print(CANNOT_TELL);
     if (continues && patience !== 'none') print(CONTINUES);
@@ -73,7 +73,7 @@ async function localJobs(
   host: PathOptions,
   up: UpStatus,
   patience: Patience,
-): Promise<{ awaited: number; limited: number; hasSteps?: boolean } | null> {
+): Promise<{ awaited: number; limited: number; hasSteps?: boolean; stopSec?: number } | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
   // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
@@ -88,7 +88,11 @@ async function localJobs(
     return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each))).length;
   };
   const hasSteps = local.some(({ currentSteps }) => currentSteps !== undefined);
-  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience), hasSteps };
+  const limiting = up.parts.filter(({ executor }) =>
+    awaitedJobs(broker, [executor], 'all')?.some(({ repeatable }) => repeatable),
+  );
+  const stopSec = Math.max(0, ...limiting.map((part) => part.stopSec ?? 0));
+  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience), hasSteps, stopSec };
 }
 
 /** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */
@@ -117,11 +121,13 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
   ];
 }
 
-function announcement(awaited: number, limited: number): string[] {
+/** An earlier host does not tell its `stopSec`. */
+function announcement(awaited: number, limited: number, stopSec = 0): string[] {
+  const time = stopSec === 0 ? 'as long as the setting stop_sec allows' : `for up to ${stopSec} s more (stop_sec)`;
   return [
     `reelhost is stopping${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
     ...(limited === 0
       ? []
-      : [`${count(limited, 'job')} may run for stop_sec more, and will otherwise start over at the next start`]),
+      : [`${count(limited, 'job')} may run ${time}, and will otherwise start over at the next start`]),
   ];
 }

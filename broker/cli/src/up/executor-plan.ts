@@ -188,7 +188,7 @@ function planProcess(
   block: ProcessConfig & Partial<Pick<TaskConfig, 'allow_env'>>,
   executor: string,
   { config, env }: Host,
-): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'vital' | 'executor' | 'rules' | 'variables'> {
+): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'stopSec' | 'vital' | 'executor' | 'rules' | 'variables'> {
   const socket = socketOf(executor, config);
   const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
   const variables = [...new Set([...block.pass_env, ...(block.allow_env ?? [])])].map((name) => ({
@@ -211,6 +211,7 @@ function planProcess(
       TAY_SOCKET_PATH: socket ?? config.socket,
     },
     stopWithinMs: block.stop_sec * 1_000 + KILL_MARGIN_MS,
+    stopSec: block.stop_sec,
     vital: false,
   };
 }

@@ -17,7 +17,7 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
         expect((await owner.status()).broker.activity.running).toHaveLength(2);
       });
       if (starts === 4) break;
-      expect(await owner.ok('stop', '--wait')).toContain('2 jobs may run for stop_sec more');
+      expect(await owner.ok('stop', '--wait')).toContain('2 jobs may run for up to 1 s more');
       await owner.up();
     }
     owner.write('end');
