@@ -1,8 +1,8 @@
 /** docs/guides/tasks.md, run as printed. Only the speech model is a stand-in: a module named `transformers`. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { killDescendants, repositoryRoot, requires } from '@reelhost/fixtures/harness';
+import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
+import { extname, join } from 'node:path';
+import { descendantsOf, killDescendants, repositoryRoot, requires } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../tests/owner.js';
 import { User } from '../../tests/user.js';
@@ -22,6 +22,16 @@ def pipeline(task, model):
         return {"chunks": [{"timestamp": (0.0, 1.25), "text": heard}, {"timestamp": (3661.5, None), "text": " Tschüs"}]}
     return listen
 `;
+/** Takes the place of the SDK in the run by hand: it calls the handler with the `NAME=VALUE` arguments. */
+const DIRECT_CALL = `import sys
+
+class Executor:
+    def task(self, name, idempotent):
+        return lambda handler: handler(dict(pair.split("=") for pair in sys.argv[1:]), None)
+
+    def run(self):
+        pass
+`;
 const SUBTITLES = '1\n00:00:00,000 --> 00:00:01,250\n2 s at 16000 Hz\n\n2\n01:01:01,500 --> 01:01:06,500\nTschüs\n\n';
 
 const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
@@ -32,9 +42,9 @@ const blocks = [...guide.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, la
 }));
 const block = (name: string) => blocks.find((one) => one.name === name).text;
 
-/** A user who has saved the guide's files, and has a video of 2 s. */
+/** A user who has saved the guide's files, and has a video. */
 class Reader extends User {
-  constructor() {
+  constructor(seconds = 2) {
     super();
     for (const { name, text } of blocks) if (name.includes('.')) this.write(name, text);
     // PYTHONPATH stands for `pip install`.
@@ -45,7 +55,7 @@ class Reader extends User {
     const rsync = this.tool('sh', '-c', 'command -v rsync');
     const held = 'echo upload >>calls; while [ -e hold-upload ]; do sleep 0.05; done';
     this.write('bin/rsync', `#!/bin/sh\n${held}\nexec '${rsync}' "$@"\n`, 0o700);
-    const sources = 'testsrc2=s=64x36:r=5:d=2[out0];sine=d=2[out1]';
+    const sources = `testsrc2=s=64x36:r=5:d=${seconds}[out0];sine=d=${seconds}[out1]`;
     this.tool('ffmpeg', '-v', 'error', '-f', 'lavfi', '-i', sources, 'talk.mov');
     onTestFinished(async () => {
       // The shell of the guide's background `up` does not pass a signal on.
@@ -64,6 +74,28 @@ class Reader extends User {
 
   read(name: string) {
     return readFileSync(this.path(name), 'utf8');
+  }
+
+  /** Runs the commands of `publish.sh` without reelhost, in the folder `by-hand`. */
+  publishByHand() {
+    const commands = block('publish.sh')
+      .replace(/^reelhost .*? -- /gm, '')
+      .replace(/^reelhost .*? transcribe /m, 'python3 -B transcribe.py ');
+    expect(commands).not.toContain('reelhost');
+    this.write('by-hand/transcribe.py', block('transcribe.py'));
+    this.write('by-hand/transformers.py', MODEL);
+    this.write('by-hand/reelhost.py', DIRECT_CALL);
+    this.tool('bash', '-ec', `exec 2>&1; cd by-hand; mkdir work library\n${commands}`, '-', '../talk.mov', 'work/talk');
+  }
+
+  /** With `-re` an encode lasts as long as the video, so a kill can meet it. The output is the same. */
+  slowDownFfmpeg() {
+    const insert = 'for word; do shift; set -- "$@" "$word"; [ "$word" != ffmpeg ] || set -- "$@" -re; done';
+    this.write('bin/reelhost', this.read('bin/reelhost').replace(/^exec /m, `${insert}\nexec `));
+  }
+
+  checksums(folder: string) {
+    return this.tool('sh', '-c', 'cd "$0" && find . -type f -exec sha256sum {} +', folder).split('\n').sort();
   }
 
   /** Runs a script that ends with a host in its background. */
@@ -97,18 +129,42 @@ class Reader extends User {
   }
 }
 
+/** The open files of each ffmpeg below a process that reads a .mov. Throws if a process ends meanwhile. */
+function filesOfFfmpeg(parent: number) {
+  return descendantsOf(parent)
+    .filter((pid) => readlinkSync(`/proc/${pid}/exe`).endsWith('/ffmpeg'))
+    .map((pid) => readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`)))
+    .filter((files) => files.some((file) => file.endsWith('.mov')))
+    .flat();
+}
+
 const isPossible = requires('linux', 'python', 'system-ffmpeg', 'program:rsync');
 const RESTART = 'reelhost up --config reelhost.toml &';
 
 it.runIf(isPossible)(
-  'the pipeline continues at its unfinished step after each kill of the whole host',
+  'after a kill of the whole host in each step, the pipeline ends with the files of a run by hand',
   async () => {
-    const user = new Reader();
+    const user = new Reader(6);
+    user.publishByHand();
+    user.slowDownFfmpeg();
     user.write('hold-text');
     user.write('hold-upload');
-    const first = user.host(block('start'));
+    for (const [script, output] of [
+      [block('start'), 'talk.mp4'],
+      [RESTART, 'talk.wav'],
+    ]) {
+      const { child, ended } = user.host(script);
+      await eventually(() => expect(filesOfFfmpeg(child.pid).map(extname)).toContain(extname(output)));
+      killDescendants(child.pid);
+      await ended;
+      expect(existsSync(user.path(`work/${output}`))).toBe(false);
+    }
+    const encodedAt = statSync(user.path('work/talk.mp4')).mtimeMs;
+
+    const first = user.host(RESTART);
     await user.calls('text');
     const stamps = user.stamps();
+    expect(stamps[0]).toBe(encodedAt);
     const { id } = await user.onlyJob();
     expect(await user.ok('jobs')).toMatch(/talk\.mov .* step text/);
     killDescendants(first.child.pid);
@@ -124,7 +180,9 @@ it.runIf(isPossible)(
     rmSync(user.path('hold-upload'));
     await user.host(RESTART).says('broker.ready');
     await user.ok('wait', id);
-    user.expectPublished('talk');
+    expect(user.streams('library/talk.mp4')).toMatch(/^h264,36,30\naac,\d+$/);
+    expect(user.checksums('library')).toEqual(user.checksums('by-hand/library'));
+    expect(user.checksums('work')).toEqual(user.checksums('by-hand/work'));
     await user.calls('text', 'text', 'upload', 'upload');
     expect(user.stamps()).toEqual(stamps);
     expect(await user.onlyJob()).toMatchObject({ id, state: 'done' });
