@@ -51,7 +51,8 @@ export function openStatusFile(
       ...rest,
       jobs: rest.jobs.map(({ pauseLimits, ...job }) => ({
         ...job,
-        ...(pauseLimits && { resumeBy: wallTime(pauseLimits.resumeBy), finishBy: wallTime(pauseLimits.finishBy) }),
+        ...(pauseLimits && { resumeBy: wallTime(pauseLimits.finishBy), finishBy: wallTime(pauseLimits.finishBy) }),
+        ...(pauseLimits?.continuesAt !== undefined && { continuesAt: wallTime(pauseLimits.continuesAt) }),
       })),
       since: since.toISOString(),
       ...(reason === null ? {} : { reason }),

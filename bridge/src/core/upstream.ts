@@ -64,9 +64,9 @@ export type JournalRow = { readonly id: string; readonly validUntil: number; rea
 
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly orders: readonly UpstreamOrder[] };
 
-/** `pauseLimits`: its `resumeBy` and `finishBy` on the core's clock. */
+/** `pauseLimits`: its `finishBy` and `continuesAt` on the core's clock. */
 export type JobView = BridgeJob & {
-  readonly pauseLimits?: { readonly resumeBy: number; readonly finishBy: number } | undefined;
+  readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;
 };
 
 export type StatusView = Omit<BridgeView, 'jobs'> & {

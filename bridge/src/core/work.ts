@@ -3,6 +3,9 @@
  * result.
  */
 
+/** The close reason of a session whose lease ended with unknown consequences. */
+export const LEASE_LOST = 'lease_lost';
+
 /** A session at the broker. `jobId` and `epoch` name the assignment, and come back with each event. */
 export type SessionRef = { readonly jobId: string; readonly epoch: number; readonly localId: string };
 

@@ -1,7 +1,9 @@
 /**
  * Requests that belong to no held job: checks of the broker, and the closing of sessions that an earlier process left.
  */
+
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { LEASE_LOST } from '../core/work.js';
 import { PASSING, within } from './broker-replies.js';
 
 const PROBE_TIMEOUT_MS = 4_000;
@@ -55,7 +57,7 @@ export async function sweepSessions(
     const page = await client.inspect('sessions', { state: 'open', limit: 500, cursor });
     for (const session of page.data as Inspected[]) {
       if (session === null || !owners.includes(session.labels?.owner) || isHeld(session.session_id)) continue;
-      await client.closeSession(session.session_id, { graceMs: 0 });
+      await client.closeSession(session.session_id, { graceMs: 0, reason: LEASE_LOST });
       swept += 1;
     }
     cursor = page.nextCursor ?? undefined;

@@ -122,6 +122,11 @@ export async function readRemoteJobs(stateDir: string): Promise<BridgeJob[]> {
   return (await readLiveBridges(stateDir)).flatMap(({ jobs }) => jobs).filter(({ ending }) => !ending);
 }
 
+/** The lease of a job outlasts its bridge, and the next bridge can resume it. */
+export function isLeased({ ageMs }: BridgeStatus, { leaseLeftMs }: BridgeJob): boolean {
+  return (leaseLeftMs ?? 0) > (ageMs ?? Number.POSITIVE_INFINITY);
+}
+
 function readJob(job: Unread<BridgeJob>): BridgeJob {
   return {
     jobId: textOf(job.jobId) ?? '',
@@ -135,6 +140,9 @@ function readJob(job: Unread<BridgeJob>): BridgeJob {
     ...(job.drainsAfterCancel === true && { drainsAfterCancel: true }),
     ...(typeof job.resumeBy === 'string' && { resumeBy: job.resumeBy }),
     ...(typeof job.finishBy === 'string' && { finishBy: job.finishBy }),
+    ...(typeof job.continuesAt === 'string' && { continuesAt: job.continuesAt }),
+    ...(job.staysInPause === true && { staysInPause: true }),
+    ...(job.runsOn === true && { runsOn: true }),
     ...(typeof job.name === 'string' && { name: job.name }),
     ...(typeof job.org === 'string' && { org: job.org }),
     ...(isFields(job.display) && { display: readDisplay(job.display) }),

@@ -13,7 +13,7 @@ import { isBencherJob, type JobView, type StatsView } from '@reelhost/protocol/i
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
-import { HANDED_BACK_REASON, OWNER_ENDINGS, OWNER_STOPPED_REASON, PAUSE_TOO_LONG_REASON } from './owner-endings.js';
+import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './owner-endings.js';
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
@@ -259,9 +259,14 @@ export async function closedSessions(client: Broker, reason: string, since: numb
   return found;
 }
 
-/** The gateway's jobs that the host's owner ended at the cost of their workflow run. Their state is `cancelled`. */
+/** The bridge has ended this job, so its `reason` says more than its last op. */
+export function hasEndedEarly({ from, state, reason }: JobEntry): boolean {
+  return from === 'gateway' && state === 'cancelled' && reason !== null;
+}
+
+/** The gateway's jobs that ended here at the cost of their workflow run. Their state is `cancelled`. */
 export async function readFailedRuns(client: Broker, since: number, limit: number): Promise<JobEntry[]> {
-  const reasons = [OWNER_STOPPED_REASON, PAUSE_TOO_LONG_REASON];
+  const reasons = [...FAILED_RUNS.keys()];
   const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
   // The broker lists sessions by their id.
   const endOf = (session: Fields): number => numberOf(session['closed_at']) ?? Number.MAX_SAFE_INTEGER;
@@ -335,10 +340,10 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   const has = (state: JobState): boolean => counted.some((op) => op.state === state);
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
   const closeReason = textOf(remote?.['closeReason']) ?? '';
-  const byOwner = OWNER_ENDINGS.get(closeReason);
+  const earlyEnd = EARLY_ENDINGS.get(closeReason);
   // Between two ops nothing runs, and the job goes on all the same.
   const state =
-    byOwner !== undefined ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
+    earlyEnd !== undefined ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
   const isOver = state !== 'running' && state !== 'waiting';
   return {
     id: jobId ?? (session_id || id),
@@ -359,9 +364,10 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
           .sort()
           .at(-1) ?? null)
       : null,
-    reason: byOwner ?? failed.at(-1)?.reason ?? null,
+    reason: earlyEnd ?? failed.at(-1)?.reason ?? null,
     failedOps: failed.length,
-    ...(byOwner !== undefined && (closeReason === HANDED_BACK_REASON ? { handedBack: true } : { failedRun: true })),
+    ...(closeReason === HANDED_BACK_REASON && { handedBack: true }),
+    ...(FAILED_RUNS.has(closeReason) && { failedRun: true }),
     ...(jobs.some(isSuspended) && !currentSteps?.some(isWorking) && { suspended: true }),
     priority,
     currentSteps,

@@ -17,7 +17,7 @@ import {
   wholeOf,
 } from './history.js';
 import { isSingleJob } from './job-ids.js';
-import { OWNER_ENDINGS } from './owner-endings.js';
+import { EARLY_ENDINGS } from './owner-endings.js';
 import { taskKeys } from './task-names.js';
 
 /** Each state is also a flag of its own. */
@@ -149,8 +149,8 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
   }
-  // A job that the owner ended between two ops has no cancelled op.
-  for (const reason of states.includes('cancelled') ? OWNER_ENDINGS.keys() : []) {
+  // A job that was ended between two ops has no cancelled op.
+  for (const reason of states.includes('cancelled') ? EARLY_ENDINGS.keys() : []) {
     const sessions = await closedSessions(client, reason, since);
     keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
   }

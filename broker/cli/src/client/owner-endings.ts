@@ -7,18 +7,30 @@ export const HANDED_BACK_REASON = 'handed_back';
 export const OWNER_STOPPED_REASON = 'owner_stopped';
 export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
 
-/** How the history names each of them. */
-export const OWNER_ENDINGS: ReadonlyMap<string, string> = new Map([
-  [HANDED_BACK_REASON, 'handed back to the gateway'],
+/** How the history names the reasons that fail a workflow run. */
+export const FAILED_RUNS: ReadonlyMap<string, string> = new Map([
   [OWNER_STOPPED_REASON, 'its workflow run failed'],
   [PAUSE_TOO_LONG_REASON, 'paused too long, so its workflow run failed'],
+  ['lease_expired', 'its lease expired, so its workflow run failed'],
+  ['timed_out', 'it timed out, so its workflow run failed'],
 ]);
+
+/** The same for all reasons. */
+export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
+  ...FAILED_RUNS,
+  [HANDED_BACK_REASON, 'handed back to the gateway'],
+  ['workspace_expired', 'its lease expired, so its workflow run failed unless the gateway replayed it'],
+  ['lease_lost', 'this host lost its lease'],
+]);
+
+/** ReelBolt replays a Remotion session only if it finds a machine at that moment. */
+export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine takes it';
 
 /** A bridge up to 0.4.0 calls every end a hand-back, and does not report `isReplayed`. */
 export const OLDER_BRIDGE =
   'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
 
-export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>>;
+export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> & Pick<BridgeJob, 'continuesAt'>;
 
 /** The jobs that `pause --now` suspends, the most urgent first. */
 export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
@@ -27,10 +39,15 @@ export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly
     .sort((a, b) => a.resumeBy.localeCompare(b.resumeBy));
 }
 
-/** `resume by 10:15 and finish by 10:42, or its workflow run fails`. */
+/** `resume and finish by 10:42, or its workflow run fails`. Only a bridge of 0.5.0 reports two different times. */
 export function describePauseLimits({ resumeBy, finishBy }: PauseLimits): string {
   const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
   return `resume ${resume === finish ? '' : `by ${resume} `}and finish by ${finish}, or its workflow run fails`;
+}
+
+export function continuationLines({ continuesAt }: Partial<PauseLimits>): string[] {
+  if (continuesAt === undefined) return [];
+  return [`its op continues by itself at ${formatMoment(new Date(continuesAt))}, or the gateway would time it out`];
 }
 
 /** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
@@ -42,8 +59,14 @@ export function endedNow(remote: readonly BridgeJob[]): { handedBack: string[]; 
   return { handedBack: idsOf(true), failedRuns: idsOf(false) };
 }
 
-export function describeFailedRuns(runs: number): string {
-  return `this fails ${count(runs, 'workflow run')} at the gateway, which must be started again`;
+/** What it costs the gateway's customers if the bridge ends at once. */
+export function runPriceLines(remote: readonly BridgeJob[]): string[] {
+  const runs = endedNow(remote).failedRuns.length;
+  const sessions = endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length;
+  return [
+    ...(runs === 0 ? [] : [`this fails ${count(runs, 'workflow run')} at the gateway, which must be started again`]),
+    ...(sessions === 0 ? [] : [`a Remotion session's ${NEEDS_ANOTHER_MACHINE}`]),
+  ];
 }
 
 /** The price of ending the bridge while the host runs on. Nothing continues suspended jobs for that. */

@@ -43,13 +43,14 @@ export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile
   return { code: 'in_use', reason, until: null };
 }
 
-/** A computer stays awake only for work that runs, and never on battery. */
+/** A computer stays awake for work that runs and for a gateway's lease, which a sleep would lose, but never on battery. */
 export function keepsAwake(
   rules: GuestRules,
   { onBattery }: Pick<GuestFacts, 'onBattery'>,
   isClosed: boolean,
   isBusy: boolean,
+  holdsLease = false,
 ): boolean {
   const isWorking = isBusy && !(isClosed && rules.running_work === 'pause');
-  return rules.stay_awake && isWorking && onBattery !== true;
+  return rules.stay_awake && (isWorking || holdsLease) && onBattery !== true;
 }

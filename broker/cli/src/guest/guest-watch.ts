@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
-import { readLiveBridges } from '../client/bridge-status.js';
+import { isLeased, readBridgeStatus, readLiveBridges } from '../client/bridge-status.js';
 import { readBrokerStatus } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
 import type { UpConfig } from '../config/config.js';
@@ -63,10 +63,11 @@ async function keepLooking(
   let timer: NodeJS.Timeout | undefined;
 
   const look = async (): Promise<void> => {
-    const [idleMs, onBattery, isBusy] = await Promise.all([
+    const [idleMs, onBattery, isBusy, isLeaseHeld] = await Promise.all([
       rules.away_min > 0 ? presence.idleMs() : Number.POSITIVE_INFINITY,
       isOnBattery(),
       rules.stay_awake ? hasWork() : false,
+      rules.stay_awake ? holdsLease(stateDir) : false,
     ]);
     if (hasEnded) return;
     // Without a name, Intl still follows a rule in TZ.
@@ -77,7 +78,7 @@ async function keepLooking(
       pid: process.pid,
       closed,
       rules,
-      keepsAwake: wake.set(keepsAwake(rules, { onBattery }, closed !== null, isBusy)),
+      keepsAwake: wake.set(keepsAwake(rules, { onBattery }, closed !== null, isBusy, isLeaseHeld)),
       awakeRefusal: wake.refusal,
     };
     if (wake.refusal !== null && wake.refusal !== refusal) log('warn', 'guest.awake_refused', { reason: wake.refusal });
@@ -104,6 +105,11 @@ async function keepLooking(
     presence.close();
     wake.set(false);
   };
+}
+
+async function holdsLease(stateDir: string): Promise<boolean> {
+  const bridge = await readBridgeStatus(stateDir);
+  return bridge.jobs.some((job) => isLeased(bridge, job));
 }
 
 /** Jobs go on while the broker is away, so its last answer holds until the next. */

@@ -1,15 +1,17 @@
 /** `reelhost pause --now`: checks what became of the running work, and says so. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
-import { BRIDGES, readBridgeStatus } from '../client/bridge-status.js';
+import { BRIDGES, isLeased, readBridgeStatus } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { closedSessions, isWorking, type JobEntry } from '../client/history.js';
 import { shortId, withoutDashes } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import {
+  continuationLines,
   describePauseLimits,
   HANDED_BACK_REASON,
+  NEEDS_ANOTHER_MACHINE,
   PAUSE_TOO_LONG_REASON,
   type PauseLimits,
   withPauseLimits,
@@ -26,7 +28,10 @@ const POLL_MS = 100;
 const WAIT_POLL_MS = 500;
 const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
-const LIMITS_MAY_CHANGE = 'Each op has its own time limit. "reelhost status" shows the present one.';
+const SOME_OPS_RUN = "A gateway job's transfers and short ops run on, and a suspended op continues before its timeout.";
+const NEXT_STEP = "If a gateway's job ends during the pause, the next step of its workflow needs another machine.";
+const REMOTION_RUNS_ON = `Remotion runs on. If you cancel it, its ${NEEDS_ANOTHER_MACHINE}`;
+const CANCEL_FAILS_RUN = 'Cancelling an analysis or a compile fails its workflow run.';
 const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
 const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
@@ -37,8 +42,10 @@ export const NO_JOB_RUNS = 'No job runs now.';
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<PauseLimits> {
   /** From `--name` or a watch. */
   readonly name?: string;
-  /** Why it is not suspended, if its executor says so. */
+  /** Why it is not suspended, if that is known. */
   readonly reason?: string;
+  /** A gateway's job that keeps its lease through the pause. */
+  readonly staysInPause?: true;
 }
 
 interface RemoteJob extends NamedJob {
@@ -73,15 +80,18 @@ export async function readRemoteWork(host: RunningHost): Promise<RemoteWork> {
   for (const bridge of BRIDGES) {
     const status = await readBridgeStatus(host.stateDir, Date.now(), bridge);
     const from = bridge === 'bencher' ? bridge : 'gateway';
-    for (const { jobId, jobType, name, ending, leaseLeftMs, isReplayed, resumeBy, finishBy } of status.jobs) {
-      const isLeased = from === 'gateway' && (leaseLeftMs ?? 0) > (status.ageMs ?? Number.POSITIVE_INFINITY);
-      if (ending || !(status.alive || isLeased)) continue;
+    for (const job of status.jobs) {
+      const { jobId, jobType, name, ending, isReplayed, staysInPause, resumeBy, finishBy, continuesAt } = job;
+      if (ending || !(status.alive || (from === 'gateway' && isLeased(status, job)))) continue;
       jobs.push({
         id: jobId,
         from,
         what: name ?? jobType,
         isReplayed,
         ...(resumeBy && finishBy && { resumeBy, finishBy }),
+        ...(continuesAt && { continuesAt }),
+        ...(staysInPause && { staysInPause }),
+        ...(staysInPause && isReplayed && { reason: REMOTION_RUNS_ON }),
       });
     }
     if (status.alive) modelRequests += status.model?.active ?? 0;
@@ -145,7 +155,9 @@ export function effectOf(
   const working = running.filter(({ suspended, isIdle }) => !suspended && !isIdle);
   const kept = withPauseLimits(now.jobs).filter((job) => !isAmong(working, job));
   const rest = now.jobs.filter((job) => !isAmong(kept, job));
-  const forNextBridge = rest.filter((job) => now.isBridgeDown && job.from === 'gateway' && !isAmong(working, job));
+  const forNextBridge = rest.filter(
+    (job) => now.isBridgeDown && job.from === 'gateway' && !job.staysInPause && !isAmong(working, job),
+  );
   const isGateways = ({ from }: Pick<JobEntry, 'from'>): boolean => from === 'gateway';
   return {
     suspended: [...kept.map(listed), ...own.filter(({ suspended }) => suspended).map(named)],
@@ -153,7 +165,9 @@ export function effectOf(
       ...own.filter((job) => working.includes(job)).map(named),
       ...rest.filter((job) => !isAmong(forNextBridge, job)).map(listed),
     ],
-    handedBack: [...gone, ...forNextBridge].filter((job) => isGateways(job) && job.isReplayed !== false).map(listed),
+    handedBack: [...gone, ...forNextBridge]
+      .filter((job) => isGateways(job) && job.isReplayed !== false && !job.staysInPause)
+      .map(listed),
     failed: gone.filter(({ from }) => from === 'bencher').map(listed),
     abortedModelRequests: Math.max(0, before.modelRequests - now.modelRequests),
     stopping,
@@ -199,18 +213,17 @@ export function describeEffect(
     ...(abortedModelRequests > 0 ? [`Aborted ${count(abortedModelRequests, 'model request')}.`] : []),
     ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
-    ...(first === undefined ? [] : [LIMITS_MAY_CHANGE]),
     ...(first !== undefined && until !== null && until > first.resumeBy ? [ENDS_TOO_LATE] : []),
+    ...(first?.staysInPause ? [SOME_OPS_RUN] : []),
+    ...([...suspended, ...notSuspended].some(({ staysInPause }) => staysInPause) ? [NEXT_STEP] : []),
     ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
   if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
   if (isStopping) return [...lines, HOST_IS_STOPPING];
   return [
     ...lines,
-    ...(withPauseLimits(notSuspended).length > 0
-      ? ["A gateway job's transfer goes on; its next ffmpeg is suspended."]
-      : []),
-    ...(notSuspended.some(({ resumeBy }) => resumeBy === undefined)
+    ...(withPauseLimits(notSuspended).length > 0 ? [CANCEL_FAILS_RUN] : []),
+    ...(notSuspended.some(({ resumeBy, staysInPause }) => resumeBy === undefined && !staysInPause)
       ? ['Containers, third-party executors and tasks with ignore_pause are not suspended.']
       : []),
     isWaiting ? 'Waiting for them to end.' : 'To wait: reelhost pause --now --wait. To end a job: reelhost cancel ID',
@@ -225,6 +238,7 @@ function section(jobs: readonly NamedJob[], heading: (counted: string) => string
       `  ${shortId(job)}  ${cut(job.name ?? job.what, NAME_CHARS)}`,
       ...(job.reason ? [`    ${job.reason}`] : []),
       ...withPauseLimits([job]).map((limits) => `    ${describePauseLimits(limits)}`),
+      ...continuationLines(job).map((line) => `    ${line}`),
     ]);
   const more = jobs.length - MAX_JOBS_SHOWN;
   return [heading(count(jobs.length, 'job')), ...shown, ...(more > 0 ? [`  and ${more} more`] : [])];

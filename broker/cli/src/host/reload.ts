@@ -5,7 +5,7 @@ import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../client/broker-status.js';
 import { readFaults } from '../client/ffmpeg-fault.js';
-import { describeFailedRuns, drainPriceLines, endedNow } from '../client/owner-endings.js';
+import { drainPriceLines, runPriceLines } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
@@ -79,8 +79,7 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
 function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
   if (request.type !== 'restart' || request.patience !== 'none')
     return drainPriceLines(remote, isPausedNow(readGate(stateDir)));
-  const { failedRuns } = endedNow(remote);
-  return failedRuns.length === 0 ? [] : [describeFailedRuns(failedRuns.length)];
+  return runPriceLines(remote);
 }
 
 async function unsettled(names: readonly string[], stateDir: string, socket: string): Promise<Unsettled[]> {

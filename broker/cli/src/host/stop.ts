@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { describeFailedRuns, endedNow, withPauseLimits } from '../client/owner-endings.js';
+import { endedNow, runPriceLines, withPauseLimits } from '../client/owner-endings.js';
 import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
@@ -114,10 +114,10 @@ async function deadlineLines(stateDir: string, heardBy: number): Promise<string[
 }
 
 function priceLines(remote: readonly BridgeJob[]): string[] {
-  const { handedBack, failedRuns } = endedNow(remote);
+  const { handedBack } = endedNow(remote);
   return [
     ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),
-    ...(failedRuns.length === 0 ? [] : [describeFailedRuns(failedRuns.length)]),
+    ...runPriceLines(remote),
   ];
 }
 

@@ -26,7 +26,12 @@ import {
 } from '../client/job-filter.js';
 import { shortId } from '../client/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/job-progress.js';
-import { HANDED_BACK_REASON, OLDER_BRIDGE, OWNER_STOPPED_REASON } from '../client/owner-endings.js';
+import {
+  HANDED_BACK_REASON,
+  NEEDS_ANOTHER_MACHINE,
+  OLDER_BRIDGE,
+  OWNER_STOPPED_REASON,
+} from '../client/owner-endings.js';
 import { readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -35,7 +40,7 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
 const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
-const DRAINS = 'This host takes no gateway job for 2 minutes, so that another one is chosen.';
+const DRAINS = `Its ${NEEDS_ANOTHER_MACHINE}. This host takes no gateway job for 2 minutes, so that another one is chosen.`;
 const RUN_FAILS = 'Its workflow run fails, and must be started again: no other host can take this job over.';
 const UNWRITTEN = 'the request to the bridge cannot be written to the state directory';
 

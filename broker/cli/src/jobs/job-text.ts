@@ -1,6 +1,6 @@
 /** What the list of jobs and the view of one job share. */
 
-import { isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
+import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
 import { ID_SHOWN } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { type Waiting, waitText } from '../client/waiting.js';
@@ -52,10 +52,10 @@ export function stepText({ currentSteps = [], failedStep }: JobEntry): string | 
 
 /** The same for a job, which may have many ops. */
 export function resultText(job: JobEntry): string {
-  const { state, reason, ops, failedOps, handedBack, failedRun } = job;
+  const { state, reason, ops, failedOps } = job;
   const step = stepText(job);
   if (step !== undefined && state !== 'waiting') return step;
-  if (handedBack || failedRun) return `${state}: ${reason}`;
+  if (hasEndedEarly(job)) return `${state}: ${reason}`;
   const last = ops.at(-1);
   if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);
   const failures = failedOps === 0 ? '' : `, ${failedOps} of ${count(ops.length, 'op')} failed: ${reason ?? ''}`;

@@ -1,7 +1,7 @@
 /** `reelhost jobs ID`: everything about one job. */
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { withBroker } from '../client/broker-access.js';
-import { inBatches, type JobEntry, type OpEntry } from '../client/history.js';
+import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
@@ -142,7 +142,7 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
     `, began ${formatMoment(new Date(job.startedAt))}${took && `, ${job.state === 'running' ? 'running for' : 'took'} ${took}`}`;
   const last = job.ops.at(-1);
   const state =
-    last?.state === job.state && !job.handedBack && !job.failedRun
+    last?.state === job.state && !hasEndedEarly(job)
       ? stateText(last)
       : [job.state, job.reason].filter(Boolean).join(': ');
   print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);

@@ -5,7 +5,7 @@ import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
 import { ID_SHOWN, shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName, stepName } from '../client/job-names.js';
-import { describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
+import { continuationLines, describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
 import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
@@ -48,8 +48,10 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
 /** During `pause --now`: how long each of the gateway's jobs can wait, the most urgent first. */
 export function pauseLimitLines({ work, bridge }: HostStatus): string[] {
   if (!bridge.alive || !isPausedNow(work)) return [];
-  return withPauseLimits(bridge.jobs).map(
-    (job) => `${plain(shortId({ id: job.jobId, from: 'gateway' }))}: ${describePauseLimits(job)}`,
+  return withPauseLimits(bridge.jobs).flatMap((job) =>
+    [describePauseLimits(job), ...continuationLines(job)].map(
+      (line) => `${plain(shortId({ id: job.jobId, from: 'gateway' }))}: ${line}`,
+    ),
   );
 }
 

@@ -52,7 +52,9 @@ describe('keys', () => {
     const shown = (...keys) => play({ host: { ...HOST, bridge: { jobs } }, running }, keys).screen.replace(/\s+/g, ' ');
     expect(shown('j', 'c')).toContain('Its workflow run fails and must be started again. Cancel a0000000');
     expect(shown('j', 'j', 'c')).toContain('Hand back b0000000');
-    expect(shown('P')).toMatch(/hands 1 job back .* A workflow run fails unless you resume before .*10:42\. \[y/);
+    expect(shown('P')).toMatch(
+      /hands 1 job back .* A workflow run fails unless you resume and finish by .*10:42\. \[y/,
+    );
   });
 
   it('keep a pause, with its end and note', () => {

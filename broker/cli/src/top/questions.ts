@@ -1,23 +1,28 @@
 /** The confirmations of `top` that name what an action costs a gateway's customer. Each fits two rows of 80 columns. */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { withPauseLimits } from '../client/owner-endings.js';
+import { NEEDS_ANOTHER_MACHINE, withPauseLimits } from '../client/owner-endings.js';
 import type { HostStatus } from '../status/host-status.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import type { JobRow } from './snapshot.js';
 
 export function pauseQuestion(host: HostStatus): string {
   const held = heldJobs(host);
-  const moved = held.filter(({ isReplayed }) => isReplayed !== false).length;
+  const moved = held.filter(({ isReplayed, staysInPause }) => isReplayed !== false && !staysInPause).length;
+  const except = held.some(({ isReplayed, staysInPause }) => isReplayed && staysInPause)
+    ? ', but Remotion runs on'
+    : '';
   const [first] = withPauseLimits(held);
   const effect = moved === 0 ? 'Jobs are suspended' : `It hands ${count(moved, 'job')} back and suspends the others`;
-  const price = first && ` A workflow run fails unless you resume before ${formatMoment(new Date(first.resumeBy))}.`;
-  return `Pause now? ${effect}.${price ?? ''}`;
+  const price =
+    first && ` A workflow run fails unless you resume and finish by ${formatMoment(new Date(first.resumeBy))}.`;
+  return `Pause now? ${effect}${except}.${price ?? ''}`;
 }
 
 /** The price comes first, because a long name is cut in its middle. */
 export function cancelQuestion(host: HostStatus, { id, shortId, name }: JobRow): string {
-  const { isReplayed } = heldJobs(host).find(({ jobId }) => jobId === id) ?? {};
+  const { isReplayed, drainsAfterCancel } = heldJobs(host).find(({ jobId }) => jobId === id) ?? {};
   if (isReplayed === false) return `Its workflow run fails and must be started again. Cancel ${shortId}, ${name}?`;
+  if (drainsAfterCancel) return `Its ${NEEDS_ANOTHER_MACHINE}. Hand back ${shortId}, ${name}?`;
   return `${isReplayed ? 'Hand back' : 'Cancel'} ${shortId}, ${name}?`;
 }
 

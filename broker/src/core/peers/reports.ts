@@ -207,8 +207,8 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
 }
 
 /**
- * Executors choose their own stage names, so `paused` alone means nothing. An op that `[guest]` rules suspend lacks
- * `held`, because its gateway's clock runs on.
+ * Executors choose their own stage names, so `paused` alone means nothing. Executors up to 0.5.0 omit `held` for an op
+ * that `[guest]` rules suspend.
  */
 function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
   return (

@@ -103,6 +103,12 @@ export interface BridgeJob {
   /** Only if `pause --now` suspends it: it fails unless the pause, and the job itself, are over by then. */
   readonly resumeBy?: string;
   readonly finishBy?: string;
+  /** At this time its present op continues in spite of `pause --now`. Since 0.6.0. */
+  readonly continuesAt?: string;
+  /** `pause --now` does not hand it back. Since 0.6.0. */
+  readonly staysInPause?: boolean;
+  /** Its present work must not be suspended. Since 0.6.0. */
+  readonly runsOn?: boolean;
   /** The job's name and organisation, if the gateway gave them. Printable, and for showing only. */
   readonly name?: string | undefined;
   readonly org?: string | undefined;

@@ -78,6 +78,7 @@ export async function runSessionOp<S extends Services>(
       hostReserveBytes: reserve,
       signal: context.signal,
       timeLimitMs: context.timeoutMs,
+      jobId: job.jobId,
       progress: holdAware((report) => context.progress(report)),
       services,
     };

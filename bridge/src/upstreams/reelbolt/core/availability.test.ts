@@ -128,7 +128,7 @@ it.each([
 
 describe('a handover', () => {
   const resumed = () =>
-    new Rig({ slots: 2 }).atReelBolt().answered().held().running('op-1').input(pause(true)).mark().input(pause(false));
+    new Rig({ slots: 2 }).connected().answered().held().running('op-1').input(pause(true)).mark().input(pause(false));
 
   it('serves the old connection until the new one is open, and keeps it until the welcome', () => {
     const rig = resumed();

@@ -20,17 +20,17 @@ import { blameOversized } from './answers.js';
 import { type CloseFacts, REDIAL, verdictOf } from './close-codes.js';
 import { resumed, unsendEndings } from './endings.js';
 import { gatewayKindOf } from './gateway-kind.js';
-import { sayHello } from './hello.js';
-import { beat, listedJobs, loseJob } from './leases.js';
+import { declaredOf, sayHello } from './hello.js';
+import { beat, loseJob } from './leases.js';
 import { MAX_NOISE, noise } from './noise.js';
-import { type BridgeState, type Link, OpenLink, type Trouble } from './state.js';
+import { type BridgeState, type Declared, type Link, OpenLink, type Trouble } from './state.js';
 import { holdsLease, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** Limit of a dial, upgrade included. It is shorter while a lease runs out. */
 export const DIAL_MS = 10_000;
 const DIAL_HELD_MS = 5_000;
 /** Limit for the answer to `hello`. */
-const WELCOME_MS = 10_000;
+export const WELCOME_MS = 10_000;
 /** Limit for the answer to our close. After it the socket is destroyed. */
 const CLOSE_MS = 2_000;
 /** Longest heartbeat interval that keeps a lease of 45 s alive. */
@@ -58,15 +58,19 @@ export function dialWhenDue(turn: Turn): void {
 export function upgraded(turn: Turn, skewMs: number | null, auth: Auth | null): void {
   const { state } = turn;
   if (state.link.phase !== 'dialling') return;
-  const running = listedJobs(turn, ['held', 'stopping', 'owed', 'sent']);
-  state.skewMs = skewMs ?? state.skewMs;
-  state.declared = state.capabilities;
-  state.link = { phase: 'greeting', giveUpAt: turn.now + WELCOME_MS };
-  const failure = sayHello(turn, auth, running);
+  awaitWelcome(turn, skewMs, declaredOf(state));
+  const failure = sayHello(turn, auth, state.generation);
   if (failure === null) return;
   log(turn, 'error', 'hello.failed', { reason: failure });
   destroy(turn);
   closed(turn, 1006, failure);
+}
+
+export function awaitWelcome({ state, now }: Turn, skewMs: number | null, { capabilities, models }: Declared): void {
+  state.skewMs = skewMs ?? state.skewMs;
+  state.declared = capabilities;
+  if (state.relay !== null) state.relay.declared = models;
+  state.link = { phase: 'greeting', giveUpAt: now + WELCOME_MS };
 }
 
 export function welcomed(turn: Turn, welcome: Welcome): void {
@@ -84,6 +88,7 @@ export function welcomed(turn: Turn, welcome: Welcome): void {
     isTooOld ? minAgentVersion : null,
   );
   state.link.gatewayKind = gatewayKindOf(welcome);
+  state.link.gatewayInstance = welcome.gatewayInstance;
   if (state.retired !== null) turn.orders.push({ kind: 'destroyLink', generation: state.retired });
   state.retired = null;
   log(turn, 'info', 'link.open', { runnerId: welcome.runnerId, gatewayInstance: welcome.gatewayInstance });

@@ -11,9 +11,10 @@ import { backoffMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
 import { leave } from './connection.js';
 import { endJob, failure } from './endings.js';
-import { endForOwner, isReplayed, OWNER_STOPPED } from './hand-back.js';
+import { endForOwner, OWNER_STOPPED } from './hand-back.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
+import { isReplayed } from './phase.js';
 import type { Assignment, Drain, OpenLink } from './state.js';
 import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 

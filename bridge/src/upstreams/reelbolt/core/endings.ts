@@ -12,10 +12,10 @@
 import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
 import { isOwnGateway } from './gateway-kind.js';
-import { tokenLimitOf } from './gateway-limits.js';
-import { loseJob } from './leases.js';
+import { ageLimitOf, BACKSTOP_MS, tokenLimitOf } from './gateway-limits.js';
+import { loseJob, lossReasonOf } from './leases.js';
 import { noise } from './noise.js';
-import { isTearingDown, phaseOf } from './phase.js';
+import { isReplayed, isTearingDown, phaseOf } from './phase.js';
 import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
@@ -25,8 +25,6 @@ const ANSWER_MARGIN_MS = 800;
 const CLEAN_MARGIN_MS = 1_200;
 /** After a cancel, a process that ignores SIGTERM is killed after this time at the latest. */
 const MAX_KILL_GRACE_MS = 8_000;
-/** The bridge ends old and idle sessions this much later than the gateway should. */
-const BACKSTOP_MS = 15_000;
 /** After a resume the gateway has this time to ask again for unanswered ops. */
 const REPLAY_MS = 2_000;
 /**
@@ -195,7 +193,7 @@ export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, nu
       if (job.ending === null)
         log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });
       if (job.ending === null && job.session !== null)
-        tearDown(turn, job.jobId, job.session.localId, MAX_KILL_GRACE_MS);
+        tearDown(turn, job.jobId, job.session.localId, MAX_KILL_GRACE_MS, lossReasonOf(job, 'not_resumed'));
       stopOps(job, { terminal: null, sendBy: turn.now, sent: null, closeOpId: null });
       dropRow(turn, job.jobId);
     }
@@ -207,9 +205,19 @@ export function endOverdue(turn: Turn): void {
   for (const job of turn.state.jobs.values()) {
     if (job.ending !== null || turn.now < overdueAt(job)) continue;
     const idle = turn.now < tooOldAt(job);
+    const failsRun = isReplayed(job) === false;
+    if (!idle && failsRun && job.wasSuspended === true) {
+      const terminal = failure(
+        'shutting_down',
+        "the host's owner paused the host for longer than the job can wait",
+        true,
+      );
+      endJob(turn, job, terminal, { answerMs: 1_500, killMs: 0, closeReason: 'pause_too_long' });
+      continue;
+    }
     const text = idle ? `no op for ${job.idleTimeoutSec} s` : `the session is older than ${job.timeoutSec} s`;
     const limits = { answerMs: CANCEL_GRACE_SEC * 1_000, killMs: MAX_KILL_GRACE_MS };
-    endJob(turn, job, failure('timeout', text, false), limits);
+    endJob(turn, job, failure('timeout', text, false), { ...limits, ...(failsRun && { closeReason: 'timed_out' }) });
   }
 }
 
@@ -220,7 +228,7 @@ function overdueAt(job: Assignment): number {
 }
 
 function tooOldAt(job: Assignment): number {
-  return job.wasSuspended === true ? tokenLimitOf(job) : job.acceptedAt + job.timeoutSec * 1_000 + BACKSTOP_MS;
+  return job.wasSuspended === true ? tokenLimitOf(job) : ageLimitOf(job);
 }
 
 /** Repeats the requests to close a session whose reply is overdue. `all`: the broker is back. */

@@ -2,10 +2,17 @@
 import type { Assignment, OpRequest } from './state.js';
 import type { Turn } from './turn.js';
 
-/** Time to stop the work and answer before the gateway's timeout for the op. */
+/** Time to continue a suspended op before the gateway's timeout for the op. */
 const OP_MARGIN_MS = 3_000;
 /** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
 const TOKEN_GRACE_MS = 285_000;
+/** The bridge ends old and idle sessions this much later than the gateway should. */
+export const BACKSTOP_MS = 15_000;
+
+/** For a job that was never suspended. */
+export function ageLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
+  return acceptedAt + timeoutSec * 1_000 + BACKSTOP_MS;
+}
 
 export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
   return acceptedAt + timeoutSec * 1_000 + TOKEN_GRACE_MS;

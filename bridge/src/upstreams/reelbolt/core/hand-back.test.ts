@@ -101,7 +101,6 @@ describe("at ReelBolt's gateway", () => {
 
   it.each([
     ['cancel', [cancel]],
-    ['pause --now', [pauseNow]],
     ['stop --now', [stop, stop]],
   ])('%s moves a Remotion session with drain, op_expired and fail', (_, inputs) => {
     const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(5_000).mark();
@@ -114,7 +113,12 @@ describe("at ReelBolt's gateway", () => {
 
   it('a session moves only when the engine has forgotten that it chose this host for the newest one', () => {
     const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(60_000).held({ jobType, jobId: NEXT });
-    rig.advance(1_000).mark().input(pauseNow).sessionGone();
+    rig
+      .advance(1_000)
+      .mark()
+      .input(cancel)
+      .input({ ...cancel, jobId: NEXT })
+      .sessionGone();
     expect(moves(rig.advance(3_900))).toEqual(['drain']);
     expect(moves(rig.advance(100))).toEqual(['drain', 'op.response', 'fail', 'fail']);
   });
@@ -132,11 +136,31 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.types).toEqual(['ready', 'accept']);
   });
 
-  it('a pause moves the Remotion session, keeps the compile, and ends with a new connection', () => {
-    const rig = desktop().held().running('op-1').held({ jobType, jobId: NEXT }).input(pauseNow).advance(20_000);
-    expect(rig.of('fail')).toMatchObject([{ jobId: NEXT }]);
-    expect(statusOf(rig.state, rig.now).jobs).toMatchObject([{ jobId: JOB, ending: false, isReplayed: false }]);
-    expect(rig.mark().input({ kind: 'pauseChanged', paused: false }).did('dial')).toHaveLength(1);
+  it.each([true, false])('a pause keeps a Remotion session, whose commands run on (--now: %s)', (isPausedNow) => {
+    const rig = desktop()
+      .held({ jobType })
+      .running('op-1', 'exec')
+      .input({ ...pauseNow, isPausedNow })
+      .advance(20_000);
+    expect(statusOf(rig.state, rig.now).jobs).toMatchObject([{ ending: false, runsOn: true, staysInPause: true }]);
+    expect(moves(rig.settled('op-1'))).toEqual(['drain', 'op.response']);
+    expect(rig.did('closeSession')).toEqual([]);
+  });
+
+  it.each([
+    ['video.compile', 'lease_expired'],
+    [jobType, 'workspace_expired'],
+  ])('the history learns that a sleep has ended the lease of a %s', (type, reason) => {
+    const rig = desktop().held({ jobType: type }).running('op-1').settled('op-1').sleep(45_000).advance(0);
+    expect(rig.did('closeSession')).toMatchObject([{ reason }]);
+  });
+
+  it('a refused lease may be that of a cancelled run, so the history does not call it failed', () => {
+    const rig = desktop()
+      .held()
+      .running('op-1')
+      .answer([{ jobId: JOB, ok: false }]);
+    expect(rig.did('closeSession')).toMatchObject([{ reason: 'lease_lost' }]);
   });
 
   it.each([

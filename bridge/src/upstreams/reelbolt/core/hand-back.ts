@@ -2,15 +2,15 @@
  * What becomes of a job when the host's owner wants the machine. To end it, its session is closed at once, and `fail`
  * follows when its work has stopped.
  *
- * That is a hand-back only if the engine replays the session: ours does for every job, ReelBolt's only for Remotion.
- * Any other job takes its workflow run with it, so a pause suspends it instead (suspension.ts).
+ * That is a hand-back only if the engine replays the session: ours does for every job, ReelBolt's only for Remotion,
+ * and only if it finds another machine at that moment. So a pause keeps all of ReelBolt's jobs (suspension.ts).
  *
  * ReelBolt's engine queues a replay for the desktops while one has not sent `drain`, and waits only 120 s for it. So
  * the host drains there for as long as it rejects cancelled work (availability.ts).
  */
-import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import { announceDrain } from './availability.js';
 import { endJob, failure } from './endings.js';
+import { hasWorkLeft, isReplayed } from './phase.js';
 import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
 import { dropRow, type Turn } from './turn.js';
@@ -21,16 +21,6 @@ const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
 const REJECT_CANCELLED_MS = 120_000;
 /** The close reason of a session whose workflow run fails with it. */
 export const OWNER_STOPPED = 'owner_stopped';
-
-/** Undefined for a job of an earlier version's journal, until a gateway has resumed it. */
-export function isReplayed({ atOwnGateway, jobType }: Assignment): boolean | undefined {
-  return jobType === CONTAINER_JOB_TYPE || atOwnGateway;
-}
-
-/** A job whose `close` is running has delivered its results. */
-export function hasWorkLeft({ ending, op }: Assignment): boolean {
-  return ending === null && op?.op !== 'close';
-}
 
 /** `reelhost cancel`. A broker client that cancels one op ends only that op. */
 export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
@@ -61,7 +51,7 @@ export function forgetCancelledWork(turn: Turn): void {
 export function handBackWhilePaused(turn: Turn): void {
   if (!turn.state.isPausedNow) return;
   for (const job of turn.state.jobs.values()) {
-    if (hasWorkLeft(job) && isReplayed(job)) endForOwner(turn, job, "the host's owner paused the host", STOP_LIMITS);
+    if (hasWorkLeft(job) && job.atOwnGateway) endForOwner(turn, job, "the host's owner paused the host", STOP_LIMITS);
   }
 }
 

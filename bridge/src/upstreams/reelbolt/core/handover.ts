@@ -7,11 +7,16 @@
  * resume, and its 4409 is not taken for another host.
  *
  * A relayed request cannot be resumed, and the `hello` ends it. So the `hello` waits for a gap between requests.
+ * With one of ReelBolt's jobs, the old connection is retired only at the `welcome` (replica.ts).
  */
-import type { Auth } from '@reelhost/reelbolt-protocol';
+import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { backoffMs } from '../../../core/back-off.js';
-import { DIAL_MS, detach, upgraded } from './connection.js';
+import type { UpstreamInput } from '../../../core/upstream.js';
+import { awaitWelcome, DIAL_MS, detach, WELCOME_MS } from './connection.js';
+import { declaredOf, sayHello } from './hello.js';
 import { declineAll } from './offers.js';
+import { answerDeferred } from './ops.js';
+import { isBoundToReplica, isCloseDeferred, waitsForOps } from './replica.js';
 import type { OpenLink, Successor } from './state.js';
 import { hasCalls, log, openLink, type Turn } from './turn.js';
 
@@ -39,20 +44,55 @@ export function successorUpgraded(turn: Turn, link: OpenLink, skewMs: number | n
 export function handOverWhenDue(turn: Turn): void {
   const { state, now } = turn;
   const link = openLink(state);
+  if (link?.successor?.declared !== undefined) {
+    if (now >= link.successor.giveUpAt) successorFailed(turn, link, 'the gateway sent no welcome');
+    return;
+  }
   if (link?.successor?.isOptional === true && hasCalls(state)) return dropSuccessor(turn, link, 0);
   if (link?.successor?.upgrade === undefined) return;
   const { generation, giveUpAt } = link.successor;
-  const { at, skewMs, auth } = link.successor.upgrade;
+  const { at, auth } = link.successor.upgrade;
   if (state.drain !== null) return successorFailed(turn, link, 'this runner is shutting down');
   if (now >= giveUpAt) return dropSuccessor(turn, link, MIN_RETRY_MS);
-  if (!isGap(turn, link.successor, at)) return;
-  link.successor = null;
+  if (waitsForOps(turn) || !isGap(turn, link.successor, at)) return;
   declineAll(turn, { reason: 'busy', message: 'this runner reconnects' });
+  const failure = sayHello(turn, auth, generation);
+  if (failure !== null) return successorFailed(turn, link, failure);
+  link.successor.declared = declaredOf(state);
+  link.successor.giveUpAt = now + WELCOME_MS;
+  if (!isBoundToReplica(state)) retire(turn, link);
+}
+
+/** Chooses between the two connections after the new one's `hello`. Runs before the input is applied. */
+export function chooseConnection(turn: Turn, input: UpstreamInput): void {
+  const { state, orders } = turn;
+  const link = openLink(state);
+  if (link?.successor?.declared === undefined) return;
+  if (input.kind === 'linkClosed' && input.generation === state.generation) return retire(turn, link);
+  if (input.kind !== 'textReceived' || input.generation !== link.successor.generation) return;
+  const inbound = readInbound(input.data, 'gatewayToRunner');
+  if (inbound.kind !== 'message' || inbound.message.type !== 'welcome') return;
+  if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(turn, link);
+  if ([...state.jobs.values()].some(({ ending, op }) => ending === null && op?.deferred === undefined)) {
+    if (isCloseDeferred(state)) return dropSuccessor(turn, link, MIN_RETRY_MS);
+    return successorFailed(turn, link, 'the new connection reached another replica than the running job');
+  }
+  answerDeferred(turn, true);
+  // Destroying the old connection could lose those answers.
+  orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason: 'resumed' });
+  retire(turn, link);
+  state.retired = null;
+}
+
+function retire(turn: Turn, link: OpenLink): void {
+  const { state } = turn;
+  const { successor } = link;
+  if (successor?.declared === undefined) return;
+  link.successor = null;
   detach(turn);
   state.retired = state.generation;
-  state.generation = generation;
-  state.link = { phase: 'dialling', giveUpAt: now };
-  upgraded(turn, skewMs, auth);
+  state.generation = successor.generation;
+  awaitWelcome(turn, successor.upgrade?.skewMs ?? null, successor.declared);
 }
 
 /**

@@ -1,15 +1,20 @@
 /** Writes `hello`: who this runner is and what it can do. */
-import { type Auth, PROTOCOL_VERSION, type RunnerDraft, writeOutbound } from '@reelhost/reelbolt-protocol';
+import { type Auth, PROTOCOL_VERSION, writeOutbound } from '@reelhost/reelbolt-protocol';
 import { REDIAL } from './close-codes.js';
+import { listedJobs } from './leases.js';
 import { declareModels } from './relay/model-offer.js';
+import type { BridgeState, Declared } from './state.js';
 import { nextId, type Turn } from './turn.js';
 
-type Running = Extract<RunnerDraft, { type: 'hello' }>['payload']['running'];
+/** What a `hello` that is sent now declares. */
+export function declaredOf({ capabilities, relay }: BridgeState): Declared {
+  return { capabilities, models: relay?.list ?? null };
+}
 
 /** Returns why it cannot be sent, or null. `auth` is null when the identity file cannot be read any more. */
-export function sayHello(turn: Turn, auth: Auth | null, running: Running): string | null {
+export function sayHello(turn: Turn, auth: Auth | null, generation: number): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
-  const { settings, declared, generation, supersededAt, relay } = turn.state;
+  const { settings, supersededAt, relay } = turn.state;
   const { agentVersion, os, arch, slots, labels } = settings;
   const capabilities = {
     protocolVersion: PROTOCOL_VERSION,
@@ -17,7 +22,7 @@ export function sayHello(turn: Turn, auth: Auth | null, running: Running): strin
     os,
     arch,
     slots,
-    ...declared,
+    ...turn.state.capabilities,
     ...(labels.length > 0 && { labels }),
     ...(relay !== null && { localLlm: declareModels(relay) }),
   };
@@ -26,7 +31,7 @@ export function sayHello(turn: Turn, auth: Auth | null, running: Running): strin
     protocolVersion: PROTOCOL_VERSION,
     auth,
     capabilities,
-    running,
+    running: listedJobs(turn, ['held', 'stopping', 'owed', 'sent']),
     ...(superseded > 0 && { superseded }),
   };
   const written = writeOutbound({ type: 'hello', id: nextId(turn), payload }, 'runnerToGateway');

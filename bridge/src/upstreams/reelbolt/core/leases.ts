@@ -6,8 +6,9 @@
  * the same connection, unless the answer says that it could not be written down yet.
  */
 import { type GatewayHeartbeat, HEARTBEAT_SEC, LEASE_SEC } from '@reelhost/reelbolt-protocol';
+import { LEASE_LOST } from '../../../core/work.js';
 import { noise } from './noise.js';
-import { type Phase, phaseOf } from './phase.js';
+import { hasWorkLeft, isReplayed, type Phase, phaseOf } from './phase.js';
 import type { Ask, Assignment, OpenLink } from './state.js';
 import { dropJob, freeSlots, keepJob, log, nextId, openLink, send, type Turn, tearDown } from './turn.js';
 
@@ -28,7 +29,14 @@ export function listedJobs({ state, now }: Turn, phases: readonly Phase[]): { jo
 export function loseJob(turn: Turn, job: Assignment, why: string): void {
   log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why });
   dropJob(turn, job.jobId);
-  if (job.session !== null) tearDown(turn, job.jobId, job.session.localId, LOST_GRACE_MS);
+  if (job.session !== null) tearDown(turn, job.jobId, job.session.localId, LOST_GRACE_MS, lossReasonOf(job, why));
+}
+
+/** The session's close reason, for the host's history. A gateway also ends the lease of a run that its user cancelled. */
+export function lossReasonOf(job: Assignment, why: string): string | undefined {
+  if (!hasWorkLeft(job)) return undefined;
+  if (why !== 'expired' || job.atOwnGateway !== false) return LEASE_LOST;
+  return isReplayed(job) ? 'workspace_expired' : 'lease_expired';
 }
 
 /** Sends a heartbeat and remembers which jobs it listed. */

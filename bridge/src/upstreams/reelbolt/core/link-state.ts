@@ -1,5 +1,7 @@
 /** What the machine knows of its connection. Times are those of state.ts. */
 import type { Auth } from '@reelhost/reelbolt-protocol';
+import type { NO_CAPABILITIES } from './capabilities.js';
+import type { Relay } from './relay/relay-state.js';
 import { SendWindow } from './relay/send-window.js';
 
 /** A heartbeat without an answer. */
@@ -9,6 +11,8 @@ export type Ask = {
   readonly epochs: ReadonlyMap<string, number>;
 };
 
+export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly models: Relay['list'] };
+
 /** A connection that is to replace the open one. See handover.ts. */
 export type Successor = {
   readonly generation: number;
@@ -17,6 +21,8 @@ export type Successor = {
   giveUpAt: number;
   /** Set while it is open and its `hello` waits for a gap between relayed requests. */
   upgrade?: { readonly at: number; readonly skewMs: number | null; readonly auth: Auth };
+  /** Set from its `hello` on: what that has declared. */
+  declared?: Declared;
   /** The mark of the ping that follows the last relayed answer. */
   pingMark?: number;
   pongMark?: number | undefined;
@@ -51,6 +57,8 @@ export class OpenLink {
   readonly relayWindow = new SendWindow();
   /** See gateway-kind.ts. */
   gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
+  /** The replica that this connection has reached. */
+  gatewayInstance = '';
   /** Until then the gateway may still repeat the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;

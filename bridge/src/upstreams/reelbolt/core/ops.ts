@@ -12,15 +12,18 @@ import { answer, problem, tooLarge } from './answers.js';
 import { closeAnswered, endJob, opCutOff } from './endings.js';
 import { trackWait } from './gateway-limits.js';
 import { noise } from './noise.js';
+import { isBoundToReplica, isDrainOutdated } from './replica.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
-import type { Assignment, OpRequest, RunningOp } from './state.js';
+import type { Assignment, OpRequest, RunningOp, Session } from './state.js';
 import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
 export const TIMEOUT_BACKSTOP_MS = 15_000;
 /** `close` computes nothing, so it gets no more time than this. */
 const CLOSE_TIMEOUT_MS = 30_000;
+/** How long the answer to `close` waits for a new connection. */
+const DEFER_CLOSE_MS = 10_000;
 /** Shortest time between two progress messages of an op. */
 const PROGRESS_INTERVAL_MS = 250;
 /** Longest stage and detail of a progress message, in characters. */
@@ -168,6 +171,7 @@ export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: bo
   const job = turn.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId || job.session === null) return;
   const { op, session } = job;
+  if (op.deferred !== undefined) return;
   if (conflict) log(turn, 'warn', 'op.conflict', { jobId: job.jobId, opId: op.opId });
   const outcome = op.op === 'close' ? closeOutcome(local) : local;
   // The executor's `op.settled` has the exit code of the program. Here an answer is an answer.
@@ -175,6 +179,24 @@ export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: bo
   log(turn, 'info', 'op.answered', { jobId: job.jobId, opId: op.opId, ...code });
   if (!outcome.ok && outcome.code === 'session_lost') return loseSession(turn, job, outcome.message);
   if (op.pending !== null && maySendProgress(turn)) sendProgress(turn, job, op, op.pending);
+  const link = openLink(turn.state);
+  if (op.op === 'close' && link !== null && isDrainOutdated(turn.state) && isBoundToReplica(turn.state)) {
+    op.deferred = { outcome, until: turn.now + DEFER_CLOSE_MS };
+    link.renewAfter = 0;
+  } else finish(turn, job, session, op, outcome);
+}
+
+/** Answers each `close` that need not wait for a new connection any longer, or `all`. */
+export function answerDeferred(turn: Turn, all: boolean): void {
+  const isOver = all || (openLink(turn.state) !== null && !isDrainOutdated(turn.state));
+  for (const job of turn.state.jobs.values()) {
+    const { op, session } = job;
+    if (op?.deferred === undefined || session === null) continue;
+    if (isOver || turn.now >= op.deferred.until) finish(turn, job, session, op, op.deferred.outcome);
+  }
+}
+
+function finish(turn: Turn, job: Assignment, session: Session, op: RunningOp, outcome: OpOutcome): void {
   job.op = null;
   job.wait = undefined;
   job.lastOpAt = turn.now;

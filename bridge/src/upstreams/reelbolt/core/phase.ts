@@ -8,6 +8,7 @@
  * - `sent`: the gateway may have read it. → forgotten after a later heartbeat, `owed` without the connection.
  * - `silent`: nothing is owed. → `stopping` or `owed` when a cancel comes, forgotten with the connection.
  */
+import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import type { Assignment, BridgeState } from './state.js';
 
 export type Phase = 'held' | 'stopping' | 'owed' | 'closed' | 'sent' | 'silent';
@@ -24,4 +25,14 @@ export function phaseOf(state: BridgeState, { jobId, ending }: Assignment): Phas
 export function isTearingDown(state: BridgeState, jobId: string): boolean {
   for (const teardown of state.teardowns.values()) if (teardown.jobId === jobId) return true;
   return false;
+}
+
+/** Undefined for a job of an earlier version's journal, until a gateway has resumed it. */
+export function isReplayed({ atOwnGateway, jobType }: Assignment): boolean | undefined {
+  return jobType === CONTAINER_JOB_TYPE || atOwnGateway;
+}
+
+/** A job whose `close` is running has delivered its results. */
+export function hasWorkLeft({ ending, op }: Assignment): boolean {
+  return ending === null && op?.op !== 'close';
 }

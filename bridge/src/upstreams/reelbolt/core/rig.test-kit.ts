@@ -141,25 +141,30 @@ export class Rig {
       deadAfterSec?: number;
       maxInlineBytes?: number;
       software?: string;
+      gatewayInstance?: string;
     } = {},
   ): this {
     this.input({ kind: 'linkUpgraded', generation: this.state.dials, skewMs: 0 });
-    return this.gateway({
-      type: 'welcome',
-      payload: {
-        runnerId: 'runner-1',
-        kind: 'Desktop',
-        orgId: 'org-1',
-        protocolVersion: '1.0',
-        heartbeatSec: 15,
-        deadAfterSec: 45,
-        maxInlineBytes: 4_194_304,
-        gatewayInstance: 'gw-a',
-        serverTime: this.gatewayKind === 'reelhost' ? '2026-07-01T00:00:00.000Z' : '2026-07-01T00:00:00Z',
-        resumed,
-        ...more,
+    return this.gateway(
+      {
+        type: 'welcome',
+        payload: {
+          runnerId: 'runner-1',
+          kind: 'Desktop',
+          orgId: 'org-1',
+          protocolVersion: '1.0',
+          heartbeatSec: 15,
+          deadAfterSec: 45,
+          maxInlineBytes: 4_194_304,
+          gatewayInstance: 'gw-a',
+          serverTime: this.gatewayKind === 'reelhost' ? '2026-07-01T00:00:00.000Z' : '2026-07-01T00:00:00Z',
+          resumed,
+          ...more,
+        },
       },
-    });
+      undefined,
+      this.state.dials,
+    );
   }
 
   atReelBolt(): this {

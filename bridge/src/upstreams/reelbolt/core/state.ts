@@ -6,7 +6,7 @@
  */
 import { type Assign, DRAIN_SEC, type GatewayMessage } from '@reelhost/reelbolt-protocol';
 import type { PauseDetails, StatusView } from '../../../core/upstream.js';
-import type { Progress } from '../../../core/work.js';
+import type { OpOutcome, Progress } from '../../../core/work.js';
 import { NO_CAPABILITIES } from './capabilities.js';
 import type { Link } from './link-state.js';
 import { Relay, type RelaySettings } from './relay/relay-state.js';
@@ -108,6 +108,8 @@ export type RunningOp = {
   /** Unsent progress. Only the latest is kept. */
   pending: Progress | null;
   progressSentAt: number;
+  /** The outcome of a `close` whose answer waits for a new connection. See replica.ts. */
+  deferred?: { readonly outcome: OpOutcome; readonly until: number };
 };
 
 export type OpRequest = Extract<GatewayMessage, { type: 'op.request' }>;
@@ -130,8 +132,11 @@ export type Assignment = {
   /** Whose gateway assigned it. Absent in rows up to 0.4.0. */
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
-  /** `pause --now` has suspended it, so it may outlast its timeout. */
+  /** A job that was suspended may outlast its timeout. */
   wasSuspended?: boolean;
+  /** The sum of its suspensions up to `suspendedAt`, which is set during one. */
+  suspendedMs?: number;
+  suspendedAt?: number | undefined;
   /** Until when the gateway waits for the running op. `isRepeat`: its first request has timed out. */
   wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
   /** End of the lease: time of asking plus 45 s. */
@@ -239,6 +244,8 @@ export class BridgeState {
   isPausedByGateway = false;
   /** See hand-back.ts. */
   isPausedNow = false;
+  /** `pause --now` or a `[guest]` rule suspends running work. */
+  holdsRunning = false;
   /** Until when work that the owner cancelled is rejected, by `workId`. */
   readonly cancelledWork = new Map<string, number>();
   readonly availability: Availability;

@@ -3,11 +3,12 @@ import { printable } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
 import { drainsForCancel } from './availability.js';
 import { isOwnGateway } from './gateway-kind.js';
-import { isReplayed } from './hand-back.js';
 import { namesOf } from './job-names.js';
+import { isReplayed } from './phase.js';
 import { relayView } from './relay/relay-state.js';
+import { isBoundToReplica, isDrainOutdated } from './replica.js';
 import type { BridgeState, Trouble } from './state.js';
-import { pauseLimitsOf } from './suspension.js';
+import { pauseLimitsOf, runsOn } from './suspension.js';
 import { freeSlots, lowSpaceText } from './turn.js';
 
 /** `state` of the status file. Stable: other programs read it. */
@@ -53,7 +54,9 @@ export function statusOf(state: BridgeState, now: number): StatusView {
       ending: job.ending !== null,
       isReplayed: isReplayed(job),
       ...(job.atOwnGateway === false && isReplayed(job) && { drainsAfterCancel: true }),
-      pauseLimits: pauseLimitsOf(state, job),
+      ...(job.atOwnGateway === false && { staysInPause: true }),
+      ...(runsOn(state, job, now) && { runsOn: true }),
+      pauseLimits: pauseLimitsOf(state, job, now),
       ...namesOf(job),
       ...(job.display !== undefined && { display: job.display }),
     })),
@@ -83,6 +86,8 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   // Released programs saw `connected` during this pause. `pausedByGateway` reports it.
   if (link.isPausedByOperator) return ['connected', "paused by the gateway's operator"];
   if (drainsForCancel(state)) return ['connected', 'takes no jobs for 2 minutes after a cancel'];
+  if (isDrainOutdated(state) && isBoundToReplica(state))
+    return ['connected', 'takes new jobs again when its running job is idle or done'];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];

@@ -14,7 +14,7 @@ import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
 import { forgetCancelledWork, handBackWhilePaused, ownerCancelled } from './hand-back.js';
-import { handOverWhenDue, successorFailed, successorUpgraded } from './handover.js';
+import { chooseConnection, handOverWhenDue, successorFailed, successorUpgraded } from './handover.js';
 import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
@@ -23,7 +23,7 @@ import { relayInput, relayOn } from './relay/relay.js';
 import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
 import type { BridgeState } from './state.js';
-import { suspendWhilePaused } from './suspension.js';
+import { trackSuspensions } from './suspension.js';
 import { log, openLink, type Turn } from './turn.js';
 import { endUnserved } from './unserved.js';
 
@@ -46,6 +46,7 @@ export function step(state: BridgeState, input: Input, now: number, random: numb
   connection.expireLink(turn, napped);
   offers.expireOffers(turn);
   forgetCancelledWork(turn);
+  chooseConnection(turn, input);
   if (!isStale(state, input)) apply(turn, input);
   followSuccessor(turn, input);
   conclude(turn);
@@ -99,6 +100,7 @@ function apply(turn: Turn, input: Input): void {
     case 'pauseChanged':
       state.availability.pause = input.details;
       state.isPausedNow = input.isPausedNow === true;
+      state.holdsRunning = input.holdsRunning === true;
       return;
     case 'hostChanged':
       state.isHostTaken = input.isHostTaken;
@@ -186,7 +188,8 @@ function received(turn: Turn, data: Uint8Array): void {
 
 function conclude(turn: Turn): void {
   connection.leaveFlood(turn);
-  suspendWhilePaused(turn);
+  trackSuspensions(turn);
+  ops.answerDeferred(turn, false);
   ops.expireOps(turn);
   endings.endOverdue(turn);
   endUnserved(turn);

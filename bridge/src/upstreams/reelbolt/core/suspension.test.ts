@@ -3,6 +3,7 @@ import { statusOf } from './index.js';
 import { JOB, Rig } from './rig.test-kit.js';
 
 const pauseNow = { kind: 'pauseChanged', paused: true, holdsRunning: true, isPausedNow: true } as const;
+const guestRule = { ...pauseNow, isPausedNow: false } as const;
 /** What `stop` makes of the pause. Unlike `resume`, it needs no new connection. */
 const plainPause = { kind: 'pauseChanged', paused: true } as const;
 const RESUMED = [{ jobId: JOB, leaseEpoch: 1 }];
@@ -10,10 +11,12 @@ const RESUMED = [{ jobId: JOB, leaseEpoch: 1 }];
 const compile = (timeoutSec = 1_800) => new Rig().atReelBolt().answered().held({ timeoutSec });
 const ends = (rig: Rig) => rig.types.filter((type) => ['op.response', 'fail', 'complete', 'bye'].includes(type));
 
-/** Seconds from now until the pause, and the job, must be over. */
+const runsOn = ({ state, now }: Rig): boolean => statusOf(state, now).jobs[0].runsOn === true;
+
+/** Seconds from now until the op continues by itself, and until the job must be over. */
 function limits({ state, now }: Rig): number[] {
-  const { resumeBy, finishBy } = statusOf(state, now).jobs[0].pauseLimits;
-  return [(resumeBy - now) / 1_000, (finishBy - now) / 1_000];
+  const { finishBy, continuesAt = finishBy } = statusOf(state, now).jobs[0].pauseLimits;
+  return [(continuesAt - now) / 1_000, (finishBy - now) / 1_000];
 }
 
 it('a paused compile keeps its lease, the host takes no other job, and the op is answered after the resume', () => {
@@ -21,18 +24,47 @@ it('a paused compile keeps its lease, the host takes no other job, and the op is
   expect(rig.of('drain')).toMatchObject([{ payload: { reason: 'paused_by_user' } }]);
   expect(rig.of('heartbeat').at(-1).payload).toMatchObject({ freeSlots: 0, running: RESUMED });
   expect(limits(rig)).toEqual([477, 1_965]);
-  rig.input({ kind: 'pauseChanged', paused: false }).welcome(RESUMED).op('op-1').settled('op-1');
+  rig.input({ kind: 'pauseChanged', paused: false }).settled('op-1');
   expect(ends(rig)).toEqual(['op.response']);
   expect(rig.of('op.response')).toMatchObject([{ payload: { ok: true } }]);
   expect([rig.did('enqueueOp').length, rig.did('closeSession').length]).toEqual([1, 0]);
 });
 
-it("shortly before the op's timeout, the op is answered and the job fails", () => {
-  const rig = compile().running('op-1').input(pauseNow).advance(56_900);
-  expect(rig.did('closeSession')).toEqual([]);
-  expect(rig.advance(100).did('closeSession')).toMatchObject([{ reason: 'pause_too_long' }]);
-  expect(ends(rig.advance(1_500))).toEqual(['op.response', 'fail']);
-  expect(rig.of('fail')[0].payload.message).toContain('paused the host for longer');
+it.each([
+  ['pause --now', pauseNow],
+  ['a guest rule', guestRule],
+])('under %s an op continues before its timeout, and has the whole repeated request', (_, pause) => {
+  const rig = compile(60).running('op-1').input(pause);
+  expect([runsOn(rig.advance(56_900)), runsOn(rig.advance(100))]).toEqual([false, true]);
+  expect(runsOn(rig.advance(3_000).op('op-1').advance(56_000))).toBe(true);
+  expect(rig.settled('op-1').of('op.response')).toMatchObject([{ payload: { ok: true } }]);
+  expect([ends(rig), rig.did('enqueueOp').length]).toEqual([['op.response'], 1]);
+});
+
+it('a guest rule leaves a job its whole timeout, also over several ops and a restart', () => {
+  const long = { timeoutSec: 300 };
+  const first = compile(300).running('op-1', 'ffmpeg', long).input(guestRule).advance(200_000);
+  first.input(plainPause).advance(10_000).settled('op-1').input(guestRule).running('op-2', 'ffmpeg', long);
+  const rig = first.reborn().input(guestRule).brokerUp().answered().welcome(RESUMED).op('op-2', 'ffmpeg', long);
+  expect([runsOn(rig.sessionOpened().advance(69_900)), runsOn(rig.advance(100))]).toEqual([false, true]);
+  expect([runsOn(rig.input(pauseNow)), runsOn(rig.input(guestRule))]).toEqual([false, true]);
+  expect(ends(rig.advance(290_000))).toEqual([]);
+});
+
+it("at our own gateway a guest rule suspends for half of the op's timeout, which then has not run", () => {
+  const rig = new Rig().connected().answered().held().running('op-1').input(guestRule);
+  expect([runsOn(rig.advance(29_900)), runsOn(rig.advance(100))]).toEqual([false, true]);
+  expect(ends(rig.advance(60_000))).toEqual([]);
+});
+
+it.each([
+  ['ffprobe', 60],
+  ['ffmpeg', 30],
+  ['stat', 120],
+])('%s with a timeout of %i s runs during a pause, and the stated time stays', (op, timeoutSec) => {
+  const rig = compile().input(pauseNow);
+  const stated = limits(rig);
+  expect([runsOn(rig.running('op-1', op, { timeoutSec })), limits(rig)]).toEqual([true, stated]);
 });
 
 it('the job token limits a pause, and the timeout of the job does not', () => {
@@ -40,17 +72,16 @@ it('the job token limits a pause, and the timeout of the job does not', () => {
   expect(limits(rig)).toEqual([375, 375]);
   expect(ends(rig.advance(374_000))).toEqual([]);
   expect(ends(rig.advance(1_000).sessionGone())).toEqual(['op.response', 'fail']);
+  expect(rig.did('closeSession')).toMatchObject([{ reason: 'pause_too_long' }]);
 });
 
-it('a resumed op may run on into the repeated request, which is the last', () => {
-  const rig = compile(50).running('op-1').input(pauseNow).advance(55_000).input(plainPause).advance(5_000);
-  rig.op('op-1').advance(30_000).input(pauseNow);
-  expect(limits(rig)).toEqual([27, 27]);
-  expect(rig.settled('op-1').of('op.response')).toMatchObject([{ payload: { ok: true } }]);
-  expect(rig.did('enqueueOp')).toHaveLength(1);
+it('the history learns that a job which was never suspended has timed out', () => {
+  expect(compile(5).running('op-1').settled('op-1').advance(20_000).did('closeSession')).toMatchObject([
+    { reason: 'timed_out' },
+  ]);
 });
 
-it('between two ops only the token counts, and the next op brings its own limit', () => {
+it('an op that arrives during the pause does not move the end of the job', () => {
   const rig = compile().running('op-1', 'stage').input(pauseNow).settled('op-1').advance(100_000);
   expect(limits(rig)).toEqual([1_985, 1_985]);
   expect(limits(rig.running('op-2'))).toEqual([57, 1_985]);
@@ -63,7 +94,7 @@ it('neither a reconnect nor a restart of the bridge or the broker moves the limi
   const rig = first.reborn().input(pauseNow).brokerUp().answered().welcome(RESUMED).op('op-1').sessionOpened();
   expect(rig.types).toContain('drain');
   expect(limits(rig)[0]).toBe(45);
-  expect(ends(rig.advance(45_000).sessionGone())).toEqual(['op.response', 'fail']);
+  expect([runsOn(rig), runsOn(rig.advance(45_000))]).toEqual([false, true]);
 });
 
 it('a job from the journal of 0.4.0 is judged by the gateway that resumes it', () => {

@@ -1,55 +1,60 @@
 /**
- * Keeps a job that nobody would replay through `pause --now`. The executor suspends its programs and their timeouts,
- * and heartbeats renew its lease. Two clocks of the gateway run on:
+ * Decides how long `pause --now` or a `[guest]` rule may suspend a job. The executors read the decision from the status
+ * file. The host's own timeouts stop during a suspension, but two clocks of ReelBolt's gateway run on:
  *
- * - The op's timeout. The pause must end within it. ReelBolt's engine then repeats the request once, so a resumed op
- *   still has all the time that it was given.
- * - The job token. The gateway discards every later message about the job, so the job must end within it.
- *
- * At the earlier of them the op is answered and the job fails, while the gateway still listens.
+ * - The op's timeout. The op continues just before it. The engine then repeats the request once, so the op still has
+ *   all the time that it was given.
+ * - The job token. The gateway discards every later message, so the job must end within it (endings.ts). The owner is
+ *   told that time. Nobody watches a `[guest]` rule, so it uses only the time by which the token outlasts the job.
  */
-import { endJob, failure } from './endings.js';
-import { tokenLimitOf } from './gateway-limits.js';
-import { hasWorkLeft, isReplayed } from './hand-back.js';
+import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
+import type { JobView } from '../../../core/upstream.js';
+import { ageLimitOf, tokenLimitOf } from './gateway-limits.js';
 import { TIMEOUT_BACKSTOP_MS } from './ops.js';
+import { hasWorkLeft, isReplayed } from './phase.js';
 import type { Assignment, BridgeState } from './state.js';
 import { keepJob, log, type Turn } from './turn.js';
 
-/** When the pause and the job must be over. Undefined unless `pause --now` suspends this job. */
-export function pauseLimitsOf(
-  { drain }: BridgeState,
-  job: Assignment,
-): { readonly resumeBy: number; readonly finishBy: number } | undefined {
+/** Ops that need little CPU time, and so are never suspended. */
+const LIGHT_OPS: ReadonlySet<string> = new Set(['stage', 'publish', 'stat', 'read', 'list', 'close', 'ffprobe']);
+/** ReelBolt's ops with no longer a timeout than this are never suspended either. */
+const SHORT_OP_MS = 30_000;
+
+/** Whether the job's work runs on during a suspension of the host. */
+export function runsOn(state: BridgeState, job: Assignment, now: number): boolean {
+  const { op, wait, suspendedMs = 0 } = job;
+  // Remotion's own timers do not survive a suspension.
+  if (job.jobType === CONTAINER_JOB_TYPE) return true;
+  if (op === null || wait === undefined) return false;
+  if (LIGHT_OPS.has(op.op)) return true;
+  const isByRule = state.holdsRunning && !state.isPausedNow;
+  // The clients of our own gateway need not repeat a request.
+  if (job.atOwnGateway !== false) return isByRule && suspendedMs >= op.timeoutMs / 2;
+  if (op.timeoutMs <= SHORT_OP_MS || wait.isRepeat || now >= wait.until) return true;
+  return isByRule && suspendedMs >= tokenLimitOf(job) - ageLimitOf(job);
+}
+
+/** Undefined unless `pause --now` suspends this job. */
+export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
   if (isReplayed(job) !== false || !hasWorkLeft(job)) return undefined;
-  const never = Number.POSITIVE_INFINITY;
-  const { until = never, isRepeat = false } = job.wait ?? {};
-  const finishBy = Math.min(tokenLimitOf(job), isRepeat ? until : never, drain?.deadline ?? never);
-  return { resumeBy: Math.min(until, finishBy), finishBy };
+  const finishBy = Math.min(tokenLimitOf(job), state.drain?.deadline ?? Number.POSITIVE_INFINITY);
+  const until = job.op === null || runsOn(state, job, now) ? finishBy : (job.wait?.until ?? finishBy);
+  return { finishBy, ...(until < finishBy && { continuesAt: until }) };
 }
 
 /** Runs in every step, before the bridge's own timeouts. */
-export function suspendWhilePaused(turn: Turn): void {
+export function trackSuspensions(turn: Turn): void {
   const { state, now } = turn;
-  if (!state.isPausedNow) return;
   for (const job of state.jobs.values()) {
-    const limits = pauseLimitsOf(state, job);
-    if (limits === undefined) continue;
-    // After a restart, the recorded wait may be that of an op which has been answered.
-    const failAt = job.op === null ? tokenLimitOf(job) : limits.resumeBy;
-    if (now >= failAt && state.drain?.fast !== true) giveUp(turn, job);
-    else suspend(turn, job);
+    const { op, suspendedAt } = job;
+    if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
+    job.suspendedAt = undefined;
+    if (!state.holdsRunning || op === null || runsOn(state, job, now)) continue;
+    job.suspendedAt = now;
+    op.backstopAt = now + op.timeoutMs + TIMEOUT_BACKSTOP_MS;
+    if (suspendedAt !== undefined) continue;
+    job.wasSuspended = true;
+    keepJob(turn, job);
+    log(turn, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
   }
-}
-
-function suspend(turn: Turn, job: Assignment): void {
-  if (job.op !== null) job.op.backstopAt = turn.now + job.op.timeoutMs + TIMEOUT_BACKSTOP_MS;
-  if (job.wasSuspended === true) return;
-  job.wasSuspended = true;
-  keepJob(turn, job);
-  log(turn, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
-}
-
-function giveUp(turn: Turn, job: Assignment): void {
-  const terminal = failure('shutting_down', "the host's owner paused the host for longer than the job can wait", true);
-  endJob(turn, job, terminal, { answerMs: 1_500, killMs: 0, closeReason: 'pause_too_long' });
 }

@@ -133,7 +133,7 @@ export function stopReasonOf(state: BridgeState): Refusal | null {
   if (state.lowSpace !== null) return { reason: 'busy', message: lowSpaceText(state.lowSpace) };
   if (state.broker !== 'ready') return { reason: 'busy', message: 'the local broker is not available' };
   if (state.isHostTaken) return { reason: 'busy', message: 'another job needs the whole host' };
-  const isMoving = link?.successor != null && !hasCalls(state);
+  const isMoving = link?.successor != null && (!hasCalls(state) || link.successor.declared !== undefined);
   if (link?.drainSent === true || isMoving) return { reason: 'busy', message: 'this runner reconnects' };
   return null;
 }

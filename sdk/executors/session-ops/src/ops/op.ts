@@ -63,6 +63,8 @@ export interface OpRun<S extends Services = Services> {
   signal: AbortSignal;
   /** The time limit that a gateway counts, however long the work is held; infinite when it waits too. */
   timeLimitMs: number;
+  /** The gateway's id of the job that this op belongs to. */
+  jobId?: string | undefined;
   progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
   services: S;
 }

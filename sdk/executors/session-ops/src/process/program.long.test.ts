@@ -2,10 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { writeHostFile } from '@reelhost/daemon/host-files';
 import { OPEN_GATE } from '@reelhost/daemon/work-gate';
 import { requires, SharedBuild } from '@reelhost/fixtures/harness';
 import type { TaskError } from '@reelhost/sdk';
-import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { OpRun, Services } from '../ops/op.js';
 import type { SessionFiles } from '../session/session-files.js';
 import { runSessionOp } from '../session-task.js';
@@ -110,18 +111,21 @@ describe('a program of an op', () => {
     expect(await outcomeOf(script, { resources, priority: 'lowest' })).toBe(7);
   });
 
-  it('stands still with all its sessions while the host may not work, but not too long for a gateway', async () => {
+  it('stands still with all its sessions while the host may not work, until the bridge lets it run on', async () => {
     const count = `let n = 0; setInterval(() => { require('fs').writeFileSync(process.argv[1], String(++n)); if (n === 40) process.exit() }, 20)`;
     const script = `for (const name of ['a', 'b']) require('child_process').spawn(process.execPath, ['-e', ${JSON.stringify(count)}, name], { detached: true })`;
     const hold = new WorkHold();
+    onTestFinished(hold.follow(base));
     const stages: string[] = [];
     let heldAt = 0;
     const progress = ({ stage }: { stage: string }): void => {
       stages.push(stage);
-      if (stage === 'paused') heldAt = performance.now();
-      else expect(performance.now() - heldAt).toBeGreaterThan(950);
+      if (stage === 'paused') {
+        heldAt = performance.now();
+        setTimeout(writeHostFile, 1_000, base, 'bridgeStatus', { jobs: [{ jobId: 'j', runsOn: true }] });
+      } else expect(performance.now() - heldAt).toBeGreaterThan(950);
     };
-    const ended = outcomeOf(script, { hold }, { progress, timeLimitMs: 2_000 });
+    const ended = outcomeOf(script, { hold }, { progress, jobId: 'j' });
     const written = (): string[] => readdirSync(sessionDir).map((name) => readFileSync(join(sessionDir, name), 'utf8'));
     await expect.poll(written, { timeout: 10_000 }).toHaveLength(2);
     hold.apply({ isOpen: false, code: 'in_use', note: 'somebody is here', until: null, holdsRunning: true });

@@ -1,21 +1,20 @@
 /**
  * Suspends programs while this host may not work, and continues them afterwards. They keep their memory and open files.
  *
- * A local job loses no time: its timeouts stop too. A gateway cannot know of the `[guest]` rules, and its clock runs on.
- * So those suspend the ops of a session for half of a time limit at most, all together, and the ops can still end in
- * time. `pause --now` has no such limit, because the bridge ends a job before its gateway stops waiting.
+ * A job loses no time: its timeouts on this host stop too. A gateway's clocks run on, and only the bridge knows them. So
+ * the op of a gateway's job is not suspended while the bridge's status file says `runsOn`.
  */
+import { type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
 import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
+import type { OpRun } from '../ops/op.js';
 import { continueTree, hasStoppedMember, holdTree, type ProcessTree } from './process-tree.js';
 
 /** Corrects a report that another program of the same job has replaced. */
 const TELL_EVERY_MS = 10_000;
-/** Held sessions that are remembered. */
-const MAX_SESSIONS = 4_096;
-/** A timer may fire a little early. */
-const MIN_HOLD_MS = 10;
+/** How often the bridge's status file is read while the gate holds an op. */
+const BRIDGE_POLL_MS = 250;
 /** After a resume, the pauses between the checks for stopped processes double from the first to the last. */
 const FIRST_RECHECK_MS = 100;
 const LAST_RECHECK_MS = 12_800;
@@ -25,13 +24,12 @@ type Progress = (report: ProgressReport) => void;
 
 interface HeldProgram {
   readonly tree: ProcessTree;
-  readonly run: { readonly timeLimitMs: number; readonly sessionDir: string; readonly progress: Progress };
-  /** Null while it runs. `stopsClock`: this time does not count against its timeouts. */
-  hold: { readonly since: number; readonly stopsClock: boolean } | null;
-  /** The earlier holds that stopped the clock. */
+  readonly run: Pick<OpRun, 'timeLimitMs' | 'sessionDir' | 'jobId'> & { readonly progress: Progress };
+  /** Null while it runs. */
+  heldSince: number | null;
+  /** The sum of the earlier holds. */
   excusedMs: number;
-  /** It was held as long as it may be. */
-  release?: NodeJS.Timeout;
+  poll?: NodeJS.Timeout;
   tell?: NodeJS.Timeout;
   recheck?: NodeJS.Timeout;
 }
@@ -39,13 +37,13 @@ interface HeldProgram {
 /** Holds all programs of one executor. */
 export class WorkHold {
   readonly #programs = new Set<HeldProgram>();
-  /** How long the ops of a session have been held, by its folder. */
-  readonly #heldMs = new Map<string, number>();
+  #stateDir: string | undefined;
   #gate = OPEN_GATE;
 
   /** Follows the gate of a host, if there is one. Returns a function that ends this. */
   follow(stateDir: string | undefined): () => void {
     if (stateDir === undefined) return () => undefined;
+    this.#stateDir = stateDir;
     return watchGate(
       () => stateDir,
       (gate) => this.apply(gate),
@@ -64,30 +62,32 @@ export class WorkHold {
 
   /** Holds a program whenever the gate says so. Returns a function that ends this. */
   attend(tree: ProcessTree, run: HeldProgram['run']): () => void {
-    const program: HeldProgram = { tree, run, hold: null, excusedMs: 0 };
+    const program: HeldProgram = { tree, run, heldSince: null, excusedMs: 0 };
     tree.excusedMs = () => excusedMs(program);
     this.#programs.add(program);
     this.#apply(program);
     return () => {
       this.#programs.delete(program);
       clearTimeout(program.recheck);
-      if (this.#endHold(program)) run.progress({ stage: 'resumed' });
+      if (endHold(program)) run.progress({ stage: 'resumed' });
     };
   }
 
   #apply(program: HeldProgram): void {
     const { tree, run } = program;
-    // The reason may have changed, and with it the limit.
-    const wasHeld = this.#endHold(program);
-    const stopsClock = run.timeLimitMs === Number.POSITIVE_INFINITY || isPausedNow(this.#gate);
-    const leftMs = run.timeLimitMs / 2 - (this.#heldMs.get(run.sessionDir) ?? 0);
-    if (this.#gate.holdsRunning && tree.isTerminating !== true && (stopsClock || leftMs > MIN_HOLD_MS)) {
+    // The reason in the report may have changed.
+    const wasHeld = endHold(program);
+    const mustHold = this.#mustHold(program);
+    if (this.#gate.holdsRunning && run.jobId !== undefined)
+      program.poll = setInterval(() => {
+        if (this.#mustHold(program) !== mustHold) this.#apply(program);
+      }, BRIDGE_POLL_MS);
+    if (mustHold) {
       clearTimeout(program.recheck);
-      program.hold = { since: awakeClock.now(), stopsClock };
-      const report = { ...reportOf(this.#gate, holdTree(tree)), ...(stopsClock && { held: true }) };
+      program.heldSince = awakeClock.now();
+      const report = { ...reportOf(this.#gate, holdTree(tree)), held: true };
       run.progress(report);
       program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
-      if (!stopsClock) program.release = setTimeout(() => this.#apply(program), leftMs);
     } else if (wasHeld) {
       run.progress({ stage: 'resumed' });
       continueTree(tree);
@@ -95,19 +95,30 @@ export class WorkHold {
     }
   }
 
-  /** @returns whether it was held */
-  #endHold(program: HeldProgram): boolean {
-    const { hold, run } = program;
-    if (hold === null) return false;
-    clearTimeout(program.release);
-    clearInterval(program.tell);
-    program.excusedMs = excusedMs(program);
-    program.hold = null;
-    if (hold.stopsClock) return true;
-    if (this.#heldMs.size >= MAX_SESSIONS) this.#heldMs.clear();
-    this.#heldMs.set(run.sessionDir, (this.#heldMs.get(run.sessionDir) ?? 0) + awakeClock.now() - hold.since);
-    return true;
+  #mustHold({ tree, run }: HeldProgram): boolean {
+    return this.#gate.holdsRunning && tree.isTerminating !== true && !runsOn(this.#stateDir, run.jobId);
   }
+}
+
+function runsOn(stateDir: string | undefined, jobId: string | undefined): boolean {
+  if (stateDir === undefined || jobId === undefined) return false;
+  try {
+    const { jobs }: BridgeStatusFile = JSON.parse(readHostFile(stateDir, 'bridgeStatus'));
+    return jobs.some((job) => job.jobId === jobId && job.runsOn === true);
+  } catch {
+    // A session of a local client has no bridge.
+    return false;
+  }
+}
+
+/** @returns whether it was held */
+function endHold(program: HeldProgram): boolean {
+  clearInterval(program.poll);
+  if (program.heldSince === null) return false;
+  clearInterval(program.tell);
+  program.excusedMs = excusedMs(program);
+  program.heldSince = null;
+  return true;
 }
 
 /** A program such as `script` wakes to the news that its child was stopped, and then stops itself. */
@@ -118,8 +129,8 @@ function keepRunning(program: HeldProgram, afterMs: number): void {
   }, afterMs).unref();
 }
 
-function excusedMs({ hold, excusedMs: earlier }: HeldProgram): number {
-  return earlier + (hold?.stopsClock === true ? awakeClock.now() - hold.since : 0);
+function excusedMs({ heldSince, excusedMs: earlier }: HeldProgram): number {
+  return earlier + (heldSince === null ? 0 : awakeClock.now() - heldSince);
 }
 
 /** Only the stage `paused` marks a job as suspended. `running`: the names of the processes that refused the signal. */

@@ -61,7 +61,6 @@ export function listingFailed(
 
 /** `hello.capabilities.localLlm`. */
 export function declareModels(relay: Relay) {
-  relay.declared = relay.list;
   return { enabled: true, models: [], ...relay.list, maxConcurrent: relay.settings.concurrency };
 }
 

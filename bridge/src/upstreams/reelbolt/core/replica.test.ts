@@ -1,0 +1,64 @@
+import { expect, it } from 'vitest';
+import { statusOf } from './index.js';
+import { JOB, Rig } from './rig.test-kit.js';
+
+const HELD = [{ jobId: JOB, leaseEpoch: 1 }];
+const OTHER = { gatewayInstance: 'gw-b' };
+const upgraded = { kind: 'linkUpgraded', generation: 2, skewMs: 0 } as const;
+
+function resumed(): Rig {
+  const rig = new Rig({ slots: 2 }).atReelBolt().answered().held().running('op-1');
+  return rig.input({ kind: 'pauseChanged', paused: true }).mark().input({ kind: 'pauseChanged', paused: false });
+}
+const idle = (): Rig => resumed().settled('op-1').advance(2_000);
+const closing = (): Rig => resumed().settled('op-1').running('c', 'close').settled('c', '{}');
+/** The connections on which the op was answered. */
+const answers = ({ sent }: Rig, opId: string): number[] =>
+  sent
+    .filter(({ message }) => message.type === 'op.response' && message.payload.opId === opId)
+    .map((one) => one.generation);
+
+it('a resume dials only when the session is idle, and the status says so', () => {
+  const rig = resumed().advance(5_000);
+  expect(statusOf(rig.state, rig.now).reason).toContain('takes new jobs again when');
+  expect(rig.settled('op-1').advance(1_900).did('dial')).toEqual([]);
+  expect(answers(rig, 'op-1')).toEqual([1]);
+  expect(rig.advance(100).did('dial')).toHaveLength(1);
+  expect(statusOf(rig.welcome(HELD).state, rig.now)).toMatchObject({ freeSlots: 1, reason: null });
+});
+
+it('an op that arrives during the dial delays the hello', () => {
+  expect(idle().running('op-2').input(upgraded).advance(5_000).of('hello')).toHaveLength(1);
+});
+
+it('the 4409 of the same replica may come before its welcome', () => {
+  const rig = idle().input(upgraded).closed(4409).welcome(HELD).running('op-2').settled('op-2');
+  expect([answers(rig, 'op-2'), rig.state.supersededAt]).toEqual([[2], []]);
+});
+
+it('a connection to another replica is dropped, an op that crossed its hello is answered, and the host dials again', () => {
+  const rig = idle().input(upgraded).running('op-2').welcome(HELD, OTHER).settled('op-2');
+  expect(rig.did('destroyLink')).toMatchObject([{ generation: 2 }]);
+  expect(answers(rig, 'op-2')).toEqual([1]);
+  expect(rig.advance(5_000).welcome(HELD).generation).toBe(3);
+});
+
+it('a hello without an answer leaves the job on the old connection', () => {
+  const rig = idle().input(upgraded).advance(10_000).running('op-2').settled('op-2');
+  expect([rig.did('destroyLink'), answers(rig, 'op-2')]).toMatchObject([[{ generation: 2 }], [1]]);
+});
+
+it.each([
+  ['the same', {}, 2],
+  ['another', OTHER, 1],
+])('close is answered, where it was asked, once the host can be chosen at %s replica', (_, replica, generation) => {
+  const rig = closing().advance(1_000);
+  expect(answers(rig, 'c')).toEqual([]);
+  expect(answers(rig.welcome(HELD, replica), 'c')).toEqual([generation]);
+  expect(rig.state.link).toMatchObject({ phase: 'open', drainSent: false });
+});
+
+it('close waits no longer than 10 s, and not during a pause', () => {
+  expect(answers(closing().advance(10_000), 'c')).toEqual([1]);
+  expect(answers(closing().input({ kind: 'pauseChanged', paused: true }).advance(0), 'c')).toEqual([1]);
+});
