@@ -14,7 +14,7 @@ export function finishedJob(
   const when = { delayMs: null, runAt: null, priority: 0, after: [], needs: null, cwd: null };
   const definition = { task: 't', queue: 'default', maxAttempts: 1, timeoutMs: 30_000, sessionId, ...when };
   const id = `f${seq.toString(16).padStart(31, '0')}`;
-  const job = new Job(seq, id, definition, completedAt - 5, '{"n":1.0}', 9);
+  const job = new Job(seq, id, definition, { submitter: 'program', name: undefined }, completedAt - 5, '{"n":1.0}', 9);
   const result = JSON.stringify('r'.repeat(198));
   return Object.assign(job, { state: 'completed', attempt: 1, completedAt, result, resultBytes: 200 }, more);
 }

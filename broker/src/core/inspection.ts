@@ -162,7 +162,7 @@ function sharingOf(core: Core, job: Job, endless?: string): string {
     after: after.length > 0 ? after : undefined,
     cwd: cwd ?? undefined,
     foreign: job.foreign ?? undefined,
-    submitter: job.submitter,
+    ...job.origin,
   };
   // A job that is still stopping has its units only in its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};

@@ -1,6 +1,6 @@
 /** Converts between rows of the journal and objects of the core. */
 import { JOB_STATES, quote } from '@reelhost/protocol';
-import { assumedSubmitter, type Submitter } from '@reelhost/protocol/internal';
+import { assumedSubmitter, type JobLabels, labelsOf, type Submitter } from '@reelhost/protocol/internal';
 import {
   type ExecutionTerms,
   Hold,
@@ -17,25 +17,25 @@ import {
 } from '../core/index.js';
 
 /** `jobs.terms`, which is null for most jobs. */
-type JobTerms = Pick<
+type StoredTerms = Pick<
   JobDefinition,
   'priority' | 'after' | 'runIf' | 'needs' | 'cwd' | 'umask' | 'availabilityKey' | 'hasTaskRetries'
-> & {
-  readonly spent: number;
-  readonly newPriority?: number | undefined;
-  readonly foreign?: NonNullable<Job['foreign']> | undefined;
-  /** Absent before 0.5.0. */
-  readonly submitter?: Submitter;
-  readonly name?: string | undefined;
-  readonly step?: StepTerms | undefined;
-  readonly suspension?: NonNullable<Job['suspension']> | undefined;
-};
+> &
+  JobLabels & {
+    readonly spent: number;
+    readonly newPriority?: number | undefined;
+    readonly foreign?: NonNullable<Job['foreign']> | undefined;
+    /** Absent before 0.5.0. */
+    readonly submitter?: Submitter;
+    readonly step?: StepTerms | undefined;
+    readonly suspension?: NonNullable<Job['suspension']> | undefined;
+  };
 
-const PLAIN_JOB: JobTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
+const PLAIN_JOB: StoredTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
 
 /** A row of `jobs` and its outcome, with the names of the core. An unfinished job has no outcome: it is null. */
 export interface JobRow
-  extends Omit<JobDefinition, keyof JobTerms>,
+  extends Omit<JobDefinition, keyof StoredTerms>,
     Pick<Job, 'seq' | 'id' | 'attempt' | 'createdAt' | 'dueAt' | 'interruptions' | 'argsBytes' | 'args'>,
     Pick<Job, 'completedAt' | 'result' | 'failure'> {
   readonly state: number;
@@ -92,16 +92,17 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
 );
 
 export function termsText(job: Job): string | null {
-  const { definition, spentAttempts: spent, newPriority, foreign, suspension, submitter, name, step } = job;
+  const { definition, spentAttempts: spent, newPriority, foreign, suspension, origin, step } = job;
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
   if (
     isPlain &&
     spent === 0 &&
     // A program's plain job is read back as such, and keeps the cheaper row.
-    submitter === 'program' &&
+    origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? foreign ?? suspension ?? name ?? step) === null &&
+    (newPriority ?? foreign ?? suspension ?? step) === null &&
+    Object.values(labelsOf(origin)).every((label) => label === undefined) &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
     return null;
@@ -118,26 +119,17 @@ export function termsText(job: Job): string | null {
     newPriority: newPriority ?? undefined,
     foreign: foreign ?? undefined,
     suspension: suspension ?? undefined,
-    submitter,
-    name: name ?? undefined,
+    ...origin,
     step: step ?? undefined,
-  } satisfies JobTerms);
+  } satisfies StoredTerms);
 }
 
 export function jobOf(row: JobRow): Job {
   const { task, queue, maxAttempts, timeoutMs, delayMs, runAt, sessionId, endState } = row;
-  const {
-    spent,
-    newPriority = null,
-    foreign = null,
-    suspension = null,
-    submitter,
-    name = null,
-    step = null,
-    ...terms
-  } = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as JobTerms);
+  const terms = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as StoredTerms);
+  const { spent, newPriority = null, foreign = null, suspension = null, step = null } = terms;
+  const { priority, after, needs, cwd, hasTaskRetries, umask, runIf, availabilityKey } = terms;
   // Definitions are compared by the keys that they have.
-  const { umask, runIf, availabilityKey } = terms;
   const definition = {
     task,
     queue,
@@ -146,12 +138,17 @@ export function jobOf(row: JobRow): Job {
     delayMs,
     runAt,
     sessionId,
-    ...terms,
+    priority,
+    after,
+    needs,
+    cwd,
+    ...(hasTaskRetries !== undefined && { hasTaskRetries }),
     umask,
     runIf,
     availabilityKey,
   };
-  const job = new Job(row.seq, row.id, definition, row.createdAt, row.args, row.argsBytes);
+  const origin = { submitter: terms.submitter ?? assumedSubmitter(row.id, task, cwd), ...labelsOf(terms) };
+  const job = new Job(row.seq, row.id, definition, origin, row.createdAt, row.args, row.argsBytes);
   const error = endState === null ? row.error : row.endError;
   job.state = JOB_STATES[endState ?? row.state] ?? 'discarded';
   job.attempt = row.attempt;
@@ -159,8 +156,6 @@ export function jobOf(row: JobRow): Job {
   job.newPriority = newPriority;
   job.foreign = foreign;
   job.suspension = suspension;
-  job.submitter = submitter ?? assumedSubmitter(row.id, task, terms.cwd);
-  job.name = name;
   job.step = step;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;

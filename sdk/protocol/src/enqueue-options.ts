@@ -6,6 +6,7 @@
 import { isBoundedText } from './envelope.js';
 import { readUses } from './host-policy.js';
 import { isJobId } from './job-ids.js';
+import type { JobLabels } from './job-labels.js';
 import type { JsonValue } from './json/raw.js';
 import {
   DEFAULT_QUEUE,
@@ -118,7 +119,7 @@ const SETTERS: Readonly<Record<string, Setter>> = {
 };
 
 /** A default is left out, so that naming it does not make another definition. */
-const EXTENSION_SETTERS: Readonly<Record<string, Setter>> = {
+const EXTENSION_SETTERS: Readonly<Record<string, Setter> & Record<keyof JobLabels, Setter>> = {
   ...SETTERS,
   priority(draft, value) {
     if (!isWhole(value, -MAX_PRIORITY, MAX_PRIORITY))

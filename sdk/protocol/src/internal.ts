@@ -6,6 +6,7 @@ export { rawMemberOf } from './envelope.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export * from './job-kinds.js';
+export * from './job-labels.js';
 export {
   MAX_JOB_NAME_BYTES,
   MAX_STEP_NAME_BYTES,

@@ -2,7 +2,9 @@
  * The messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads them from
  * envelopes.
  */
+
 import type { ResourceCounts, ResourceUnits } from './host-policy.js';
+import type { GivenLabels } from './job-labels.js';
 import type { RawJson } from './json/raw.js';
 
 /** The name of the extension in `hello.extensions`. */
@@ -66,7 +68,7 @@ export interface RegisterTasks extends Base<'register_tasks'> {
 }
 
 /** The options of `enqueue` and `schedule`, defaults filled in. */
-export interface EnqueueOptions {
+export interface EnqueueOptions extends GivenLabels {
   readonly id?: string;
   readonly submission_id?: string;
   /** From `delay` (seconds) or `delay_ms`. */
@@ -95,8 +97,6 @@ export interface EnqueueOptions {
   readonly cwd?: string;
   /** Extension: the umask for the job's files. */
   readonly umask?: number;
-  /** Extension: the job's name for people. */
-  readonly name?: string;
   /** Extension: the running job of which this is a step. */
   readonly parent?: string;
   /** Extension: the step's name, unique within one attempt of `parent`. */

@@ -1,10 +1,12 @@
 /** The requests of a client in the SDK's names, and their fields on the wire. */
+
 import { type JsonObject, MAX_JOB_TIMEOUT_MS_EXTENSION, type MessageFields, RawJson } from '@reelhost/protocol';
+import { type JobLabels, labelsOf } from '@reelhost/protocol/internal';
 import { jsonTextOf } from './core/json-text.js';
 import { BrokerError } from './errors.js';
 
 /** Options of jobs and schedules that need a reelhost broker. */
-export interface JobTerms {
+export interface JobTerms extends JobLabels {
   /** Higher runs first; default 0. */
   readonly priority?: number | undefined;
   /** Resources of the host to hold while the job runs: `['gpu']`, or counts such as `{ cpu: 4 }`. */
@@ -15,8 +17,6 @@ export interface JobTerms {
   readonly cwd?: string | undefined;
   /** The umask of a command task's program; default: its executor's. Needs a broker from 0.3.0 on. */
   readonly umask?: number | undefined;
-  /** What lists and notifications call the job. Needs a broker from 0.5.0 on. */
-  readonly name?: string | undefined;
 }
 
 /** A job to enqueue. */
@@ -87,7 +87,7 @@ export function hasTerms(request: JobTerms): boolean {
 
 /** Defaults are left out, so that they work with every broker. */
 function termFields(request: Omit<EnqueueRequest, 'task' | 'args'>): MessageFields {
-  const { priority, after, runIf, uses, exclusive, cwd, umask, name, parent, step, fingerprint } = request;
+  const { priority, after, runIf, uses, exclusive, cwd, umask, parent, step, fingerprint } = request;
   return {
     priority: priority === 0 ? undefined : priority,
     after: after?.length === 0 ? undefined : after,
@@ -96,7 +96,7 @@ function termFields(request: Omit<EnqueueRequest, 'task' | 'args'>): MessageFiel
     exclusive: exclusive === false ? undefined : exclusive,
     cwd,
     umask,
-    name,
+    ...labelsOf(request),
     parent,
     step,
     fingerprint,

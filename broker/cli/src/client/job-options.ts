@@ -1,6 +1,6 @@
 /** Turns the flags that commands share into the options of a job. */
 import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
-import { MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
+import { type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
@@ -8,7 +8,7 @@ import { isEarlierRelease } from './connection.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
 /** Durations are milliseconds. */
-export interface JobFlags {
+export interface JobFlags extends JobLabels {
   readonly priority?: number;
   /** Ids as they were typed. */
   readonly after?: readonly string[];
@@ -21,8 +21,6 @@ export interface JobFlags {
   readonly at?: Date;
   readonly retries?: number;
   readonly queue?: string;
-  /** Any string; it is made to fit. */
-  readonly name?: string | undefined;
 }
 
 export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
@@ -50,6 +48,7 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     exclusive,
     retries,
     queue,
+    ...labelsOf(flags),
     name: jobName(flags.name),
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,

@@ -3,6 +3,7 @@
  * environment and input, so this shell supplies them. What it cannot supply is an error, never an empty value.
  * Jobs that are rerun together depend on each other's new jobs.
  */
+
 import { existsSync } from 'node:fs';
 import {
   isCommandTask,
@@ -12,6 +13,7 @@ import {
   readOrderedEnvironment,
 } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { labelsOf } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { inspect, requireStateDir } from '../client/connection.js';
@@ -133,7 +135,7 @@ async function planRerun(
     const request: EnqueueRequest = {
       ...terms,
       task: job.task,
-      name: view.name,
+      ...labelsOf(view),
       queue: view.queue,
       priority: view.priority,
       uses: view.uses as EnqueueRequest['uses'],

@@ -101,13 +101,11 @@ function replace(core: Core, old: Job): Job {
   core.recent.delete(old.id);
   core.records.jobs.delete(old);
   core.records.replacedJobs.push(old.id);
-  const job = createJob(core, old.id, old.definition, old.args ?? core.archive.readArgs(old));
+  const job = createJob(core, old.id, old.definition, old.origin, old.args ?? core.archive.readArgs(old));
   job.createdAt = old.createdAt;
   job.dueAt = core.now.wall;
   job.newPriority = old.newPriority;
   job.foreign = foreignAfterRetry(old);
-  job.submitter = old.submitter;
-  job.name = old.name;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

@@ -7,13 +7,14 @@
  */
 
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
-import { submitterOf } from '@reelhost/protocol/internal';
+import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
 import { findJob, findSession } from '../lookup.js';
 import {
   definitionOf,
   isFinal,
   Job,
   type JobDefinition,
+  type JobOrigin,
   type JsonText,
   type Secrets,
   sameDefinition,
@@ -66,10 +67,9 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (fault !== undefined) return refuse(core, peer, request, 'invalid_enqueue', fault);
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
-  const job = createJob(core, id, withTaskRetries(core, definition, options), args, secrets);
-  job.submitter = submitterOf(peer.software);
+  const origin = { submitter: submitterOf(peer.software), ...labelsOf(options) };
+  const job = createJob(core, id, withTaskRetries(core, definition, options), origin, args, secrets);
   if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
-  job.name = options.name ?? null;
   if (step !== undefined) addStep(core, job, step);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
@@ -143,11 +143,12 @@ export function createJob(
   core: Core,
   id: string,
   definition: JobDefinition,
+  origin: JobOrigin,
   args: JsonText,
   secrets: Secrets | null = null,
 ): Job {
   const resident = core.residentArgsBytes + args.length <= core.settings.residentArgsBytes;
-  const job = new Job(core.nextSeq++, id, definition, core.now.wall, args, args.length, resident);
+  const job = new Job(core.nextSeq++, id, definition, origin, core.now.wall, args, args.length, resident);
   job.secrets = secrets;
   job.hasSecrets = secrets !== null;
   core.secretsHeld += secrets?.held ?? 0;

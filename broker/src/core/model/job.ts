@@ -4,7 +4,7 @@
  */
 
 import { type EnqueueOptions, type JobState, partsQueue } from '@reelhost/protocol';
-import type { DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
+import type { AllLabels, DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
 import type { StepTerms } from './step-record.js';
@@ -156,6 +156,9 @@ export interface Secrets {
 /** How another user of a shared socket took part in a job. */
 export type ForeignPart = NonNullable<DependencyView['foreign']>;
 
+/** Who enqueued a job first, and its labels. It is no part of the definition, so another client may repeat the request. */
+export type JobOrigin = AllLabels & { readonly submitter: Submitter };
+
 /** A job that can run at once, as `enqueue` makes it and as the journal's rows change it. */
 export class Job {
   state: JobState = 'available';
@@ -191,10 +194,6 @@ export class Job {
   newPriority: number | null = null;
   /** See ownership.ts. */
   foreign: ForeignPart | null = null;
-  /** Who enqueued it first. It is no part of the definition, so another client may repeat the request. */
-  submitter: Submitter = 'program';
-  /** For people. Like the submitter, it is no part of the definition. */
-  name: string | null = null;
   /** Null unless it is a step of another job. */
   step: StepTerms | null = null;
   /** Its own unfinished steps. */
@@ -227,6 +226,7 @@ export class Job {
     readonly seq: number,
     readonly id: string,
     readonly definition: JobDefinition,
+    readonly origin: JobOrigin,
     public createdAt: number,
     public args: JsonText | null,
     readonly argsBytes: number,

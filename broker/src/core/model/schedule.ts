@@ -1,6 +1,6 @@
 /** A durable schedule. Tay's local executor protocol v1, section 3.3. */
 import type { EnqueueOptions } from '@reelhost/protocol';
-import type { Submitter } from '@reelhost/protocol/internal';
+import { labelsOf, type Submitter } from '@reelhost/protocol/internal';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
@@ -60,7 +60,8 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
-  // Journals of earlier releases lack these two, and a new declaration would fire an `every` at once.
-  const { explicit_retries: _, name: __, ...options } = definition.options;
-  return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, Object.entries(options).sort()];
+  // Journals of earlier releases lack these options, and a new declaration would fire an `every` at once.
+  const ignored = ['explicit_retries', ...Object.keys(labelsOf({}))];
+  const options = Object.entries(definition.options).filter(([key]) => !ignored.includes(key));
+  return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, options.sort()];
 }

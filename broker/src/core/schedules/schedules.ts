@@ -7,7 +7,13 @@
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
-import { assumedSubmitter, scheduleOrderId, scheduleSubmitterOf, withOrderMark } from '@reelhost/protocol/internal';
+import {
+  assumedSubmitter,
+  labelsOf,
+  scheduleOrderId,
+  scheduleSubmitterOf,
+  withOrderMark,
+} from '@reelhost/protocol/internal';
 import { admit, createJob } from '../jobs/submission.js';
 import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
@@ -38,9 +44,9 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
     // It is the owner's as soon as the owner has declared it.
     const isForeign = known.definition.isForeign && definition.isForeign;
-    const { explicit_retries: explicitRetries, name } = known.definition.options;
+    const hasOtherOptions = JSON.stringify(known.definition.options) !== JSON.stringify(request.options);
     const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
-    if (explicitRetries !== request.options.explicit_retries || name !== request.options.name || hasOtherDeclarer) {
+    if (hasOtherOptions || hasOtherDeclarer) {
       known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
       core.records.schedules.add(known);
     }
@@ -254,9 +260,8 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   core.counters.enqueued++;
   if (orderId !== undefined) core.world.copyOrder(orderId, id);
   const definition = withTaskRetries(core, definitionOf(task, options, null), options);
-  const job = createJob(core, id, definition, orderId === undefined ? args : '{}');
-  job.name = options.name ?? null;
-  job.submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
+  const submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
+  const job = createJob(core, id, definition, { submitter, ...labelsOf(options) }, orderId === undefined ? args : '{}');
   if (schedule.definition.isForeign) job.foreign = 'submitted';
   admit(core, job);
 }

@@ -1,4 +1,4 @@
-/** The members by which `inspect` shows a job's name, its place among steps, and where its own steps stand. */
+/** The members by which `inspect` shows a job's place among steps, and where its own steps stand. */
 import { BROKER_FAILURES } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
@@ -10,9 +10,8 @@ import { waitingView } from './waiting.js';
 const SHOWN_STEPS = 8;
 
 export function stepMembers(core: Core, job: Job): string {
-  const { name, step } = job;
+  const { step } = job;
   const own = jobMembers({
-    name: name ?? undefined,
     parent: step?.parent,
     root: step?.root,
     step: step?.path.at(-1),

@@ -1,0 +1,19 @@
+/**
+ * What a submitter says about a job for people to read. Labels do not define the work, so a repeated request may have
+ * others. Everything that passes a job on copies them with {@link labelsOf}, and names none of them.
+ */
+
+export interface JobLabels {
+  /** What lists and notifications call the job. Needs a broker from 0.5.0 on. */
+  readonly name?: string | undefined;
+}
+
+/** The labels of a parsed request, where a missing one has no key. */
+export type GivenLabels = { readonly [Key in keyof JobLabels]: NonNullable<JobLabels[Key]> };
+
+/** Each key is required, so code that builds labels by hand stops compiling when one is added. */
+export type AllLabels = { readonly [Key in keyof Required<JobLabels>]: JobLabels[Key] };
+
+export function labelsOf({ name }: JobLabels): AllLabels {
+  return { name };
+}
