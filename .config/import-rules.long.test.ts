@@ -80,6 +80,13 @@ describe('the reader of imports', () => {
       'jobs must not import from peers',
     ],
     ['a file that imports itself', 'broker/src/a.ts', `import './a.js';`, 'imports itself: broker/src/a.ts'],
+    [
+      'job records that use the rules of sharing',
+      'broker/src/core/jobs/a.ts',
+      `import '../sharing/a.js';`,
+      'jobs must not import from sharing',
+    ],
+    ['a folder of the core that is no layer', 'broker/src/core/new/a.ts', `import '../jobs/a.js';`, 'LAYERS'],
     ['a cycle of types', 'bridge/src/a.ts', `import type { A } from './a.js';`, 'imports itself'],
     ['a cycle of re-exported types', 'bridge/src/a.ts', `export type { A } from './a.js';`, 'imports itself'],
     ['a relative path into another package', 'broker/src/a.ts', `import '../../fixtures/x.js';`, 'leaves the package'],

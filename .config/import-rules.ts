@@ -138,7 +138,7 @@ const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-pro
 
 /** Folders from low to high. A file imports only from its own folder and lower ones. Other files may import all. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  'broker/src/core/': ['model', 'jobs', 'sessions', 'schedules', 'peers'],
+  'broker/src/core/': ['model', 'jobs', 'sharing', 'steps', 'dispatch', 'handlers', 'sessions', 'schedules', 'peers'],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
   'sdk/executors/ffmpeg/src/': ['local', 'chunked'],
 };
@@ -398,7 +398,11 @@ function checkRelative(
   }
   for (const [core, layers] of Object.entries(LAYERS)) {
     const [from, to] = [path, target].map((file) => layers.indexOf(file.slice(core.length).split('/')[0] as string));
-    if (!path.startsWith(core) || !target.startsWith(core) || isTest(path) || from === -1) continue;
+    if (!path.startsWith(core) || !target.startsWith(core) || isTest(path)) continue;
+    if (from === -1) {
+      if (isCore(path) && path.includes('/', core.length) && core in DOORS) say(site.line, 'add its folder to LAYERS');
+      continue;
+    }
     if ((to as number) > (from as number))
       say(site.line, `${layers[from as number]} must not import from ${layers[to as number]}`);
     else if (to === -1 && CLI_FOLDER.test(target))

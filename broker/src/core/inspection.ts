@@ -2,6 +2,7 @@
 
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
+import { resourcesView, waitingView } from './dispatch/waiting.js';
 import {
   courseFields,
   errorText,
@@ -15,23 +16,22 @@ import {
   rawJobMember,
 } from './jobs/job-view.js';
 import { nextJobs } from './jobs/start-order.js';
-import { executionsWithin } from './jobs/step-records.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
 import { spaceView } from './new-work.js';
-import { listedExecutors, runtimesText } from './peers/registry.js';
 import type { JobPage } from './ports.js';
 import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
-import { endlessWait } from './sharing/deadlock.js';
 import { heldSlots } from './sharing/held-slots.js';
-import { stepMembers } from './sharing/step-view.js';
-import { resourcesView, waitingView } from './sharing/waiting.js';
+import { listedExecutors, runtimesText } from './sharing/registry.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
+import { endlessWait } from './steps/deadlock.js';
+import { executionsWithin } from './steps/step-records.js';
+import { stepMembers } from './steps/step-view.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
@@ -167,7 +167,8 @@ function sharingOf(core: Core, job: Job, endless?: string): string {
   // A job that is still stopping has its units only in its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
   const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
-  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more }) + stepMembers(core, job);
+  const steps = stepMembers(core, job, (step) => waitingView(core, step));
+  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more }) + steps;
 }
 
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {

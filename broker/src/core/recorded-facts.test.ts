@@ -92,7 +92,7 @@ it('names no client in the code of its core; job-kinds.ts of the protocol does t
   const CLIENT = /bencher|benchmark|reelbolt|gateway|bridge|remotion|container|ffmpeg|['"`]reelhost[ .](?!1)/i;
   const files = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' });
   const sources = files.filter((file) => file.endsWith('.ts') && !file.endsWith('.test.ts'));
-  expect(sources).toContain('jobs/removal.ts');
+  expect(sources).toContain('handlers/removal.ts');
   const found = sources.flatMap((file) => {
     const code = readFileSync(join(import.meta.dirname, file), 'utf8').replace(/\/\*.*?\*\/|\/\/[^\n]*/gs, '');
     return code.split('\n').flatMap((line) => (CLIENT.test(line) ? `${file}: ${line.trim()}` : []));

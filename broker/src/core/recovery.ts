@@ -7,11 +7,18 @@
  * job was interrupted, however long ago it started.
  */
 
+import {
+  abortSteps,
+  awaitSecrets,
+  interrupt,
+  jobDue,
+  makeReady,
+  restartsForFree,
+  stepInterruption,
+} from './dispatch/settlement.js';
 import { link } from './jobs/dependencies.js';
 import { beginExecution, hasEnded } from './jobs/executions.js';
-import { abortSteps, interrupt, jobDue, makeReady, restartsForFree, stepInterruption } from './jobs/settlement.js';
-import { findStep, linkStep, parentExecutionOf } from './jobs/step-records.js';
-import { awaitSecrets } from './jobs/submission.js';
+import { awaitEnd, markSession } from './jobs/holds.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
 import { Hold } from './model/hold.js';
@@ -25,8 +32,8 @@ import { Timers } from './model/timers.js';
 import { waitForExecutor } from './peers/absent-executors.js';
 import { forgetEnded, restoreSchedule } from './schedules/schedules.js';
 import { keepLost, watchPinned } from './sessions/sessions.js';
-import { awaitEnd, markSession } from './sharing/holds.js';
 import { after, type Core, hostTime, log, loggedIds } from './state.js';
+import { findStep, linkStep, parentExecutionOf } from './steps/step-records.js';
 
 /** Everything unfinished in a journal, in the order of the journal. */
 export interface StoredState {

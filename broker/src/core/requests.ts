@@ -1,19 +1,19 @@
 /** Requests of connections: which one goes where, and when a connection may send which. */
 
 import type { ErrorCode, Request } from '@reelhost/protocol';
+import { brokerError } from './dispatch/settlement.js';
+import { cancelJob } from './handlers/cancellation.js';
+import { holdForClient, releaseForClient } from './handlers/client-holds.js';
+import { setPriority } from './handlers/priority.js';
+import { removeJob } from './handlers/removal.js';
+import { retryJob } from './handlers/retry.js';
+import { enqueue } from './handlers/submission.js';
 import { inspect, result, status } from './inspection.js';
-import { cancelJob } from './jobs/cancellation.js';
 import { watchEnds } from './jobs/end-watch.js';
-import { setPriority } from './jobs/priority.js';
-import { removeJob } from './jobs/removal.js';
-import { retryJob } from './jobs/retry.js';
-import { brokerError } from './jobs/settlement.js';
-import { enqueue } from './jobs/submission.js';
 import { watch } from './jobs/subscribers.js';
 import type { Peer } from './model/peer.js';
 import { executorExited } from './peers/absent-executors.js';
 import { hello } from './peers/hello.js';
-import { registerTasks, unregisterTasks, watchRegistry } from './peers/registry.js';
 import {
   type ReportIds,
   reportFailed,
@@ -27,8 +27,8 @@ import {
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
 import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
-import { holdForClient, releaseForClient } from './sharing/client-holds.js';
 import { reloadPolicy } from './sharing/policy.js';
+import { registerTasks, unregisterTasks, watchRegistry } from './sharing/registry.js';
 import { startForSubscriber } from './sharing/standby.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
 

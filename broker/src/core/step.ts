@@ -8,10 +8,11 @@
  */
 
 import type { ErrorCode, Request } from '@reelhost/protocol';
+import { dispatch } from './dispatch/dispatch.js';
+import { sessionUnpinned } from './dispatch/pinned-sources.js';
 import { type Effect, noRecords, type Records } from './effects.js';
-import { dispatch } from './jobs/dispatch.js';
+import { clientLeft } from './handlers/client-holds.js';
 import { jobEnded } from './jobs/end-watch.js';
-import { sessionUnpinned } from './jobs/pinned-sources.js';
 import { recordTaskName } from './jobs/task-names.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
@@ -19,14 +20,13 @@ import type { Schedule } from './model/schedule.js';
 import { CLOCK_STEP_MS, type Moment } from './model/timers.js';
 import { executorHeard, executorSilent, peerClosed } from './peers/absent-executors.js';
 import { peerConnected } from './peers/hello.js';
-import { spaceMeasured } from './peers/registry.js';
 import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
 import { clockSetBack } from './schedules/schedules.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
-import { clientLeft } from './sharing/client-holds.js';
 import { readGate, renewTerms } from './sharing/policy.js';
+import { spaceMeasured } from './sharing/registry.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, hangUp } from './state.js';
 

@@ -7,7 +7,6 @@
 import { findDurableJob, findJob } from '../lookup.js';
 import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Core } from '../state.js';
-import { countSteps } from './step-records.js';
 
 /** Why a job cannot wait for these jobs, or undefined. */
 export function dependencyFault(core: Core, after: readonly string[]): string | undefined {
@@ -48,20 +47,6 @@ export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
     for (const earlier of parent.definition.after) ids.add(earlier);
   }
   return ids;
-}
-
-/**
- * The id of such a job whose work may still run, although it was cancelled or lost. A step, and a job with steps, also
- * wait for their own last attempt.
- */
-export function stoppingDependency(core: Core, job: Job): string | undefined {
-  let cleaned: Set<string> | undefined;
-  for (const { jobId, isLeftover } of core.holds.values()) {
-    if (!isLeftover) continue;
-    cleaned ??= cleansUpAfter(core, job);
-    if (jobId === job.id ? job.step !== null || countSteps(core, job) > 0 : cleaned.has(jobId)) return jobId;
-  }
-  return undefined;
 }
 
 /** Lets a job wait for those of its dependencies that are unfinished. Call it again when one of them is retried. */

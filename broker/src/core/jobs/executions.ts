@@ -3,8 +3,8 @@
 import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
-import { awaitEnd, hasStoppingSteps, keepLeftover, releaseHold, takeHold } from '../sharing/holds.js';
 import { type Core, isDead, push } from '../state.js';
+import { awaitEnd, hasStoppingSteps, keepLeftover, releaseHold, takeHold } from './holds.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
 export function beginExecution(core: Core, execution: Execution): void {

@@ -4,7 +4,7 @@ import type { Job, StoredExecution } from './job.js';
 import type { Needs } from './needs.js';
 import type { Timer } from './timers.js';
 
-/** The `jobId` of a client's hold, whose `task` is its name. See sharing/client-holds.ts. */
+/** The `jobId` of a client's hold, whose `task` is its name. See handlers/client-holds.ts. */
 export const NO_JOB = '';
 
 /** A place in the queue: behind the job with this priority and order. */

@@ -59,7 +59,7 @@ export interface ExecutionTerms {
   readonly outlives: boolean;
   /** The units that its executor was told. `needs` may count more; see sharing/units.ts. */
   readonly units?: ResourceUnits | undefined;
-  /** For a step: the executions whose resources it uses, nearest first. See sharing/lending.ts. */
+  /** For a step: the executions whose resources it uses, nearest first. See steps/lending.ts. */
   readonly lenders?: readonly string[] | undefined;
   /** For a step and its parts: the parent's execution, whose hold lasts until this one has stopped. */
   readonly parent?: string | undefined;

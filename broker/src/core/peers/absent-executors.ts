@@ -5,21 +5,21 @@
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
-import { renewTimeLimit } from '../jobs/cancellation.js';
+import { conclude, endExecution, interrupt, interruptedFate } from '../dispatch/settlement.js';
+import { renewTimeLimit } from '../dispatch/time-limits.js';
 import { hasEnded, stopExecution } from '../jobs/executions.js';
+import { awaitEnd, isAwaited, releaseHold } from '../jobs/holds.js';
 import { markForeign, mayServe } from '../jobs/ownership.js';
-import { conclude, endExecution, interrupt, interruptedFate } from '../jobs/settlement.js';
 import { forgetWatches } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isSameProcess } from '../model/identity.js';
 import { reservationOf } from '../model/job.js';
 import { isExecutorOf, loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
-import { awaitEnd, isAwaited, releaseHold } from '../sharing/holds.js';
 import { renewTerms } from '../sharing/policy.js';
+import { endStandby, registryChanged, withdraw } from '../sharing/registry.js';
 import { reviewStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
-import { endStandby, registryChanged, withdraw } from './registry.js';
 
 /** How often to check an absent executor's process while its window is open. */
 const AWAY_CHECK_MS = 200;

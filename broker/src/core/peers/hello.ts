@@ -8,10 +8,10 @@
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
 import { stopExecution } from '../jobs/executions.js';
+import { reviewLeftovers } from '../jobs/holds.js';
 import { identityOf, mayInherit } from '../model/identity.js';
 import { loggedName, Peer } from '../model/peer.js';
 import { resumableExecutions } from '../settings.js';
-import { reviewLeftovers } from '../sharing/holds.js';
 import { identify } from '../sharing/policy.js';
 import { after, type Core, hangUp, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';

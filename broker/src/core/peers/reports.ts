@@ -4,21 +4,21 @@
  */
 
 import type { Failed, FailureReport } from '@reelhost/protocol';
-import { holdTimeLimit } from '../jobs/cancellation.js';
+import { coordinatorWait } from '../dispatch/coordinator-wait.js';
+import { afterFailure, brokerError, endExecution, interrupt } from '../dispatch/settlement.js';
+import { holdTimeLimit } from '../dispatch/time-limits.js';
 import { freeExecution } from '../jobs/executions.js';
+import { releaseHold } from '../jobs/holds.js';
 import { opOf, programFailure } from '../jobs/job-contents.js';
-import { afterFailure, brokerError, endExecution, interrupt } from '../jobs/settlement.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { stepTitle } from '../model/step-record.js';
 import { setSuspended } from '../model/suspension.js';
-import { coordinatorWait } from '../sharing/coordinator-wait.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
-import { releaseHold } from '../sharing/holds.js';
+import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
-import { withdraw } from './registry.js';
 
 export interface ReportIds {
   readonly request_id: string;

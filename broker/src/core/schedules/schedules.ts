@@ -14,7 +14,7 @@ import {
   scheduleSubmitterOf,
   withOrderMark,
 } from '@reelhost/protocol/internal';
-import { admit, createJob } from '../jobs/submission.js';
+import { admit, createJob } from '../handlers/submission.js';
 import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';

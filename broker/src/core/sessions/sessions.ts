@@ -5,9 +5,10 @@
  * pinned session lives in one process. That process may come back on another connection. Another process that uses its
  * runtime id may not.
  */
+
+import { brokerError, conclude } from '../dispatch/settlement.js';
 import { sessionEnded } from '../jobs/end-watch.js';
 import { executionOf, stopExecution } from '../jobs/executions.js';
-import { brokerError, conclude } from '../jobs/settlement.js';
 import { findSession } from '../lookup.js';
 import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';

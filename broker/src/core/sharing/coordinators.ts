@@ -3,10 +3,12 @@
  * those jobs could wait for it in turn. After a restart it stays without resources, and the executor repeats
  * the mark with its progress.
  */
+import { partsQueue } from '@reelhost/protocol';
+import { releaseHold } from '../jobs/holds.js';
 import type { Execution } from '../model/execution.js';
+import type { Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
-import { releaseHold } from './holds.js';
 
 /** Lasts until the execution ends. While it is busy, no whole-host job starts. */
 export function coordinate(core: Core, execution: Execution, isBusy: boolean): void {
@@ -40,4 +42,16 @@ export function takenPlaces(core: Core, queue: string): number {
   let taken = core.executing.get(queue) ?? 0;
   for (const { job, phase } of core.coordinators) if (phase !== 'detached' && job.definition.queue === queue) taken--;
   return taken;
+}
+
+/** A part of a job that is due and has not started. */
+export function nextPart(core: Core, whole: Job): Job | undefined {
+  const queue = partsQueue(whole.id);
+  for (const lanes of core.lanes.tasks.values()) {
+    for (const lane of lanes) {
+      const part = lane.jobs.items[0]?.definition.queue === queue ? core.lanes.peek(lane) : undefined;
+      if (part !== undefined) return part;
+    }
+  }
+  return undefined;
 }

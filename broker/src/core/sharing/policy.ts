@@ -1,12 +1,12 @@
 /** Applies the owner's policy to executors and their work. docs/reference/local-protocol.md, Sharing a host. */
-import { parentExecutionOf } from '../jobs/step-records.js';
+
+import { keepLeftover, takeHold } from '../jobs/holds.js';
 import type { Execution } from '../model/execution.js';
 import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
-import { registryChanged } from '../peers/registry.js';
 import { type Asking, type Core, refuse, reply } from '../state.js';
-import { keepLeftover, takeHold } from './holds.js';
+import { registryChanged } from './registry.js';
 import { reviewStandby, timeIdleness } from './standby.js';
 
 /** Handles `reload_policy`. Nothing that runs is stopped, even if a resource has shrunk. */
@@ -53,11 +53,16 @@ export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
   return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), peer?.rules.needs ?? null);
 }
 
-export function termsOf(core: Core, job: Job, peer: Peer, needs: Needs | null): ExecutionTerms {
+export function termsOf(
+  core: Core,
+  job: Job,
+  peer: Peer,
+  needs: Needs | null,
+  parent: string | undefined,
+): ExecutionTerms {
   const { name, identity, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  const parent = parentExecutionOf(core, job);
   if (needs === null) return { name, silenceMs, excused, needs, identity, mark, parent, outlives: false };
   const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
     string,
@@ -71,11 +76,10 @@ export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;
   if (peer === null) return;
   const needs = before.hasCoordinated ? null : mergeNeeds(before.needs, needsOn(core, job, peer));
-  const renewed = termsOf(core, job, peer, needs);
+  const renewed = termsOf(core, job, peer, needs, before.parent);
   const terms = {
     ...renewed,
     outlives: renewed.outlives || before.outlives,
-    parent: before.parent ?? renewed.parent,
     units: before.units,
     lenders: before.lenders,
     hasCoordinated: before.hasCoordinated,
@@ -86,4 +90,8 @@ export function renewTerms(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') keepLeftover(core, execution);
   else core.records.jobs.add(job);
   core.dispatchWanted = true;
+}
+
+export function queueLimit({ settings }: Core, queue: string): number {
+  return Object.hasOwn(settings.queues, queue) ? (settings.queues[queue] as number) : settings.queueConcurrency;
 }

@@ -7,8 +7,8 @@
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import { attributesShowFault } from '@reelhost/protocol/internal';
 import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
-import { endStandby, needsLiveRegistry, registryChanged, serve } from '../peers/registry.js';
 import { after, type Core, log } from '../state.js';
+import { endStandby, needsLiveRegistry, registryChanged, serve } from './registry.js';
 
 /** An executor that takes longer to start no longer holds back later jobs, and its tasks count as unserved. */
 const START_TIMEOUT_MS = 30_000;

@@ -1,15 +1,14 @@
 /** The members by which `inspect` shows a job's place among steps, and where its own steps stand. */
-import { BROKER_FAILURES } from '@reelhost/protocol';
+import { BROKER_FAILURES, type WaitingView } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
-import { openSteps } from '../jobs/step-records.js';
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';
-import { waitingView } from './waiting.js';
+import { openSteps } from './step-records.js';
 
 const SHOWN_STEPS = 8;
 
-export function stepMembers(core: Core, job: Job): string {
+export function stepMembers(core: Core, job: Job, waitOf: (step: Job) => WaitingView | undefined): string {
   const { step } = job;
   const own = jobMembers({
     parent: step?.parent,
@@ -21,7 +20,7 @@ export function stepMembers(core: Core, job: Job): string {
   const innermost = openSteps(job).filter(({ steps }) => (steps?.size ?? 0) === 0);
   if (innermost.length === 0) return own;
   innermost.sort((a, b) => Number(b.state === 'executing') - Number(a.state === 'executing'));
-  const texts = innermost.slice(0, SHOWN_STEPS).map((each) => openStepText(core, each));
+  const texts = innermost.slice(0, SHOWN_STEPS).map((each) => openStepText(each, waitOf(each)));
   return own + rawJobMember('steps', `[${texts.join(',')}]`);
 }
 
@@ -42,14 +41,14 @@ function failedStep(core: Core, { id, step, failure, error, startedAt }: Job): J
   };
 }
 
-function openStepText(core: Core, job: Job): string {
+function openStepText(job: Job, waiting: WaitingView | undefined): string {
   const { id, state, step, startedAt, progress, suspension } = job;
   const members = jobMembers({
     step_path: step?.path,
     state,
     started_at: startedAt,
     suspended_since: suspension?.since ?? undefined,
-    waiting: waitingView(core, job),
+    waiting,
   });
   const latest = state === 'executing' && progress !== null ? rawJobMember('progress', progress.latest) : '';
   return `{"id":"${id}"${members}${latest}}`;

@@ -3,16 +3,16 @@
  * new job, or a refusal. docs/reference/local-protocol.md, Steps.
  */
 import type { Enqueue } from '@reelhost/protocol';
+import { dependentsFinder } from '../jobs/dependencies.js';
+import { executionOf } from '../jobs/executions.js';
+import { sameArgs } from '../jobs/job-contents.js';
+import { bury } from '../jobs/tombstones.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
-import { dependentsFinder } from './dependencies.js';
-import { executionOf } from './executions.js';
-import { sameArgs } from './job-contents.js';
-import { bury } from './settlement.js';
 import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
 
 /** A step that needs a new job. */

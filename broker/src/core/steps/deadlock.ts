@@ -6,20 +6,17 @@
  * it only tells the client, whose job is independent.
  */
 import { executionOf } from '../jobs/executions.js';
-import { brokerError, conclude } from '../jobs/settlement.js';
 import type { Execution } from '../model/execution.js';
 import { type Job, runsBefore } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { stepTitle } from '../model/step-record.js';
-import { after, type Core } from '../state.js';
-import { Budget, type Counts } from './budget.js';
-import { nextPart } from './coordinator-wait.js';
+import { Budget, type Counts } from '../sharing/budget.js';
+import { nextPart } from '../sharing/coordinators.js';
+import { isAwaitedPart } from '../sharing/nested-waits.js';
+import { needsOn, queueLimit } from '../sharing/policy.js';
+import { serversOf } from '../sharing/servers.js';
+import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, stepLack } from './lending.js';
-import { isAwaitedPart } from './nested-waits.js';
-import { queueLimit, serversOf } from './placement.js';
-import { needsOn } from './policy.js';
 
-const CHECK_AFTER_MS = 250;
 /** Bounds the work for one parent or client. Later jobs are examined when earlier ones have ended. */
 const MAX_EXAMINED = 1_024;
 
@@ -32,28 +29,13 @@ interface Wait {
 
 type Stuck = ReadonlySet<Execution>;
 
-/** Call it when a step cannot start. */
-export function checkDeadlockSoon(core: Core): void {
-  core.deadlockCheck ??= after(core, Math.max(CHECK_AFTER_MS, core.executorsBackAt - core.now.mono), () => {
-    core.deadlockCheck = null;
-    const found = findDeadlock(core);
-    if (found?.wait.client === null) failStep(core, found.wait.job, `can never start: ${found.why}`);
-  });
-}
-
-/** `what` continues the name of the step. */
-export function failStep(core: Core, job: Job, what: string): void {
-  const title = job.step === null ? 'this part of a step' : stepTitle(job.step);
-  conclude(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });
-}
-
 /** Why this client must stop waiting for a job. */
 export function endlessWait(core: Core, client: Peer, job: Job): string | undefined {
   const found = client.withinJob === null ? undefined : findDeadlock(core);
   return found?.wait.client === client && found.wait.job === job ? found.why : undefined;
 }
 
-function findDeadlock(core: Core): { readonly wait: Wait; readonly why: string } | undefined {
+export function findDeadlock(core: Core): { readonly wait: Wait; readonly why: string } | undefined {
   // An executor that has not come back yet may have a free slot.
   if (core.now.mono < core.executorsBackAt) return undefined;
   const waits = allWaits(core);

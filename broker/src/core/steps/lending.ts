@@ -7,10 +7,10 @@ import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import type { ExecutionTerms, Job } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { Budget, type Counts, EVERYTHING } from '../sharing/budget.js';
+import { needsOn } from '../sharing/policy.js';
+import { lenderOf, pickUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
-import { Budget, type Counts, EVERYTHING } from './budget.js';
-import { needsOn } from './policy.js';
-import { lenderOf, pickUnits } from './units.js';
 
 /** The executions that wait for a step, nearest first. Empty for a job that is placed like any other. */
 export type Ancestors = readonly Execution[];

@@ -1,19 +1,17 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
-import { stoppingDependency } from '../jobs/dependencies.js';
 import { opOf } from '../jobs/job-contents.js';
-import { routeOf } from '../jobs/settlement.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { expectedEnd } from '../model/timers.js';
+import { Budget } from '../sharing/budget.js';
+import { needsOn, queueLimit } from '../sharing/policy.js';
+import { countedNeeds, lenderOf } from '../sharing/units.js';
 import type { Core } from '../state.js';
-import { Budget } from './budget.js';
-import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from './lending.js';
-import { isPausedFor, place, queueLimit } from './placement.js';
-import { needsOn } from './policy.js';
-import { placeInQueue } from './step-queue.js';
-import { countedNeeds, lenderOf } from './units.js';
+import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
+import { isPausedFor, place, stoppingDependency } from './placement.js';
+import { routeOf } from './settlement.js';
 
 const SHOWN_JOBS = 10;
 const NAMED_JOBS = 3;
@@ -56,7 +54,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
   const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
-  const { obstacle, peer, needs } = placeInQueue(core, job, { ...routeOf(core, job), op }, budget);
+  const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs);

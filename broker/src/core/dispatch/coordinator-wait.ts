@@ -1,7 +1,7 @@
 /** Why a coordinator stands still. The broker adds it to each of its reports, so the coordinator need not ask. */
 import { partsQueue, type WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
-import type { Job } from '../model/job.js';
+import { nextPart } from '../sharing/coordinators.js';
 import type { Core } from '../state.js';
 import { waitingView } from './waiting.js';
 
@@ -12,16 +12,4 @@ export function coordinatorWait(core: Core, { job, isBusy }: Execution): Waiting
   if (core.dispatchWanted || (core.executing.get(partsQueue(job.id)) ?? 0) > 0) return undefined;
   const part = nextPart(core, job);
   return part && waitingView(core, part);
-}
-
-/** A part of a job that is due and has not started. */
-export function nextPart(core: Core, whole: Job): Job | undefined {
-  const queue = partsQueue(whole.id);
-  for (const lanes of core.lanes.tasks.values()) {
-    for (const lane of lanes) {
-      const part = lane.jobs.items[0]?.definition.queue === queue ? core.lanes.peek(lane) : undefined;
-      if (part !== undefined) return part;
-    }
-  }
-  return undefined;
 }

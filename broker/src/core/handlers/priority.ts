@@ -1,10 +1,11 @@
 /** Handles `set_priority`. The definition keeps the first priority, so a repeated `enqueue` still finds its job. */
+
+import { runsNow } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
 import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
-import { runsNow } from './executions.js';
-import { countSteps, openSteps } from './step-records.js';
+import { countSteps, openSteps } from '../steps/step-records.js';
 
 export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_priority'>): void {
   const { job_id: id, priority } = request;

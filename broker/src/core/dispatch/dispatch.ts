@@ -7,32 +7,31 @@
  */
 
 import { MAX_JOB_TIMEOUT_MS, quote } from '@reelhost/protocol';
+import { afterField } from '../jobs/dependency-results.js';
+import { beginExecution } from '../jobs/executions.js';
+import { opOf } from '../jobs/job-contents.js';
+import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from '../jobs/job-view.js';
+import { inheritForeign, markForeign } from '../jobs/ownership.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
 import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
+import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
-import { checkDeadlockSoon, failStep } from '../sharing/deadlock.js';
-import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../sharing/lending.js';
-import type { Placement } from '../sharing/placement.js';
 import { termsOf } from '../sharing/policy.js';
 import { requestStart } from '../sharing/standby.js';
-import { placeInQueue } from '../sharing/step-queue.js';
-import { stepRulesOf } from '../sharing/step-rules.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
-import { limitTime } from './cancellation.js';
-import { stoppingDependency } from './dependencies.js';
-import { afterField } from './dependency-results.js';
-import { beginExecution } from './executions.js';
-import { opOf } from './job-contents.js';
-import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from './job-view.js';
-import { inheritForeign, markForeign } from './ownership.js';
+import { findDeadlock } from '../steps/deadlock.js';
+import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../steps/lending.js';
+import { parentExecutionOf } from '../steps/step-records.js';
+import { stepRulesOf } from '../steps/step-rules.js';
 import { awaitCopies, mayPin } from './pinned-sources.js';
-import { jobDue } from './settlement.js';
-import { awaitSecrets } from './submission.js';
+import { type Placement, place, stoppingDependency } from './placement.js';
+import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
+import { limitTime } from './time-limits.js';
 
 /** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
 const MAX_TOLD_MS = 24 * 86_400_000;
@@ -42,6 +41,7 @@ type Reserved = Head & { readonly peer: Peer };
 
 /** How often a job that cleans up looks whether the work before it has stopped. */
 const LOOK_MS = 200;
+const DEADLOCK_CHECK_MS = 250;
 
 const isEarlier = (a: Head, b: Head): boolean => runsBefore(a.job, b.job);
 
@@ -85,7 +85,7 @@ function runRound(core: Core): Reserved[] {
       pushHead(core, heads, lane);
       continue;
     }
-    const placement = placeInQueue(core, job, lane.route, budget);
+    const placement = place(core, job, lane.route, budget);
     if (placement.obstacle === 'loan') {
       failStep(core, job, loanFault(ancestorsOf(core, job), placement.needs) as string);
       // Its end may have changed the heads of other lanes, and asks for another round.
@@ -214,7 +214,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const id = `${core.identity.instance}.${core.entropy.token()}`;
   const clock = { since: hostTime(core), heldAt: null };
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
-  execution.terms = termsOf(core, job, peer, needs);
+  execution.terms = termsOf(core, job, peer, needs, parentExecutionOf(core, job));
   if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs) };
   const { units } = execution.terms;
   beginExecution(core, execution);
@@ -242,4 +242,19 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });
   return execution;
+}
+
+/** Call it when a step cannot start. */
+function checkDeadlockSoon(core: Core): void {
+  core.deadlockCheck ??= after(core, Math.max(DEADLOCK_CHECK_MS, core.executorsBackAt - core.now.mono), () => {
+    core.deadlockCheck = null;
+    const found = findDeadlock(core);
+    if (found?.wait.client === null) failStep(core, found.wait.job, `can never start: ${found.why}`);
+  });
+}
+
+/** `what` continues the name of the step. */
+function failStep(core: Core, job: Job, what: string): void {
+  const title = job.step === null ? 'this part of a step' : stepTitle(job.step);
+  conclude(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });
 }

@@ -8,16 +8,16 @@
  */
 import { usesFault } from '@reelhost/protocol';
 import type { ResourceUnits } from '@reelhost/protocol/internal';
-import { dispatch } from '../jobs/dispatch.js';
+import { dispatch } from '../dispatch/dispatch.js';
+import { awaitEnd, releaseHold } from '../jobs/holds.js';
 import { Hold, isAhead, NO_JOB, type Place } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
 import { type Needs, unitsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
+import { Budget } from '../sharing/budget.js';
+import { dropPlaces, keepPlaces, placesOf } from '../sharing/hold-places.js';
+import { freeUnits } from '../sharing/units.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
-import { Budget } from './budget.js';
-import { dropPlaces, keepPlaces, placesOf } from './hold-places.js';
-import { awaitEnd, releaseHold } from './holds.js';
-import { freeUnits } from './units.js';
 
 type Request = RequestOf<'hold'>;
 type Wish = { readonly needs: Needs; readonly units: ResourceUnits | undefined };

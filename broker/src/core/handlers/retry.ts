@@ -3,16 +3,16 @@
  * never changes, so a new one replaces it, in memory and in the journal.
  */
 import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { conclude, SKIPPED } from '../dispatch/settlement.js';
+import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
+import { jobText } from '../jobs/job-view.js';
+import { foreignAfterRetry } from '../jobs/ownership.js';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
-import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from './dependencies.js';
-import { jobText } from './job-view.js';
-import { foreignAfterRetry } from './ownership.js';
-import { conclude, SKIPPED } from './settlement.js';
 import { admit, createJob } from './submission.js';
 
 /** An id in a JSON array, with its quotes and comma. */

@@ -5,28 +5,22 @@
 import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
-import type { Route } from '../model/ready-lanes.js';
+import { Budget } from '../sharing/budget.js';
+import { awaitedNeeds } from '../sharing/units.js';
 import type { Core } from '../state.js';
-import { Budget } from './budget.js';
 import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
 import { ancestorsOf, lendersAmong } from './lending.js';
-import { type Placement, place } from './placement.js';
-import { awaitedNeeds } from './units.js';
 
-/** Like {@link place}, which holds a step back only for running work. */
-export function placeInQueue(core: Core, job: Job, route: Route, budget: Budget): Placement {
-  const placement = place(core, job, route, budget);
-  if (placement.obstacle !== null || core.claims.length + core.holdWaiters.size === 0) return placement;
-  const ancestors = ancestorsOf(core, job);
-  if (ancestors.length === 0 || lendersAmong(ancestors).length > 0) return placement;
-  const { needs } = placement;
+/** What earlier waiters keep from a step, if running work leaves enough. Like {@link Budget.lack}. */
+export function lackInQueue(core: Core, step: Job, needs: Needs | null, budget: Budget): 'host' | 'resource' | null {
   // The budget counts every earlier waiter, so most steps need no closer check.
-  if (budget.lack(needs) === null) return placement;
-  const earlier = needsAhead(core, job);
-  if (earlier.some(({ exclusive }) => exclusive || needs?.exclusive)) return { ...placement, obstacle: 'host' };
+  if (core.claims.length + core.holdWaiters.size === 0 || budget.lack(needs) === null) return null;
+  if (lendersAmong(ancestorsOf(core, step)).length > 0) return null;
+  const earlier = needsAhead(core, step);
+  if (earlier.some(({ exclusive }) => exclusive || needs?.exclusive)) return 'host';
   const left = new Budget(core);
   for (const each of earlier) left.take(each);
-  return needs !== null && left.scarce(needs).length > 0 ? { ...placement, obstacle: 'resource' } : placement;
+  return needs !== null && left.scarce(needs).length > 0 ? 'resource' : null;
 }
 
 /** The needs of the waiters that a step must not pass. */

@@ -7,6 +7,12 @@
 
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
 import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { isNeedless, unlink } from '../jobs/dependencies.js';
+import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from '../jobs/executions.js';
+import { oneLine, opOf, programFailure } from '../jobs/job-contents.js';
+import { isLarge, settledFields } from '../jobs/job-view.js';
+import { inheritForeign } from '../jobs/ownership.js';
+import { flushProgress } from '../jobs/subscribers.js';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
 import {
@@ -24,15 +30,8 @@ import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
-import { placeGiver } from '../sharing/lending.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
-import { isNeedless, unlink } from './dependencies.js';
-import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from './executions.js';
-import { oneLine, opOf, programFailure } from './job-contents.js';
-import { isLarge, settledFields } from './job-view.js';
-import { inheritForeign } from './ownership.js';
-import { flushProgress } from './subscribers.js';
-import { recordTaskName } from './task-names.js';
+import { placeGiver } from '../steps/lending.js';
 
 export type Fate =
   | { readonly to: 'completed'; readonly result: JsonText }
@@ -90,15 +89,6 @@ export function abortSteps(core: Core, steps: readonly Job[], error: JobError): 
   const queues = new Set(steps.map(({ id }) => partsQueue(id)));
   const parts = [...core.jobs.values()].filter(({ definition }) => queues.has(definition.queue));
   for (const job of [...steps, ...parts]) if (!isFinal(job.state)) abort(core, job, error);
-}
-
-/** Keeps only the id of a finished job. */
-export function bury(core: Core, job: Job): void {
-  // A job that ran before 0.5.0 may be the only evidence of its task.
-  recordTaskName(core, job);
-  core.recent.delete(job.id);
-  core.records.tombstones.push(job.id);
-  core.effects.push({ kind: 'removeJobFiles', jobId: job.id });
 }
 
 /** A loop and no recursion, because a chain may have any length. */
@@ -344,4 +334,12 @@ function afterInterruption(core: Core, execution: Execution): Fate {
     return { to: 'discarded', error: brokerError('interrupted_too_often', text) };
   }
   return extension ? { to: 'available', behind: true } : { to: 'retryable', error, uncounted: true };
+}
+
+/** A restart lost the secrets of this job. It ends if nobody sends them again in time. */
+export function awaitSecrets(core: Core, job: Job): void {
+  after(core, core.settings.secretsWindowMs, () => {
+    if (job.secrets !== 'missing' || job.state === 'executing') return;
+    conclude(core, job, { to: 'discarded', error: brokerError('secrets_lost') });
+  });
 }

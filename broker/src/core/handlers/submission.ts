@@ -8,6 +8,15 @@
 
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
 import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
+import { afterDependency, conclude, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
+import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
+import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
+import { sameArgs } from '../jobs/job-contents.js';
+import { jobText, settledFields } from '../jobs/job-view.js';
+import { isForeignSubmitter } from '../jobs/ownership.js';
+import { weighSecrets } from '../jobs/secret-places.js';
+import { watchJob } from '../jobs/subscribers.js';
+import { withKnownRetries, withTaskRetries } from '../jobs/task-retries.js';
 import { findJob, findSession } from '../lookup.js';
 import {
   definitionOf,
@@ -23,17 +32,8 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
-import { after, type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
-import { dependencyFault, failedDependency, isNeedless, link } from './dependencies.js';
-import { DEPENDENCY_BYTES } from './dependency-results.js';
-import { sameArgs } from './job-contents.js';
-import { jobText, settledFields } from './job-view.js';
-import { isForeignSubmitter } from './ownership.js';
-import { weighSecrets } from './secret-places.js';
-import { afterDependency, brokerError, conclude, endOutage, jobDue, makeReady, SKIPPED } from './settlement.js';
-import { addStep, askForStep } from './steps.js';
-import { watchJob } from './subscribers.js';
-import { withKnownRetries, withTaskRetries } from './task-retries.js';
+import { type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
+import { addStep, askForStep } from '../steps/step-requests.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
   const { task, options } = request;
@@ -178,12 +178,4 @@ export function admit(core: Core, job: Job): void {
     job.timer = core.timers.atUtc(runAt, () => jobDue(core, job));
   } else if (job.blockers > 0) job.state = 'scheduled';
   else makeReady(core, job);
-}
-
-/** A restart lost the secrets of this job. It ends if nobody sends them again in time. */
-export function awaitSecrets(core: Core, job: Job): void {
-  after(core, core.settings.secretsWindowMs, () => {
-    if (job.secrets !== 'missing' || job.state === 'executing') return;
-    conclude(core, job, { to: 'discarded', error: brokerError('secrets_lost') });
-  });
 }

@@ -8,9 +8,9 @@ import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/inte
 import { mayOffer } from '../jobs/ownership.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
-import { takenSlots } from '../sharing/coordinators.js';
-import { isRepeatableWithWaiters, waitersOf } from '../sharing/nested-waits.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
+import { takenSlots } from './coordinators.js';
+import { isRepeatableWithWaiters, waitersOf } from './nested-waits.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;

@@ -4,13 +4,13 @@
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork } from '@reelhost/protocol/internal';
+import { dependentsFinder } from '../jobs/dependencies.js';
+import { bury } from '../jobs/tombstones.js';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, log, type RequestOf, refuse, reply } from '../state.js';
-import { dependentsFinder } from './dependencies.js';
-import { bury } from './settlement.js';
-import { recordedSteps } from './step-records.js';
+import { recordedSteps } from '../steps/step-records.js';
 
 type Fault = readonly [reason: string, text: string];
 

@@ -4,23 +4,25 @@
  * runtime id. If no slot is free, a quick job may wait at an executor that asked for it. So the executor is never idle
  * while the disk has its last report.
  */
+
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
-import { opOf } from '../jobs/job-contents.js';
+import { cleansUpAfter } from '../jobs/dependencies.js';
 import { mayServe } from '../jobs/ownership.js';
-import { belongsTo } from '../jobs/step-records.js';
 import type { Execution } from '../model/execution.js';
-import { pinKey } from '../model/identity.js';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
+import type { Budget } from '../sharing/budget.js';
+import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
+import { isAwaitedPart } from '../sharing/nested-waits.js';
+import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
+import { candidates } from '../sharing/servers.js';
 import type { Core } from '../state.js';
-import type { Budget } from './budget.js';
-import { freeSlots, takenPlaces } from './coordinators.js';
-import { type Ancestors, ancestorsOf, loanFault, stepLack } from './lending.js';
-import { isAwaitedPart } from './nested-waits.js';
-import { isDraining, needsOn } from './policy.js';
-import { stepRulesOf } from './step-rules.js';
+import { type Ancestors, ancestorsOf, loanFault, stepLack } from '../steps/lending.js';
+import { lackInQueue } from '../steps/step-queue.js';
+import { belongsTo, countSteps } from '../steps/step-records.js';
+import { stepRulesOf } from '../steps/step-rules.js';
 
 /**
  * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
@@ -62,7 +64,8 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
       needs === null && job.interruptions === 0 && !route.large && !isStep && !budget.awaited.has(peer);
     let obstacle = ruleAgainst(core, job, peer, needs, budget, ancestors);
     obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
-    if (!endsSession(job)) obstacle ??= isStep ? stepLack(core, ancestors, needs) : budget.lack(needs);
+    if (isStep) obstacle ??= stepLack(core, ancestors, needs) ?? lackInQueue(core, job, needs, budget);
+    else if (!endsSession(job)) obstacle ??= budget.lack(needs);
     if (obstacle === 'slot') budget.awaited.add(peer);
     if (obstacle === null) {
       if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
@@ -71,28 +74,6 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     }
   }
   return best;
-}
-
-/** The executors that could take a job once they have room. */
-export function serversOf(core: Core, job: Job): Peer[] {
-  const op = (core.servers.get(job.definition.task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
-  return [...candidates(core, job, { pin: null, large: false, op })].filter((peer) => mayServe(core, peer, job));
-}
-
-/** A job whose op is listed waits for those that list it, even if they are busy. Every other job goes to the rest. */
-function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
-  const { task } = job.definition;
-  const servers = core.servers.get(task);
-  if (servers === undefined) return [];
-  const { owners, others } = servers;
-  if (op !== null && owners.size > 0) {
-    // An owner keeps nothing of a session outside its directory, so it may work beside the pinned process.
-    const listing = [...owners].filter(
-      (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
-    );
-    if (listing.length > 0) return listing;
-  }
-  return pin === null ? others : [...others].filter((peer) => pin === pinKey(peer.runtimeId, peer.identity));
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
@@ -140,10 +121,6 @@ export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
   return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;
 }
 
-export function queueLimit({ settings }: Core, queue: string): number {
-  return Object.hasOwn(settings.queues, queue) ? (settings.queues[queue] as number) : settings.queueConcurrency;
-}
-
 /** Whether a slot is free, or the job may wait at the executor. */
 function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
   if (peer.refusingUntil > core.now.mono) return false;
@@ -163,4 +140,18 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
   if (a.isPlaceholder !== b.isPlaceholder) return b.isPlaceholder;
   if (a.inFlight !== b.inFlight) return a.inFlight < b.inFlight;
   return a.runtimeId < b.runtimeId;
+}
+
+/**
+ * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup waits for its dependencies. A
+ * step, and a job with steps, wait for their own last attempt.
+ */
+export function stoppingDependency(core: Core, job: Job): string | undefined {
+  let cleaned: Set<string> | undefined;
+  for (const { jobId, isLeftover } of core.holds.values()) {
+    if (!isLeftover) continue;
+    cleaned ??= cleansUpAfter(core, job);
+    if (jobId === job.id ? job.step !== null || countSteps(core, job) > 0 : cleaned.has(jobId)) return jobId;
+  }
+  return undefined;
 }

@@ -1,0 +1,54 @@
+/** The `cancel` request. The job's end is durable before the executor is asked to stop. */
+
+import { abort } from '../dispatch/settlement.js';
+import { hasEnded, runsNow } from '../jobs/executions.js';
+import { jobText } from '../jobs/job-view.js';
+import { markForeign } from '../jobs/ownership.js';
+import { findJob } from '../lookup.js';
+import type { Execution } from '../model/execution.js';
+import { isFinal } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
+import { executionsWithin } from '../steps/step-records.js';
+
+/** Handles `cancel`. A second cancel of the same job succeeds too. */
+export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
+  const { job_id: id, wait_ms: waitMs, request_id: requestId } = request;
+  const job = findJob(core, id);
+  if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
+  if (job === 'expired') return refuse(core, peer, request, 'cancel_rejected', 'the job is finished');
+  if (job.state === 'completed' || job.state === 'discarded') {
+    return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
+  }
+  if (request.if_waiting === true && runsNow(core, job)) {
+    return refuse(core, peer, request, 'cancel_rejected', 'the job is running', ',"reason":"running"');
+  }
+  const executions = executionsWithin(core, job);
+  let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
+  if (!isFinal(job.state)) {
+    // The moment of a cancel decides where the output ends.
+    if (peer.isForeign) markForeign(core, job, 'cancelled');
+    abort(core, job);
+  }
+  // Plain Tay does not know `stopped`.
+  const answer = (): void => {
+    const more = peer.extension ? `,"stopped":${isStopped && running.size === 0}` : '';
+    const fields = `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`;
+    reply(core, peer, 'cancelled', requestId, fields);
+  };
+  const running = new Set(executions.filter(({ executionId }) => core.executions.has(executionId)));
+  if (running.size === 0 || waitMs === 0) return answer();
+  const onEnd = (execution: Execution, stopped: boolean): void => {
+    isStopped &&= stopped;
+    running.delete(execution);
+    if (running.size > 0) return;
+    timer.cancel();
+    answer();
+  };
+  const timer = after(core, waitMs, () => {
+    for (const { cancels } of running) cancels.delete(onEnd);
+    answer();
+  });
+  peer.outstanding.add(requestId);
+  for (const { cancels } of running) cancels.add(onEnd);
+}
