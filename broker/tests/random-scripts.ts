@@ -240,7 +240,9 @@ export class RandomScripts {
 
   #settle(): void {
     const host = this.#host;
-    for (let idleRounds = 0; host.journal.load().jobs.length + host.journal.load().holds.length > 0; idleRounds++) {
+    this.#observe();
+    const hasWork = ({ jobs, holds }): boolean => jobs.length + holds.length > 0;
+    for (let idleRounds = 0; hasWork(host.journal.load()); idleRounds++) {
       assert(idleRounds < 40, 'a script never ends');
       const { starts } = this;
       for (const executor of this.#executors) {
@@ -249,11 +251,15 @@ export class RandomScripts {
           host.disconnect(executor.connection);
           executor.connection = null;
         }
-        this.#connect(executor);
-        this.#observe();
-        for (const run of [...executor.runs]) {
-          this.#advance(executor, run);
+        if (executor.connection === null) {
+          this.#connect(executor);
           this.#observe();
+        }
+        for (const run of [...executor.runs]) {
+          const { awaited } = run;
+          this.#advance(executor, run);
+          // A run that still waits for the same steps has only read their state.
+          if (run.awaited !== awaited || !executor.runs.includes(run)) this.#observe();
         }
       }
       // A restarted broker looks for deadlocks only after the resume window.
