@@ -224,17 +224,15 @@ it.runIf(requires('linux'))(
 
 it.runIf(requires('linux'))('the computer stays awake for a lease, also while the rules hold work', async () => {
   program('gnome-session-inhibit', 'exec cat');
-  files({ 'user/wayland-0': '' });
-  program('busctl', 'case "$*" in *GetIdletime*) echo 1000;; *) exit 1;; esac');
-  process.env['XDG_RUNTIME_DIR'] = join(dir, 'user');
+  const notToday = new Date(Date.now() + 3 * 86_400_000).toUTCString().slice(0, 3);
   const lease = (leaseLeftMs: number): void =>
     files({ 'bridge.status.json': JSON.stringify({ updatedAt: new Date(), jobs: [{ leaseLeftMs }] }) });
   const status = () => JSON.parse(readHostFile(dir, 'guestStatus'));
-  const rules = { ...NO_GUEST, away_min: 5, stay_awake: true };
+  const rules = { ...NO_GUEST, hours: [notToday], stay_awake: true };
   lease(45_000);
   const guest = await watchGuest({ socket: join(dir, 'none.sock'), stateDir: dir, guest: rules }, () => {});
   onTestFinished(guest.end);
-  expect(status()).toMatchObject({ closed: { code: 'in_use' }, keepsAwake: !(await isOnBattery()) });
+  expect(status()).toMatchObject({ closed: { code: 'outside_hours' }, keepsAwake: !(await isOnBattery()) });
   lease(0);
   await guest.setRules({ ...rules, priority: 'lowest' });
   expect(status().keepsAwake).toBe(false);

@@ -8,7 +8,6 @@ import { type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files
 import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
-import type { OpRun } from '../ops/op.js';
 import { continueTree, hasStoppedMember, holdTree, type ProcessTree } from './process-tree.js';
 
 /** Corrects a report that another program of the same job has replaced. */
@@ -24,7 +23,12 @@ type Progress = (report: ProgressReport) => void;
 
 interface HeldProgram {
   readonly tree: ProcessTree;
-  readonly run: Pick<OpRun, 'timeLimitMs' | 'sessionDir' | 'jobId'> & { readonly progress: Progress };
+  readonly run: {
+    readonly timeLimitMs: number;
+    readonly sessionDir: string;
+    readonly jobId?: string | undefined;
+    readonly progress: Progress;
+  };
   /** Null while it runs. */
   heldSince: number | null;
   /** The sum of the earlier holds. */
