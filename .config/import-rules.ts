@@ -55,7 +55,10 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/compat/bridge-protocol', ours: ['@reelhost/reelbolt-protocol'], onlyExternal: ['zod'] },
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
-  { dir: 'sdk/executors/command', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  {
+    dir: 'sdk/executors/command',
+    ours: ['@reelhost/daemon', '@reelhost/engine', '@reelhost/sdk', '@reelhost/session-ops'],
+  },
   { dir: 'sdk/executors/session-ops', ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk'] },
   {
     dir: 'sdk/executors/ffmpeg',

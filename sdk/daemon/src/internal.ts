@@ -1,10 +1,11 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
-export { awakeClock, isInterruptedStep } from '@reelhost/protocol/internal';
+export { awakeClock, isInterruptedStep, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';
 export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
+export * from './contracts/offers.js';
 export * from './contracts/order-claims.js';
 export { pauseEndIn } from './contracts/pause-end.js';
 export * from './contracts/pins.js';

@@ -12,7 +12,12 @@ export type SessionEvent =
       /** The runners are only busy, so the wait ends by itself. */
       readonly isBusy?: true;
     }
-  | { readonly type: 'opened'; readonly jobId: string; readonly runnerId: string | undefined }
+  | {
+      readonly type: 'opened';
+      readonly jobId: string;
+      readonly runnerId: string | undefined;
+      readonly runnerName?: string | undefined;
+    }
   | { readonly type: 'warning'; readonly why: string }
   | { readonly type: 'lost'; readonly why: string }
   | { readonly type: 'started'; readonly op: string; readonly label: string }

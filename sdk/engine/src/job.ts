@@ -31,6 +31,7 @@ export interface OpenJob {
   readonly jobId: string;
   readonly sessionId: string;
   readonly runnerId: string | undefined;
+  readonly runnerName?: string;
 }
 
 /** The computer of a job is gone. The session catches this and goes on elsewhere, so it never reaches the caller. */

@@ -120,7 +120,12 @@ export class Placement {
     this.#endsAt = Date.now() + this.#order.timeoutSec * 1_000 + AFTER_THE_END_MS;
     // If this runner fails, the work does not go to the end of the queue.
     this.#order = { ...this.#order, priority: 1 };
-    onEvent?.({ type: 'opened', jobId: this.open.jobId, runnerId: this.open.runnerId });
+    onEvent?.({
+      type: 'opened',
+      jobId: this.open.jobId,
+      runnerId: this.open.runnerId,
+      runnerName: this.open.runnerName,
+    });
   }
 
   /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */

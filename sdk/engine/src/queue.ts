@@ -43,10 +43,15 @@ export class QueueWait {
     let waitSec = 0;
     for (let look = 0; ; look += 1) {
       const job = await readJob(api, jobId, this.patience, waitSec, 'started');
-      const { state, sessionId, runnerId } = job;
+      const { state, sessionId, runnerId, runnerName } = job;
       if (isOver(job)) throw whyOver(job);
       if (state === 'Running' && typeof sessionId === 'string') {
-        return { jobId, sessionId, runnerId: typeof runnerId === 'string' ? runnerId : undefined };
+        return {
+          jobId,
+          sessionId,
+          runnerId: typeof runnerId === 'string' ? runnerId : undefined,
+          ...(typeof runnerName === 'string' && { runnerName }),
+        };
       }
       if (state === 'Running') {
         runningSince ??= Date.now();

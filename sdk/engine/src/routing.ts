@@ -54,7 +54,8 @@ export async function findRoute(
   const routeTo = async (target: Target): Promise<Route> => {
     const prospect = canSteer ? (body[target] as Prospect) : guess(await runnersOf(api, { ...order, target }));
     const whose = target === 'CloudPool' ? " in the gateway's pool" : ` for ${orgId}`;
-    const none = `no runner with ${jobType.startsWith('remotion.') ? 'Remotion' : 'ffmpeg'} is connected${mayMove ? '' : whose}`;
+    const ops = Array.isArray(requires['ops']) && requires['ops'].join(', ');
+    const none = `no runner with ${jobType.startsWith('remotion.') ? 'Remotion' : ops || 'ffmpeg'} is connected${mayMove ? '' : whose}`;
     return { ...prospect, ...(prospect.reason === 'no_runner' && { message: none }), target, unchecked, canSteer };
   };
   const own = await routeTo(order.target);

@@ -141,6 +141,7 @@ export interface RuntimeView {
 export interface RuntimeTaskView {
   readonly attributes: RawJson;
   readonly sessions: 'host' | 'pinned';
+  readonly idempotent?: true;
   /** The only ops that the executor serves, if it lists them. */
   readonly ops?: readonly string[];
 }

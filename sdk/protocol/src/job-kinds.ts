@@ -14,6 +14,9 @@ export const PREPARE_TASK = 'reelhost.benchmark.prepare.v1';
 /** Runs the iterations, after preparing if necessary. Enqueue it for the whole host, without retries. */
 export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
 
+/** The op `task.ocr` runs the offered task `ocr`. */
+export const TASK_OP_PREFIX = 'task.';
+
 const BENCHER_QUEUE = 'bencher';
 
 /** `schedule` is one that the CLI has declared. The jobs of a program's schedule are that program's. */

@@ -43,6 +43,8 @@ export interface SessionOrderParts {
   readonly argsText: string;
   readonly opId: string;
   readonly jobId: string;
+  /** The op has come from a reelhost gateway. An offered task runs for no other. */
+  readonly ownGateway?: boolean | undefined;
   readonly session: {
     readonly id: string;
     readonly dir: string;
@@ -54,11 +56,11 @@ export interface SessionOrderParts {
 }
 
 /** Writes an order as JSON text. */
-export function writeSessionOrder({ op, argsText, opId, jobId, session }: SessionOrderParts): string {
+export function writeSessionOrder({ op, argsText, opId, jobId, ownGateway, session }: SessionOrderParts): string {
   const { id, dir, specText, maxOutputBytes, idleTimeoutSec } = session;
   const limits = `{"maxOutputBytes":${maxOutputBytes},"idleTimeoutSec":${idleTimeoutSec}}`;
   const sessionText = `{"id":${quote(id)},"dir":${quote(dir)},"spec":${specText},"limits":${limits}}`;
-  return `{"op":${quote(op)},"args":${argsText},"opId":${quote(opId)},"jobId":${quote(jobId)},"session":${sessionText}}`;
+  return `{"op":${quote(op)},"args":${argsText},"opId":${quote(opId)},"jobId":${quote(jobId)},"session":${sessionText}${ownGateway ? ',"ownGateway":true' : ''}}`;
 }
 
 /**

@@ -62,6 +62,8 @@ export interface RegisteredTask {
   readonly attributes: JsonObject;
   readonly sessions: 'host' | 'pinned';
   readonly ops?: readonly string[];
+  /** Every job of the task may run again. A broker before 0.6.0 does not say. */
+  readonly idempotent?: true;
 }
 
 /** A schedule. Times are UTC milliseconds. */

@@ -46,6 +46,8 @@ export interface BridgeStatus {
   readonly pausedUntil: string | null;
   /** The gateway's operator has paused this host. `paused` is only the host's own pause. */
   readonly pausedByGateway: boolean;
+  /** The connected gateway has not named itself as a reelhost gateway. */
+  readonly isOtherGateway?: true;
   readonly jobTypes: readonly string[];
   readonly notOffered: BridgeStatusFile['notOffered'];
   readonly jobs: readonly BridgeJob[];
@@ -101,6 +103,7 @@ export async function readBridgeStatus(
     pauseNote: textOf(file.pauseNote),
     pausedUntil: textOf(file.pausedUntil),
     pausedByGateway: alive && file.pausedByGateway === true,
+    ...(alive && file.isOtherGateway === true && { isOtherGateway: true }),
     jobTypes: listOf(file.jobTypes).filter((type): type is string => typeof type === 'string'),
     notOffered: listOf(file.notOffered)
       .filter(isFields)

@@ -188,6 +188,11 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
       if (job.root !== undefined) steps.set(job.root, [...(steps.get(job.root) ?? []), job]);
     }
   }
+  // The step of an op belongs to the gateway's job.
+  for (const job of [...running.values()].flat()) {
+    const own = steps.get(job.id);
+    if (own !== undefined && steps.delete(job.id)) steps.set(keyOf(job), own);
+  }
   // Steps go on while their job waits for its next attempt.
   for (const root of steps.keys()) if (!running.has(root)) running.set(root, [...(await jobsOf(client, root))]);
   const failed = new Set<string>();

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';
 import { BencherTable } from './bencher-table.js';
+import { checkOffers } from './fleet-keys.js';
 import { checkModel, ModelTable } from './model-table.js';
 import { NotifyTable } from './notify-table.js';
 import { Resources } from './resource-table.js';
@@ -106,6 +107,7 @@ export const Config = z
     notify: NotifyTable.optional(),
   })
   .superRefine(checkModel, { when: ({ issues }) => issues.length === 0 })
+  .superRefine(checkOffers, { when: ({ issues }) => issues.length === 0 })
   .superRefine(checkReferences, { when: ({ issues }) => issues.length === 0 });
 
 const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {

@@ -16,7 +16,9 @@ import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
 import { expandHome, type HostPaths } from './paths.js';
 import { asMeant } from './typed-text.js';
-import type { ProcessConfig } from './work-tables.js';
+import type { ProcessConfig, WatchConfig } from './work-tables.js';
+
+type GatewayFiles = Pick<WatchConfig, 'token_file' | 'ca_file'>;
 
 /** The file, checked, with absolute paths and all defaults filled in. */
 export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
@@ -84,6 +86,10 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
   const placed = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
+  const gatewayFiles = ({ token_file, ca_file }: GatewayFiles): GatewayFiles => ({
+    token_file: token_file && absolute(token_file),
+    ca_file: ca_file && absolute(ca_file),
+  });
   return {
     ...rest,
     file,
@@ -106,11 +112,10 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       ...one,
       folder: absolute(one.folder),
       out: one.out && absolute(one.out),
-      token_file: one.token_file && absolute(one.token_file),
-      ca_file: one.ca_file && absolute(one.ca_file),
+      ...gatewayFiles(one),
     })),
     executor: executor.map((block) => ({ ...placed(block), command: block.command?.map(withHome) })),
-    task: task.map(placed),
+    task: task.map((block) => ({ ...placed(block), ...gatewayFiles(block) })),
   };
 }
 

@@ -45,6 +45,9 @@ export interface PartVariable {
 /** The parts that run the jobs of `submit -- COMMAND`. */
 export const COMMAND_PARTS = { plain: 'commands', withUses: 'commands with resources' } as const;
 
+/** The parts behind `offer`, with their names at the broker. No block of the configuration can have such a name. */
+export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task:reelhost.transfers.v1' } as const;
+
 /** A part as others see it. */
 export interface PartView extends PartPlan {
   readonly state: PartState;

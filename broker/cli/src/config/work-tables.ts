@@ -5,6 +5,7 @@ import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
+import { executorProblems, OfferArgs, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { PRESETS } from './presets.js';
 import { placeholderProblem, processVariableProblem, type ResourceTable, usesProblem } from './resource-table.js';
@@ -39,6 +40,14 @@ const Process = z.object({
   cpu_priority: z.enum(['normal', 'low', 'lowest']).optional(),
 });
 
+/** The keys by which a `[[task]]` or a `[[watch]]` sends its work to a fleet. */
+const Gateway = z.object({
+  gateway: z.url({ protocol: /^https?$/, error: 'must be an address such as https://gateway.example.com' }).optional(),
+  token_file: Argument.min(1).optional(),
+  ca_file: Argument.min(1).optional(),
+  org: Argument.min(1).optional(),
+});
+
 export const Executor = z
   .strictObject({
     name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and "-"'),
@@ -52,7 +61,15 @@ export const Executor = z
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
     /** Whether only the owner can open its socket. Unset: only where the broker cannot look up users. */
     private_socket: z.boolean().optional(),
+    /** Its tasks that the host's gateway may run. */
+    offer: z.array(z.string(), 'must be a list of its tasks, such as ["transcribe"]').optional(),
+    offer_args: OfferArgs.optional(),
+    /** The offered tasks may run twice, although the executor does not declare that. */
+    idempotent: z.boolean().optional(),
     ...Process.shape,
+  })
+  .superRefine((block, context) => {
+    for (const [key, message] of executorProblems(block)) refuse(context, [key], message);
   })
   .superRefine(({ name, command, gpu, cpu_priority }, context) => {
     if (gpu !== undefined && (command !== undefined || name !== 'ffmpeg')) {
@@ -69,7 +86,8 @@ export const Executor = z
 export const Task = z
   .strictObject({
     name: z.string(),
-    command: z.array(Argument, COMMAND).min(1),
+    /** Empty with `gateway`. */
+    command: z.array(Argument, COMMAND).min(1).default([]),
     /** Values of the placeholders that a job omits. */
     defaults: z.record(z.string(), z.unknown()).optional(),
     concurrency: z.int().min(1).max(64).default(1),
@@ -85,9 +103,19 @@ export const Task = z
     /** The variables that `submit --env` may set, beside those of `pass_env`. */
     allow_env: z.array(Variable).default([]),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
+    /** The host's gateway may run it. */
+    offer: z.boolean('must be true or false, without quotes').optional(),
+    offer_args: OfferArgs.optional(),
+    ...Gateway.shape,
+    /** Of all files that a job gets back from the fleet. */
+    max_output_bytes: z.int().min(1).optional(),
     ...Process.shape,
   })
-  .superRefine(({ name, command, outputs }, context) => {
+  .superRefine((block, context) => {
+    const { name, command, outputs, gateway } = block;
+    for (const [key, message] of taskProblems(block)) refuse(context, [key], message);
+    if (gateway !== undefined) return;
+    if (command.length === 0) return refuse(context, ['command'], COMMAND);
     const problem = commandTaskProblem(name, command, outputs);
     if (problem !== undefined) refuse(context, [problem.key], problem.message);
   });
@@ -113,12 +141,7 @@ export const Watch = z
     ext: z.array(Argument.min(1)).min(1).optional(),
     allow_damaged: z.boolean().default(false),
     chunk: z.string(CHUNK).refine(isChunk, CHUNK).optional(),
-    gateway: z
-      .url({ protocol: /^https?$/, error: 'must be an address such as https://gateway.example.com' })
-      .optional(),
-    token_file: Argument.min(1).optional(),
-    ca_file: Argument.min(1).optional(),
-    org: Argument.min(1).optional(),
+    ...Gateway.shape,
     subfolders: z.boolean().default(false),
     at_once: z.int().min(1).max(64).default(1),
     priority: z.int().min(-1_000_000).max(1_000_000).optional(),

@@ -26,6 +26,7 @@ import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
+import { checkOffers } from './offer-checks.js';
 import { checkSharedSocket } from './shared-socket-check.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
 import { checkTimeZones } from './zone-checks.js';
@@ -45,6 +46,8 @@ export async function doctor(
   const ffmpegArgs = ffmpeg?.args ?? ['--gpu', 'local'];
   const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpegArgs);
   const wsl = readWslFacts(actual.stateDir);
+  const offers = checkOffers(config, host);
+  const otherWork = bencher.length > 0 ? 'benchmarks' : offers.length > 0 && 'offered tasks';
   const results = [
     checkPlatform(),
     ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
@@ -54,10 +57,13 @@ export async function doctor(
     ...(await checkBroker(actual)),
     ...(await checkSharedSocket(actual.socket, config?.broker.args)),
     ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
-    ...(bencher.length > 0 && ffmpeg === undefined ? executors.map(withOptionalFfmpeg) : executors),
+    ...(otherWork && ffmpeg === undefined
+      ? executors.map((result) => withOptionalFfmpeg(result, otherWork))
+      : executors),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
+    ...offers,
     ...(await checkModel(config, host.bridge)),
     ...bencher,
     checkService(places.mode),
@@ -110,9 +116,9 @@ export function printResults(results: readonly CheckResult[], color: boolean | u
   }
 }
 
-function withOptionalFfmpeg(result: CheckResult): CheckResult {
+function withOptionalFfmpeg(result: CheckResult, work: string): CheckResult {
   if (result.code !== 'ffmpeg' || result.state !== 'fail') return result;
-  return skip('ffmpeg', `not needed for benchmarks; ${result.message}`);
+  return skip('ffmpeg', `not needed for ${work}; ${result.message}`);
 }
 
 /** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */

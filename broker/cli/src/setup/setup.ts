@@ -93,9 +93,13 @@ export function gatewayEntry(
 }
 
 /** A gateway sends the work of strangers, so it needs a sandbox. */
-export async function checkComputer(places: HostPaths, forGateway: boolean): Promise<CheckResult[]> {
+export async function checkComputer(
+  places: HostPaths,
+  forGateway: boolean,
+  needsFfmpeg = true,
+): Promise<CheckResult[]> {
   const env = { REELHOST_SANDBOX: forGateway ? 'required' : 'auto', ...process.env };
-  const results = await Promise.all([checkBroker(places), checkExecutors(env)]);
+  const results = await Promise.all([checkBroker(places), needsFfmpeg ? checkExecutors(env) : []]);
   return [checkPlatform(), ...results.flat()];
 }
 

@@ -18,6 +18,7 @@ import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { modelWarnings } from './model-relay.js';
+import { type OfferStatus, offerWarnings, readOffers } from './offers.js';
 import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
 
@@ -36,6 +37,8 @@ export interface HostStatus extends Sharing {
   readonly stateDir: string;
   /** Whether the host may work now, and why not. */
   readonly work: WorkGate;
+  /** The tasks with `offer`. */
+  readonly offers: readonly OfferStatus[];
   /** The rules of `[guest]`; null without any. */
   readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake' | 'awakeRefusal'> | null;
   readonly sourceCache: SourceCacheStatus;
@@ -76,6 +79,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const state = !runs ? 'not_running' : troubles.length === 0 ? 'healthy' : 'unhealthy';
   const at = new Date().toISOString();
   const sourceCache = readSourceCache(stateDir, broker);
+  const offers = readOffers(broker, bridge);
   const warnings = [
     ...versionWarnings(broker.stats?.version, up),
     ...(up?.alive === true ? upWarnings(up, broker) : []),
@@ -83,6 +87,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),
     ...modelWarnings(bridge),
+    ...offerWarnings(offers),
     ...sourceCacheWarnings(sourceCache),
   ];
   const rules = readGuest(stateDir);
@@ -99,6 +104,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     work,
     guest,
     sourceCache,
+    offers,
     broker,
     bridge,
     bencher,

@@ -6,7 +6,7 @@ import type { ExecutorStatus } from '../client/broker-status.js';
 import { listOf } from '../client/json-fields.js';
 import { describeGate } from '../client/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { COMMAND_PARTS } from '../config/part.js';
+import { COMMAND_PARTS, OFFER_PARTS } from '../config/part.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
@@ -16,6 +16,7 @@ import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
+import { describeOffer } from './offers.js';
 import { sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
 
@@ -128,6 +129,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
 function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
   if (name === `task:${COMMAND_TASKS.plain}`) return COMMAND_PARTS.plain;
   if (name === `task:${COMMAND_TASKS.withUses}`) return COMMAND_PARTS.withUses;
+  for (const [part, executor] of Object.entries(OFFER_PARTS)) if (name === executor) return part;
   return name?.replace(/^task:/, 'task ') ?? software ?? runtimeId;
 }
 
@@ -144,8 +146,11 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   if (bridge.gateway !== null)
     lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
   if (name === 'bridge') lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
+  for (const offer of name === 'bridge' ? host.offers : [])
+    if (offer.problem === null) lines.push(`          offers ${describeOffer(offer)}`);
   for (const { task, reason } of bridge.notOffered) {
-    // A `[[task]]` is never meant for a gateway.
+    if (host.offers.some((offer) => offer.task === task)) continue;
+    // A `[[task]]` without `offer` is not meant for a gateway.
     if (!host.broker.executors.some((executor) => executor.name === `task:${task}`))
       lines.push(`          does not offer ${task}: ${reason}`);
   }
@@ -188,7 +193,8 @@ function workLines({ work, guest }: HostStatus, colors: Colors): string[] {
 function wallsOf({ tasks }: ExecutorStatus): string[] {
   const found = Object.values(tasks).flatMap(({ attributes }) => {
     const { sandbox, sandboxNetwork: network, container, containerMode, containerReason } = attributes;
-    const { gpu, gpuEncoders, containerCaveat } = attributes;
+    const { gpu, gpuEncoders, containerCaveat, sentTo } = attributes;
+    if (typeof sentTo === 'string') return [`runs on the fleet of ${sentTo}`];
     if (typeof containerReason === 'string') return [`containers: none, ${containerReason}`];
     const caveat = typeof containerCaveat === 'string' ? `; ${containerCaveat}` : '';
     if (typeof containerMode === 'string') return [`containers: ${String(container)}, ${containerMode}${caveat}`];

@@ -213,3 +213,15 @@ test.runIf(canRun && requires('bubblewrap'))('an unmapped user is not an owner w
   expect(await host.isOwner(asUser(STRANGER))).toBe(false);
   expect(await host.doctor()).toMatchObject({ state: 'warn', message: expect.stringContaining('user namespace') });
 });
+
+test.runIf(canRun)("another user cannot send the owner's files to a gateway", async () => {
+  const host = await startHost(
+    () => `${SHARED}[[task]]\nname = "ocr"\ngateway = "https://gateway.invalid"\ntoken_file = "none"\n`,
+  );
+  const failureOf = async (uid) => {
+    const request = { type: 'enqueue', task: 'ocr', args: { file: 'config.toml' }, options: {} };
+    return (await host.cli('wait', (await host.ask(asUser(uid), request)).job_id)).err;
+  };
+  expect(await failureOf(STRANGER)).toContain('owner_only');
+  expect(await failureOf(OWNER)).toContain('token_missing');
+});

@@ -131,6 +131,7 @@ function taskOrder(
   const given = namesOf(env);
   if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
   if (given.length > 0 || stdin !== undefined) {
+    if (facts.isSent) throw usage(`${task} runs on other hosts, which take no --env or --stdin`);
     if (!facts.takesOrders)
       throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is not one`);
     openOrders(stateDir);

@@ -24,7 +24,7 @@ const MAX_NAMES_SHOWN = 10;
 /** Tasks that only `run` and the bridges can use. */
 const INTERNAL = /^(?:reelhost|reelbolt|bencher)\./;
 /** The parts that serve only those. */
-const BUILT_IN = /^(?:executor (?:ffmpeg|remotion|benchmark)|commands)(?: |$)/;
+const BUILT_IN = /^(?:executor (?:ffmpeg|remotion|benchmark)|commands|offers|transfers)(?: |$)/;
 const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
 
 /** What the host knows of a task. */
@@ -45,6 +45,8 @@ export interface TaskFacts {
   readonly isNamed: boolean;
   /** An executor on a shared socket serves it. */
   readonly isForeign?: boolean;
+  /** It is a `[[task]]` with `gateway`. */
+  readonly isSent?: boolean;
   /** Its jobs can bring variables and standard input. */
   readonly takesOrders: boolean;
   /** Null if this user cannot read the host's state. */
@@ -118,12 +120,13 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders, demands, hasStdin } = servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const { required, placeholders, demands, hasStdin, sentTo } = servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
         takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
       };
+      if (sentTo !== undefined) return { ...facts, isSent: true, required: listOf(required).map(String) };
       if (placeholders === undefined) return { ...facts, required: [] };
       return {
         ...facts,

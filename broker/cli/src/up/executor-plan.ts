@@ -4,7 +4,13 @@
  * that its block names.
  */
 import { dirname, join } from 'node:path';
-import { COMMAND_TASKS, hasOrdersFolder, RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
+import {
+  COMMAND_TASKS,
+  FLEET_FLAGS,
+  hasOrdersFolder,
+  type Offer,
+  RETRY_FAULTS_VARIABLE,
+} from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { COMMAND_FILE } from '../command-file.js';
@@ -13,7 +19,7 @@ import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
-import { COMMAND_PARTS, defined, flag, type PartPlan, withOwnNames } from '../config/part.js';
+import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../config/part.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
 
@@ -65,17 +71,100 @@ interface Host {
 /** The executors, then the tasks. */
 export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
   const host = { config, logLevel, env };
+  return [
+    ...processesOf(config).map(({ block, name }) => planExecutor(block, name, host)),
+    ...config.task.map((block) => (block.gateway === undefined ? planTask : planSentTask)(block, host)),
+    ...planCommands(host),
+    ...planOffers(host),
+  ];
+}
+
+function processesOf(config: UpConfig): { readonly block: ExecutorConfig; readonly name: string }[] {
   const processes = executorBlocks(config).flatMap((block) =>
     Array.from({ length: block.count }, (_, at) => ({
       block,
       name: block.count === 1 ? block.name : `${block.name} ${at + 1}`,
     })),
   );
+  return withOwnNames(processes);
+}
+
+function brokerName(process: string): string {
+  return process.replaceAll(' ', '.');
+}
+
+/** The tasks that the host's gateway may run. */
+export function offersOf(config: UpConfig): Offer[] {
+  const offer = (task: string, executors: string[], block: TaskConfig | ExecutorConfig): Offer => ({
+    task,
+    executors,
+    args: block.offer_args ?? {},
+    isIdempotent: block.idempotent === true,
+  });
+  const namesOf = (wanted: ExecutorConfig): string[] =>
+    processesOf(config).flatMap(({ block, name }) => (block === wanted ? brokerName(name) : []));
   return [
-    ...withOwnNames(processes).map(({ block, name }) => planExecutor(block, name, host)),
-    ...config.task.map((block) => planTask(block, host)),
-    ...planCommands(host),
+    ...config.task.flatMap((block) => (block.offer ? offer(block.name, [`task:${block.name}`], block) : [])),
+    ...config.executor.flatMap((block) => (block.offer ?? []).map((task) => offer(task, namesOf(block), block))),
   ];
+}
+
+/** The ffmpeg executor moves the files of a session. A host without it gets a process that does only that. */
+function planOffers(host: Host): PartPlan[] {
+  const { config } = host;
+  const offers = offersOf(config).flatMap((offer) => flag('--offer', JSON.stringify(offer)));
+  if (offers.length === 0 || config.bridge?.enabled !== true) return [];
+  const defaults = Task.parse({ name: 'any', command: ['any'] });
+  const plan = (name: keyof typeof OFFER_PARTS, flags: readonly string[]): PartPlan => ({
+    ...planFleetProcess(defaults, OFFER_PARTS[name], [FLEET_FLAGS[name], ...flags], host),
+    name,
+    workingDir: '/',
+  });
+  return [plan('offers', offers), ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
+}
+
+export function hasFfmpeg({ executor }: UpConfig): boolean {
+  return executor.some(({ name, command }) => name === 'ffmpeg' && command === undefined);
+}
+
+function planSentTask(block: TaskConfig, host: Host): PartPlan {
+  const isInPolicy = host.config.broker.enabled;
+  const flags = [
+    FLEET_FLAGS.send,
+    `--task=${block.name}`,
+    ...flag('--gateway', block.gateway),
+    ...flag('--token-file', block.token_file),
+    ...flag('--ca-file', block.ca_file),
+    ...flag('--org', block.org),
+    ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
+    ...flag('--timeout-sec', block.timeout_sec),
+    ...flag('--max-output-bytes', block.max_output_bytes),
+    ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+  ];
+  const base = planFleetProcess(block, `task:${block.name}`, flags, host);
+  return {
+    ...base,
+    rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
+    name: `task ${block.name}`,
+    workingDir: dirname((host.config.source ?? host.config).file),
+  };
+}
+
+function planFleetProcess(
+  block: TaskConfig,
+  executor: string,
+  flags: readonly string[],
+  host: Host,
+): Omit<PartPlan, 'name' | 'workingDir'> {
+  const base = planProcess(block, executor, host);
+  const socket = base.rules?.socket ?? host.config.socket;
+  return {
+    ...base,
+    file: process.execPath,
+    args: [COMMAND_FILE, 'executor', 'command', ...flags, '--socket', socket, '--log-level', host.logLevel],
+    env: absoluteVariables({ ...base.env, [PARENT_PIPE_VARIABLE]: '1' }, undefined),
+    isOurs: true,
+  };
 }
 
 /** Two tasks without a command of their own. A host whose owner has never queued a command has neither. */
@@ -102,7 +191,7 @@ function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfi
 function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan {
   const { config } = host;
   const { uses, exclusive, ignore_pause, max_silence_sec, command } = block;
-  const base = planProcess(block, name.replaceAll(' ', '.'), host);
+  const base = planProcess(block, brokerName(name), host);
   const rules = {
     ...base.rules,
     // Ours choose the private twin of a shared socket themselves.

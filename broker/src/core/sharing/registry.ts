@@ -136,7 +136,7 @@ function jobsText(core: Core, peer: Peer): string {
 function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [string, TaskDeclaration])[]): string {
   const tasks = declarations.map(
     ([task, declared]) =>
-      `${JSON.stringify(task)}:{"attributes":${declared.attributes.text},"sessions":"${declared.sessions}"${declared.ops === null ? '' : `,"ops":${JSON.stringify(declared.ops)}`}}`,
+      `${JSON.stringify(task)}:{"attributes":${declared.attributes.text},"sessions":"${declared.sessions}"${declared.idempotent ? ',"idempotent":true' : ''}${declared.ops === null ? '' : `,"ops":${JSON.stringify(declared.ops)}`}}`,
   );
   const standby = standbyPhase(core, peer);
   const head = JSON.stringify({

@@ -68,8 +68,7 @@ function runningParent(core: Core, peer: Peer, request: Enqueue, id: string): Ex
   const parent = core.jobs.get(id);
   const execution = parent === undefined ? null : executionOf(core, parent);
   if (execution?.phase !== 'running') return refusal('parent', `job ${id} is not running, so it can have no step`);
-  if (execution.job.definition.sessionId !== null || request.session_id !== undefined)
-    return refusal('parent', 'the jobs of a session neither have steps nor are steps');
+  if (request.session_id !== undefined) return refusal('parent', 'a job of a session cannot be a step');
   const isServedByOther = execution.job.foreign === 'served' || execution.connection?.isForeign === true;
   if (peer.isForeign && !isServedByOther)
     return refusal('owner_only', "only the host's owner can add steps to a job that the owner's executor runs");

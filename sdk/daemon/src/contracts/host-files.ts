@@ -52,6 +52,8 @@ export interface BridgeView {
   readonly paused: boolean;
   /** The gateway's operator has paused this runner. Absent otherwise. Since 0.4.0. */
   readonly pausedByGateway?: boolean;
+  /** The connected gateway has not named itself as a reelhost gateway. Absent otherwise. Since 0.6.0. */
+  readonly isOtherGateway?: boolean;
   readonly broker: 'absent' | 'ready' | 'wedged' | 'full';
   /** The job types that the gateway may assign. */
   readonly jobTypes: readonly string[];

@@ -83,13 +83,15 @@ async function runJob(
   });
   capture.end();
   if (outcome.kind === 'not_started') {
+    const unstarted = { details: { notStarted: true } };
     if (outcome.code === NO_DIRECTORY)
       throw new TaskError(
         'command_failed',
         `${name} cannot start: its working directory ${launch.cwd} is not accessible`,
+        unstarted,
       );
     const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
-    throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`);
+    throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`, unstarted);
   }
   // A program may answer SIGTERM with exit code 0, although its work is incomplete.
   if (outcome.stopped !== null) throw job.signal.reason;

@@ -102,6 +102,8 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     const { type } = outcome.error;
     if (from.started === false || (START_ERRORS.includes(type) && known?.['exitCode'] === undefined))
       throw invalid(from, wanted, `is missing: that job never ran (${type})`);
+    if (known?.['stdoutUnknown'] === true)
+      throw invalid(from, wanted, `is missing: the fleet did not deliver it (${type})`);
   }
   const stdout = known?.['stdout'];
   if (outcome.state === 'completed') {

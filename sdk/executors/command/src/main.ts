@@ -1,7 +1,7 @@
 /** `reelhost executor command`: serves one program as a task, or under `reelhost up` all tasks of the host. */
 import { getPriority, setPriority } from 'node:os';
 import type { Logger } from '@reelhost/daemon';
-import { SHARED_FLAG } from '@reelhost/daemon/internal';
+import { FLEET_FLAGS, SHARED_FLAG } from '@reelhost/daemon/internal';
 import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { runExecutor } from '@reelhost/session-ops/internal';
@@ -10,7 +10,12 @@ import { serveShared } from './shared-tasks.js';
 import { TaskProcess } from './task-process.js';
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
-export function run(argv: readonly string[]): Promise<number> {
+export async function run(argv: readonly string[]): Promise<number> {
+  // Imported on use: each job of a local task forks this process, in a time that grows with its memory.
+  const [role, ...rest] = argv;
+  if (role === FLEET_FLAGS.offers) return (await import('./fleet/serve-offers.js')).serveOffers(rest);
+  if (role === FLEET_FLAGS.transfers) return (await import('./fleet/serve-offers.js')).serveTransfers(rest);
+  if (role === FLEET_FLAGS.send) return (await import('./fleet/serve-sent.js')).serveSent(rest);
   const program = { name: 'command', usage: USAGE };
   if (argv[0] === SHARED_FLAG && process.send !== undefined) {
     return runExecutor({ ...program, read: () => ({}), logLevel: () => 'info', serve: (_, log) => serveShared(log) });

@@ -96,7 +96,7 @@ export class TaskProcess {
   }
 }
 
-function eventsTo(log: Logger): EventListener {
+export function eventsTo(log: Logger): EventListener {
   // A job's lines are its output, so the log level does not filter them.
   const jobLog = log.child({}, { level: 'info' });
   return (event, { level, ...fields }) => {

@@ -3,6 +3,7 @@
  * serves it is connected to the broker (Capabilities). The operator must name job types that are not in the document.
  */
 import { jobTypeOfTask, sessionTaskKey } from '@reelhost/protocol';
+import { TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import {
   type Assign,
   CONTAINER_JOB_TYPE,
@@ -137,6 +138,17 @@ export function unofferedOf(
     else found.set(key, `unknown to the protocol; if your gateway knows it, add "${jobType}" to job_types`);
   }
   return [...found].map(([task, reason]) => ({ task, reason }));
+}
+
+/** The job types of an executor that has no ffmpeg, and only moves the files of offered tasks. */
+export function taskOnlyTypesOf(runtimes: readonly RegisteredRuntime[]): string[] {
+  return runtimes
+    .flatMap(({ tasks }) => Object.entries(tasks))
+    .flatMap(([key, { attributes }]) => (attributes?.['onlyOfferedTasks'] === true ? (jobTypeOfTask(key) ?? []) : []));
+}
+
+export function requiresTask({ requires: { ops } }: Assign): boolean {
+  return Array.isArray(ops) && ops.some((op) => typeof op === 'string' && op.startsWith(TASK_OP_PREFIX));
 }
 
 /** Whether both lead to the same `hello`. {@link capabilitiesOf} makes all of them, in one order. */

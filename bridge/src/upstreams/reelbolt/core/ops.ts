@@ -6,6 +6,7 @@
  * missed.
  */
 import { MAX_SECRETS } from '@reelhost/protocol';
+import { TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { MAX_PAYLOAD_BYTES, MAX_SESSION_SEC, type Malformed, OP_CACHE_SIZE } from '@reelhost/reelbolt-protocol';
 import type { OpOutcome, OpRef, Progress } from '../../../core/work.js';
 import { answer, problem, tooLarge } from './answers.js';
@@ -139,6 +140,7 @@ function start(turn: Turn, job: Assignment, message: OpRequest): void {
     opId,
     op,
     argsText: text,
+    mayRunTask: op.startsWith(TASK_OP_PREFIX) && openLink(turn.state)?.gatewayKind === 'own',
     secrets,
     timeoutMs,
     backstopAt: turn.now + timeoutMs + TIMEOUT_BACKSTOP_MS,

@@ -38,6 +38,7 @@ export function enqueue(turn: Turn, job: Assignment, session: Session, op: Runni
     argsText: op.argsText,
     opId,
     jobId,
+    ownGateway: op.mayRunTask,
     // 0: the assign has no limit.
     session: { id: localId, dir, specText, maxOutputBytes: maxOutputBytes || null, idleTimeoutSec },
   });

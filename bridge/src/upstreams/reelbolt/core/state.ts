@@ -98,6 +98,8 @@ export type RunningOp = {
   readonly op: string;
   /** The arguments as JSON text, with a reference in place of each presigned URL. */
   readonly argsText: string;
+  /** It asks for an offered task, and the gateway has named itself as a reelhost gateway. */
+  readonly mayRunTask: boolean;
   /** The presigned URLs by the name of their reference. They stay in memory. */
   readonly secrets: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
@@ -267,6 +269,8 @@ export class BridgeState {
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
   notOffered: StatusView['notOffered'] = [];
+  /** The job types that this host announces only for the sake of its offered tasks. */
+  taskOnlyTypes: readonly string[] = [];
   drain: Drain | null = null;
   ended = false;
   readonly jobs = new Map<string, Assignment>();

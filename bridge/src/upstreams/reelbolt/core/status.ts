@@ -42,6 +42,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
     broker: state.broker,
     jobTypes: state.capabilities.jobTypes,
     notOffered: state.notOffered,
+    ...(link.phase === 'open' && link.gatewayKind !== 'own' && { isOtherGateway: true }),
     skewMs: state.skewMs,
     ...(state.relay !== null && { model: relayView(state.relay, isOwnGateway(state)) }),
     jobs: [...state.jobs.values()].map((job) => ({

@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { checkConfig } from './config.js';
+
+const places = { mode: 'user' as const, config: '/etc/r/config.toml', stateDir: '/var/r', socket: '/run/r/tay.sock' };
+const offered = '[[task]]\nname = "ocr"\ncommand = ["x", "{file}", "{out}"]\nidempotent = true\noffer = true\n';
+const sent = '[[task]]\nname = "ocr"\ngateway = "https://gateway.example.com"\ntoken_file = "token"\n';
+const executor = '[[executor]]\nname = "own"\ncommand = ["x"]\n';
+const paired =
+  '[bridge]\ngateway = "wss://example.com"\ndevice_id = "d"\ndevice_key = "k"\nplatform_url = "https://example.com"\n';
+
+test.each([
+  ['offer: needs idempotent = true', offered.replace('idempotent = true\n', '')],
+  ['task[0].offer: needs a reelhost gateway', paired + offered],
+  ['executor[0].offer: needs a reelhost gateway', `${paired}${executor}offer = ["a"]`],
+  ['must have {file}', offered.replace('{file}', 'a')],
+  ['no sender could fill {lang}', offered.replace('{out}', '{lang}')],
+  ['has no dependency', offered.replace('{out}', '{after.stdout}')],
+  ['must not have out', `${offered}offer_args = { out = ["/a"] }`],
+  ['the command has no {lang}', `${offered}offer_args = { lang = ["eng"] }`],
+  ['offer_args.lang: must be a list', `${offered}offer_args = { lang = "eng" }`],
+  ['name: on a fleet', offered.replace('ocr', 'read text')],
+  ['token_file: needs gateway', `${offered}token_file = "token"`],
+  ['must be a list of its tasks', `${executor}offer = true`],
+  ['must not start with "reelhost."', `${executor}offer = ["reelhost.run.v1"]`],
+  ['a is offered twice', `${executor}offer = ["a", "a"]`],
+  ['also the name of a [[task]]', `${sent}${executor}offer = ["ocr"]`],
+  ['does not apply to a built-in executor', '[[executor]]\nname = "ffmpeg"\noffer = ["a"]'],
+  ['command: does not apply to a task with gateway', `${sent}command = ["x"]`],
+  ['offer: does not apply to a task with gateway', `${sent}offer = true`],
+  ['idempotent: must not be false', `${sent}idempotent = false`],
+  ['token_file: is missing', sent.replace('token_file = "token"', '')],
+  ['gateway: must have no password', sent.replace('//', '//a:b@')],
+])('refuses with "%s"', (message, text) => {
+  expect(() => checkConfig(text, places)).toThrow(message);
+});

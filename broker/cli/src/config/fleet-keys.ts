@@ -1,0 +1,141 @@
+/** The keys by which a host offers a task to its gateway, or sends one there. docs/guides/fleet-tasks.md */
+import { commandTaskProblem, jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
+import { z } from 'zod';
+
+/** As an op, a name has at most 64 characters. */
+const FLEET_NAME = /^[\w.:-]{1,59}$/;
+/** All their names fit into the ops that a bridge announces, and their values into the attributes of one task. */
+const MAX_OFFERS = 32;
+const MAX_OFFER_ARGS_BYTES = 12_000;
+const VALUES = 'must be a list of the allowed values, such as ["eng", "deu"]';
+/** They say how a program runs, which its own host decides. */
+const PROGRAM_KEYS = [
+  'command',
+  'env',
+  'pass_env',
+  'allow_env',
+  'working_dir',
+  'stdin',
+  'outputs',
+  'max_stdout_bytes',
+  'cpu_priority',
+  'offer',
+] as const;
+const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'max_output_bytes'] as const;
+
+export const OfferArgs = z.record(
+  z.string(),
+  z.array(z.union([z.string(), z.number(), z.boolean()], VALUES), VALUES).min(1, VALUES),
+  'must be a table, such as { lang = ["eng", "deu"] }',
+);
+
+type Problem = readonly [key: string, message: string];
+type Table = Readonly<Record<string, unknown>>;
+
+interface OfferKeys {
+  readonly name: string;
+  readonly command?: readonly string[] | undefined;
+  readonly idempotent?: boolean | undefined;
+  readonly offer_args?: Table | undefined;
+}
+
+interface ExecutorKeys extends OfferKeys {
+  readonly offer?: readonly string[] | undefined;
+}
+
+type TaskKeys = OfferKeys & { readonly [Key in (typeof PROGRAM_KEYS | typeof GATEWAY_KEYS)[number]]?: unknown } & {
+  readonly gateway?: string | undefined;
+  readonly defaults?: Table | undefined;
+  readonly env: Readonly<Record<string, string>>;
+};
+
+export function* taskProblems(task: TaskKeys): Generator<Problem> {
+  if (task.offer === undefined && task.offer_args !== undefined) yield ['offer_args', 'needs offer = true'];
+  if (task.gateway !== undefined) return yield* sentProblems(task, task.gateway);
+  for (const key of GATEWAY_KEYS) if (task[key] !== undefined) yield [key, 'needs gateway'];
+  if (task.offer !== true) return;
+  const { command = [], defaults = {}, offer_args: allowed = {} } = task;
+  yield* nameProblems('name', task.name);
+  yield* argsProblems(allowed);
+  if (task.idempotent !== true) yield ['offer', 'needs idempotent = true: a job runs again if its host is lost'];
+  const placeholders = placeholdersOf(command);
+  if (!placeholders.includes('file')) yield ['command', 'must have {file} to be offered'];
+  for (const name of Object.keys(allowed))
+    if (!placeholders.includes(name)) yield ['offer_args', `has ${name}, but the command has no {${name}}`];
+  const given = ['file', 'out', ...Object.keys(defaults), ...Object.keys(allowed)];
+  for (const name of placeholders)
+    if (!given.includes(name)) yield ['offer', `no sender could fill {${name}}; add it to defaults or offer_args`];
+  const ofJob = jobPlaceholdersOf([...command, ...Object.values(task.env)]);
+  if (task.stdin !== undefined || ofJob.some((name) => name.startsWith('after.')))
+    yield ['offer', "a gateway's job has no dependency to fill {after.…}"];
+}
+
+function* sentProblems(task: TaskKeys, gateway: string): Generator<Problem> {
+  yield* nameProblems('name', task.name);
+  for (const key of PROGRAM_KEYS) {
+    const value = task[key] ?? false;
+    const isSet = typeof value === 'object' ? Object.keys(value).length > 0 : value !== false;
+    if (isSet) yield [key, 'does not apply to a task with gateway; set it on the hosts that offer the task'];
+  }
+  if (/[@?#]/.test(gateway)) yield ['gateway', 'must have no password or query'];
+  if (task.idempotent === false)
+    yield ['idempotent', 'must not be false with gateway: a job runs again if its host is lost'];
+  if (task.token_file === undefined)
+    yield ['token_file', "is missing; name the file with the gateway's internal token"];
+}
+
+export function* executorProblems(block: ExecutorKeys): Generator<Problem> {
+  const { offer, command, offer_args: allowed = {} } = block;
+  for (const key of ['offer_args', 'idempotent'] as const)
+    if (offer === undefined && block[key] !== undefined) yield [key, 'needs offer'];
+  if (offer === undefined || offer.length === 0) return;
+  if (command === undefined) yield ['offer', 'does not apply to a built-in executor'];
+  if (block.idempotent === false)
+    yield ['idempotent', 'must not be false with offer: a job runs again if its host is lost'];
+  for (const name of offer) yield* nameProblems('offer', name);
+  yield* argsProblems(allowed);
+}
+
+function* nameProblems(key: string, name: string): Generator<Problem> {
+  if (!FLEET_NAME.test(name))
+    return yield [key, 'on a fleet, a task\'s name has up to 59 ASCII letters, digits, "_", "-", "." and ":"'];
+  const problem = commandTaskProblem(name, ['any']);
+  if (problem !== undefined) yield [key, problem.message];
+}
+
+function* argsProblems(allowed: Table): Generator<Problem> {
+  for (const name of ['file', 'out'])
+    if (Object.hasOwn(allowed, name)) yield ['offer_args', `must not have ${name}: the host chooses that path`];
+}
+
+interface OfferingHost {
+  readonly broker: { readonly enabled: boolean };
+  readonly bridge?: { readonly enabled: boolean; readonly platform_url?: string | undefined } | undefined;
+  readonly task: readonly TaskKeys[];
+  readonly executor: readonly ExecutorKeys[];
+}
+
+/** Checks what no block can check alone. */
+export function checkOffers({ broker, bridge, task, executor }: OfferingHost, context: z.RefinementCtx): void {
+  const offers = [
+    ...task.flatMap((block, at) => (block.offer === true ? [{ ...block, path: ['task', at, 'offer'] }] : [])),
+    ...executor.flatMap((block, at) =>
+      (block.offer ?? []).map((name) => ({ ...block, name, path: ['executor', at, 'offer'] })),
+    ),
+  ];
+  let bytes = 0;
+  for (const [at, { name, offer_args: allowed = {}, path }] of offers.entries()) {
+    const refuse = (message: string): void => context.addIssue({ code: 'custom', path, message });
+    bytes += Buffer.byteLength(JSON.stringify(allowed));
+    if (bridge?.enabled === true && bridge.platform_url !== undefined)
+      refuse('needs a reelhost gateway, because the program has no sandbox; this host works for ReelBolt');
+    else if (!broker.enabled) refuse('needs broker.enabled = true');
+    else if (path[0] === 'executor' && task.some((block) => block.name === name))
+      refuse(`${name} is also the name of a [[task]]`);
+    else if (offers.findIndex((other) => other.name === name) < at) refuse(`${name} is offered twice`);
+    else if (at >= MAX_OFFERS || bytes > MAX_OFFER_ARGS_BYTES)
+      return refuse(
+        `a host offers at most ${MAX_OFFERS} tasks, with ${MAX_OFFER_ARGS_BYTES} bytes of offer_args in all`,
+      );
+  }
+}

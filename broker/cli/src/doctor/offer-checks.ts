@@ -1,0 +1,24 @@
+import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
+import type { UpConfig } from '../config/config.js';
+import type { HostStatus } from '../status/host-status.js';
+import { describeOffer, offerWarnings } from '../status/offers.js';
+import { offersOf } from '../up/executor-plan.js';
+
+/** Lists what the file offers, and what the running host still does. Only the latter knows its executors and gateway. */
+export function checkOffers(config: UpConfig | undefined, host: HostStatus): CheckResult[] {
+  const configured = config === undefined ? [] : offersOf(config);
+  const stale = host.offers.filter(
+    ({ task, problem }) => problem === null && !configured.some((offer) => offer.task === task),
+  );
+  return [
+    ...configured.map((offer) => {
+      if (config?.bridge?.enabled !== true)
+        return warn('offer', `task ${offer.task} is not offered: this host has no gateway`, 'reelhost join https://…');
+      const [trouble] = offerWarnings(host.offers.filter(({ task }) => task === offer.task));
+      return trouble ? warn('offer', trouble.message, trouble.fix) : pass('offer', describeOffer(offer));
+    }),
+    ...stale.map((offer) =>
+      warn('offer', `the running host offers ${describeOffer(offer)}`, 'to apply this file: reelhost reload'),
+    ),
+  ];
+}

@@ -1,0 +1,41 @@
+/** The tasks that a running host offers to its gateway. */
+import { OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
+import type { BridgeStatus } from '../client/bridge-status.js';
+import type { BrokerStatus } from '../client/broker-status.js';
+import { listOf } from '../client/json-fields.js';
+import type { Trouble } from '../client/trouble.js';
+import { OFFER_PARTS } from '../config/part.js';
+
+export interface OfferStatus extends Omit<OfferState, 'problem'> {
+  /** Why no gateway can run it now. */
+  readonly problem: OfferState['problem'] | 'other_gateway';
+}
+
+const PROBLEMS = {
+  unserved: ['its executor does not serve it now', 'check its name in offer, and see: reelhost logs'],
+  not_idempotent: [
+    'its executor does not declare it idempotent',
+    'if it may run twice, add idempotent = true to its [[executor]]',
+  ],
+  other_gateway: ['the gateway is not a reelhost gateway of 0.4.0 or later', 'remove offer, or join such a gateway'],
+} as const;
+
+export function readOffers({ executors }: BrokerStatus, { isOtherGateway }: BridgeStatus): OfferStatus[] {
+  const { tasks } = executors.find(({ name }) => name === OFFER_PARTS.offers) ?? {};
+  const states = listOf(tasks?.[OFFERS_TASK]?.attributes['offers']) as readonly OfferState[];
+  return states.map((state) => (isOtherGateway ? { ...state, problem: 'other_gateway' } : state));
+}
+
+export function offerWarnings(offers: readonly OfferStatus[]): (Trouble & { readonly fix: string })[] {
+  return offers.flatMap(({ task, problem }) => {
+    if (problem === null) return [];
+    const [why, fix] = PROBLEMS[problem];
+    return [{ code: 'task_not_offered', message: `task ${task} is not offered: ${why}`, fix }];
+  });
+}
+
+/** For example `task ocr (lang: eng, deu), without a sandbox`. */
+export function describeOffer({ task, args }: Omit<OfferState, 'problem'>): string {
+  const choices = Object.entries(args).map(([name, values]) => `${name}: ${values.join(', ')}`);
+  return `task ${task}${choices.length === 0 ? '' : ` (${choices.join('; ')})`}, without a sandbox`;
+}

@@ -1,0 +1,62 @@
+/** What a sender does with the names and sizes that a runner claims. */
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { Delivery } from './delivery.js';
+
+const session = {
+  async publish(_path, to) {
+    mkdirSync(dirname(to), { recursive: true });
+    writeFileSync(to, 'new');
+    return { bytes: 3, sha256: '' };
+  },
+};
+const files = (suffixes: string[], bytes = 3) => suffixes.map((suffix) => ({ suffix, file: { path: 'any', bytes } }));
+
+async function prepared() {
+  const dir = mkdtempSync(join(tmpdir(), 'delivery-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  mkdirSync(join(dir, 'done/a.d'), { recursive: true });
+  for (const name of ['a.png', 'a.txt', 'a.d/kept']) writeFileSync(join(dir, 'done', name), 'old');
+  symlinkSync('../target', join(dir, 'done/a.link'));
+  const delivery = new Delivery(join(dir, 'done/a'), join(dir, 'done/a.png'), { jobId: 'job' });
+  await delivery.prepare();
+  const contents = () =>
+    readdirSync(dir, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(
+        ({ parentPath, name }) =>
+          `${join(parentPath, name).slice(dir.length)}: ${readFileSync(join(parentPath, name))}`,
+      )
+      .sort();
+  const deliver = (outputs) =>
+    delivery
+      .fetch(session, outputs)
+      .then(() => delivery.commit())
+      .finally(() => delivery.discard());
+  return { delivery, deliver, contents };
+}
+
+test.each([
+  ...['/../b', '/../../../b', '/..', '//b', '/./b', '/', '\0'].map((suffix) => [suffix, 3, 'unsafe name'] as const),
+  ['.bin', 1, 'another size'],
+  ['.txt', 3, 'the same file'],
+  ['.png', 3, "the job's input"],
+  ['.link', 3, 'a link'],
+  ['.link/b', 3, 'a link'],
+  ['.d', 3, 'not a regular file'],
+  ['.d/kept/b', 3, 'not a folder'],
+])('with the output %j of %d bytes, none is written', async (suffix, bytes, message) => {
+  const { deliver, contents } = await prepared();
+  const before = contents();
+  await expect(deliver([...files(['.txt']), ...files([suffix], bytes)])).rejects.toThrow(message);
+  expect(contents()).toEqual(before);
+});
+
+test('files are replaced and folders merged, and nothing of a lost run stays', async () => {
+  const { delivery, deliver, contents } = await prepared();
+  await delivery.fetch(session, files(['.lost']));
+  await deliver(files(['.txt', '.d/b']));
+  expect(contents()).toEqual(['/done/a.d/b: new', '/done/a.d/kept: old', '/done/a.png: old', '/done/a.txt: new']);
+});

@@ -1,0 +1,113 @@
+/**
+ * Brings the outputs of a task to their place beside `out`. They wait in a hidden folder there until all are whole and
+ * flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
+ */
+import type { Stats } from 'node:fs';
+import { access, chmod, constants, lstat, mkdir, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
+import type { MediaSession } from '@reelhost/engine';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
+import type { Output } from './task-op.js';
+
+/** The runner sends one file while this host fetches the ones before it. */
+const FILES_AT_ONCE = 8;
+
+export class Delivery {
+  #folder: string;
+  readonly #name: string;
+
+  constructor(
+    out: string,
+    private readonly input: string,
+    private readonly job: Pick<TaskContext, 'jobId' | 'umask'>,
+  ) {
+    this.#folder = dirname(out);
+    this.#name = basename(out);
+  }
+
+  /** Named after the job, so that its next run removes what a crash has left. */
+  get #partial(): string {
+    return `${this.#folder}/.reelhost-${this.job.jobId}.partial`;
+  }
+
+  /** Fails before any work is done, if the outputs could not be written. */
+  async prepare(): Promise<void> {
+    if ((await entryAt(this.#folder)) === undefined) makeFolder(this.#folder);
+    this.#folder = await realpath(this.#folder);
+    await access(`${this.#folder}/.`, constants.W_OK);
+    await this.discard();
+  }
+
+  /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, and what `publish` throws */
+  async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
+    const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
+    await this.discard();
+    await mkdir(this.#partial, { mode: 0o700 });
+    const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
+      if (file === undefined) makeFolder(to);
+      else if ((await session.publish(file.path, to)).bytes !== file.bytes)
+        throw invalid('a file of another size than it has listed');
+      // Some file systems have no modes.
+      if (this.job.umask !== undefined)
+        await chmod(to, (file ? 0o666 : 0o777) & ~this.job.umask).catch(() => undefined);
+    };
+    for (let at = 0; at < named.length; at += FILES_AT_ONCE) {
+      const results = await Promise.allSettled(named.slice(at, at + FILES_AT_ONCE).map(fetchOne));
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+    }
+    if ((await readdir(this.#partial, { recursive: true })).length < named.length)
+      throw invalid('two names that are the same file on this disk');
+  }
+
+  /** Replaces files and adds to folders. If anything is in the way, nothing moves. @throws TaskError `output_blocked` */
+  async commit(): Promise<void> {
+    const input = await stat(this.input).catch(() => undefined);
+    const names = await this.#moves('', input);
+    for (const name of names) await rename(this.#partial + name, this.#folder + name);
+    for (const folder of new Set(names.map((name) => dirname(this.#folder + name)))) await flushFolder(folder);
+  }
+
+  discard(): Promise<void> {
+    return rm(this.#partial, { recursive: true, force: true });
+  }
+
+  #checked(suffix: string): string {
+    const name = this.#name + suffix;
+    if (name.includes('\0') || name.split('/').some((part) => /^\.{0,2}$/.test(part)))
+      throw invalid(`the unsafe name ${JSON.stringify(name.slice(0, 300))}`);
+    return name;
+  }
+
+  /** The entries below `inner` that move with one rename each. */
+  async #moves(inner: string, input: Stats | undefined): Promise<string[]> {
+    const names: string[] = [];
+    for (const entry of await readdir(this.#partial + inner, { withFileTypes: true })) {
+      const name = `${inner}/${entry.name}`;
+      const there = await entryAt(this.#folder + name);
+      const obstacle = there && obstacleOf(there, entry.isDirectory(), input);
+      if (obstacle)
+        throw new TaskError('output_blocked', `an output cannot replace ${this.#folder + name}: it is ${obstacle}`);
+      names.push(...(there?.isDirectory() ? await this.#moves(name, input) : [name]));
+    }
+    return names;
+  }
+}
+
+function obstacleOf(there: Stats, isFolder: boolean, input: Stats | undefined): string | undefined {
+  if (there.isSymbolicLink()) return 'a link';
+  // After a crash the job would run again, on its own output.
+  if (input?.dev === there.dev && input.ino === there.ino) return "the job's input";
+  if (isFolder) return there.isDirectory() ? undefined : 'not a folder';
+  return there.isFile() ? undefined : 'not a regular file';
+}
+
+function entryAt(path: string): Promise<Stats | undefined> {
+  return lstat(path).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? undefined : Promise.reject(error),
+  );
+}
+
+function invalid(what: string): TaskError {
+  return new TaskError('invalid_output', `the runner has sent ${what}; nothing is written`);
+}

@@ -1,0 +1,141 @@
+/**
+ * Runs one op `task.NAME` on the offering host: checks what the gateway asks for, runs the task, and lists its outputs.
+ * The task is a step of the op, so the broker ends it whenever the op ends: by a cancel, a hand-back or a crash.
+ */
+import { constants, copyFile, readdir } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { type Offer, type OfferedValue, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import {
+  type BrokerClient,
+  type JobOutcome,
+  type JsonObject,
+  readSessionOrder,
+  type TaskContext,
+  TaskError,
+} from '@reelhost/sdk';
+import { parseArgs } from '@reelhost/session-ops/ops/op';
+import { SESSION_OPTIONS } from '@reelhost/session-ops/options';
+import {
+  findBreach,
+  hostDiskFull,
+  hostRoom,
+  refusesWrites,
+  type SessionBounds,
+} from '@reelhost/session-ops/session/disk-usage';
+import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
+import { awaitStep } from './step-watch.js';
+import { fieldsOf, type TaskReply, TaskRequest } from './task-op.js';
+
+/** @throws TaskError with the code of an op */
+export async function runOffered(
+  offers: readonly Offer[],
+  client: BrokerClient,
+  args: JsonObject,
+  job: TaskContext,
+): Promise<JsonObject> {
+  const order = readSessionOrder(args);
+  if (typeof order === 'string') throw new TaskError('invalid_args', order);
+  const offer = offers.find(({ task }) => TASK_OP_PREFIX + task === order.op);
+  if (offer === undefined) throw new TaskError('unsupported_op', 'this host does not offer that task');
+  if (args['ownGateway'] !== true || job.isForeign)
+    throw new TaskError('offer_refused', 'this host runs offered tasks only for a reelhost gateway, 0.4.0 or later');
+  const request = parseArgs(TaskRequest, order.args);
+  const values = allowedValues(offer, request.values);
+  const input = await job.workspace.input(request.file);
+  const sessionDir = job.sessionDir ?? '';
+  const totalBytes = Number(SESSION_OPTIONS['session-quota-bytes'].initial);
+  const bounds: SessionBounds = {
+    totalBytes,
+    fileBytes: order.session.maxOutputBytes ?? totalBytes,
+    entries: Number(SESSION_OPTIONS['session-max-files'].initial),
+    hostReserveBytes: job.terms.hostReserveBytes,
+  };
+  try {
+    // New for each run, so that a sender never fetches the files of two runs as one.
+    const home = `task-${crypto.randomUUID()}`;
+    const place = { sessionDir, home, cwd: join(sessionDir, home, 'out') };
+    const file = await isolate(sessionDir, input.absolute, join(sessionDir, home, 'in', request.file));
+    makePrivateFolder(place.cwd);
+    const step = await client.enqueue({
+      task: offer.task,
+      args: { ...values, file, ...(request.out !== undefined && { out: join(place.cwd, request.out) }) },
+      cwd: place.cwd,
+      parent: job.jobId,
+      step: offer.task,
+      timeoutMs: Number.POSITIVE_INFINITY,
+    });
+    const outcome = await awaitStep(client, step, job, place.cwd, bounds);
+    const end = endOf(outcome);
+    if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
+    const breach = await findBreach(place.cwd, bounds, new Map());
+    if (breach !== undefined) throw breach;
+    const files = end.exitCode === 0 && (await collectOutputs(place, request.out));
+    const streams = await collectStreams(place, step.jobId, outcome, job.terms);
+    await flushRun(place);
+    return { ...end, ...files, ...streams } as JsonObject;
+  } catch (cause) {
+    job.signal.throwIfAborted();
+    if (cause instanceof TaskError) throw cause;
+    const { code = 'unexpected' } = cause as NodeJS.ErrnoException;
+    const isFull = ['ENOSPC', 'EDQUOT', 'disk_full'].includes(code);
+    throw new TaskError(isFull ? 'disk_full' : 'internal_error', `${offer.task} could not run (${code})`, {
+      retryable: true,
+      cause,
+    });
+  }
+}
+
+/**
+ * Gives the input a folder of its own. Programs read settings from the folders above their files, so the session may
+ * hold nothing else that a sender has staged.
+ */
+async function isolate(sessionDir: string, staged: string, file: string): Promise<string> {
+  for (const name of await readdir(sessionDir)) if (name !== basename(staged)) await removeTree(join(sessionDir, name));
+  makePrivateFolder(dirname(file));
+  // A program may change or remove its input, and a repeated op needs it again.
+  await copyFile(staged, file, constants.COPYFILE_FICLONE);
+  return file;
+}
+
+/** The owner's own values. `dpi=300` on a command line is text, and means the number in `offer_args`. */
+function allowedValues({ task, args }: Offer, values: Readonly<Record<string, unknown>>): Record<string, OfferedValue> {
+  const chosen = Object.entries(values).map(([name, value]) => {
+    const allowed = Object.hasOwn(args, name) ? args[name] : undefined;
+    const found = allowed?.find((each) => typeof value !== 'object' && String(each) === String(value));
+    if (found !== undefined) return [name, found] as const;
+    const problem =
+      allowed === undefined
+        ? `takes no argument ${JSON.stringify(name.slice(0, 64))}, only ${['file', 'out', ...Object.keys(args)].join(', ')}`
+        : `does not allow ${name}=${JSON.stringify(value).slice(0, 64)}, only ${allowed.join(', ')}`;
+    throw new TaskError('invalid_args', `${task} ${problem}; the host's owner can add it to offer_args`);
+  });
+  return Object.fromEntries(chosen);
+}
+
+/** @throws TaskError if the end says nothing about the input, so that the work moves to another host */
+function endOf(outcome: JobOutcome): Partial<TaskReply> {
+  if (outcome.state === 'completed') {
+    // As for the broker, a result with another exit code than 0 is a failure.
+    const { exitCode } = fieldsOf(outcome.result);
+    return { exitCode: typeof exitCode === 'number' ? exitCode : 0, resultJson: outcome.resultJson };
+  }
+  const { type, message, retryable, details } = outcome.error;
+  const { exitCode, notStarted } = fieldsOf(details);
+  if (outcome.state === 'cancelled') throw new TaskError('handed_back', "the host's owner has cancelled the task");
+  if (notStarted === true) throw new TaskError('program_unavailable', message);
+  if (type.endsWith('_unavailable') || ['deadlock', 'disk_full', 'executor_lost', 'flush_failed'].includes(type))
+    throw new TaskError(type, message, { retryable: true });
+  return {
+    exitCode: Number(exitCode) || 1,
+    stderrTail: message,
+    error: { type, message, retryable, ...(details !== undefined && { details }) },
+  };
+}
+
+/** A program that fails on a full disk may succeed on another host. */
+async function requireRoom(folder: string, { hostReserveBytes }: SessionBounds): Promise<void> {
+  if ((await hostRoom(folder, hostReserveBytes)) < 0 || (await refusesWrites(folder)))
+    throw hostDiskFull(hostReserveBytes);
+}

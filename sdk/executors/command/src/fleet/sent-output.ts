@@ -1,0 +1,81 @@
+/** Shows a task that runs elsewhere as the local job's own: its progress, its log, and its two streams. */
+import { Writable } from 'node:stream';
+import { OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
+import type { MediaSession, SessionEvent } from '@reelhost/engine';
+import type { TaskContext } from '@reelhost/sdk';
+import { StderrLog } from '../stderr-log.js';
+import { fieldsOf, type TaskReply } from './task-op.js';
+
+const MAX_DETAIL_CHARS = 300;
+
+export class SentOutput {
+  /** The runner of the latest session. */
+  host = 'a runner';
+  /** How many sessions the job has had. */
+  sessions = 0;
+  readonly #files: OutputWriter | undefined;
+
+  constructor(
+    private readonly task: string,
+    private readonly job: TaskContext,
+  ) {
+    const { maxOutputBytes, hostReserveBytes } = job.terms;
+    const stateDir = stateDirOf(job.terms);
+    if (stateDir !== undefined && maxOutputBytes !== undefined)
+      this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, hostReserveBytes });
+  }
+
+  tell(event: SessionEvent): void {
+    if (event.type === 'opened') {
+      this.sessions += 1;
+      this.host = event.runnerName ?? event.runnerId ?? this.host;
+      this.job.log.info(`runs on ${this.host}, as the gateway's job ${event.jobId}`);
+      this.#progress(`on ${this.host}`);
+    } else if (event.type === 'waiting') {
+      const what = event.isBusy ? 'a free host' : `a host that offers ${this.task}: ${event.why}`;
+      this.job.progress({ stage: 'waiting', detail: `waiting for ${what}`.slice(0, MAX_DETAIL_CHARS) });
+    } else if (event.type === 'progress') {
+      const { stage, detail, percent } = event;
+      const what = stage === 'paused' ? `suspended, ${detail}` : detail || stage;
+      this.#progress(stage === 'upload' || stage === 'download' ? stage : `on ${this.host}: ${what}`, percent);
+    } else if (event.type === 'lost') {
+      this.job.log.warn(`left ${this.host}: ${event.why}`);
+      this.#progress(`left ${this.host}`);
+    } else if (event.type === 'warning') this.job.log.warn(event.why);
+  }
+
+  /** Fetches standard output that the reply does not hold. Call it last: what it has written cannot be taken back. */
+  async fetch(session: MediaSession, { stdout }: TaskReply): Promise<void> {
+    if (stdout === undefined) return;
+    const write = (chunk: Buffer, _encoding: string, done: () => void): void => {
+      this.#files?.write('stdout', chunk);
+      done();
+    };
+    await session.publish(stdout.path, new Writable({ write }));
+  }
+
+  /** Writes the rest of a finished task's output. */
+  write({ resultJson, error, stderr, ignored }: TaskReply): void {
+    const { stdout, stdoutBytes } = fieldsOf(error === undefined ? JSON.parse(resultJson) : error.details);
+    if (typeof stdout === 'string' && stdoutBytes === undefined) this.#files?.write('stdout', Buffer.from(stdout));
+    this.#files?.write('stderr', Buffer.from(stderr));
+    const log = new StderrLog(this.job.log.info);
+    log.feed(Buffer.from(stderr));
+    log.end();
+    // The short view of a job shows only the end of its log.
+    if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
+    if (ignored.length === 0) return;
+    const warning = `not sent back: ${ignored.join(', ')}; only files and folders whose names begin with that of out are`;
+    this.job.log.warn(warning);
+    this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));
+  }
+
+  /** Never the runner's own stage: `paused` would mark this job as suspended here. */
+  #progress(detail: string, percent?: number): void {
+    this.job.progress({
+      stage: 'fleet',
+      detail: detail.slice(0, MAX_DETAIL_CHARS),
+      ...(percent !== undefined && { percent }),
+    });
+  }
+}

@@ -1,0 +1,81 @@
+/** Adds an op to the gateway's sessions for each offered task, for as long as its executor serves it. */
+import type { Logger } from '@reelhost/daemon';
+import { OFFERS_TASK, type Offer, type OfferState, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { ownVersion } from '@reelhost/daemon/own-version';
+import { BrokerClient, createExecutor, type Executor, type RuntimeInfo, sessionTaskKey } from '@reelhost/sdk';
+import { runExecutor } from '@reelhost/session-ops/internal';
+import { list } from '@reelhost/session-ops/ops/file-ops';
+import { describeOptions, type OptionValues, readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
+import { type Opened, serveSessions } from '@reelhost/session-ops/serve';
+import { eventsTo } from '../task-process.js';
+import { runOffered } from './offered-run.js';
+import { JOB_TYPE } from './task-op.js';
+import { untilStopped } from './until-stopped.js';
+
+/** The most slots that a bridge can have. An op only waits for its task, whose own limits apply. */
+const MAX_OPS = 64;
+
+const OPTIONS = {
+  offer: {
+    value: 'JSON',
+    help: 'an offered task; repeatable',
+    repeatable: true,
+    read: (json: string): Offer => JSON.parse(json),
+  },
+  socket: SESSION_OPTIONS.socket,
+  'log-level': SESSION_OPTIONS['log-level'],
+} as const;
+type Options = OptionValues<typeof OPTIONS>;
+
+export function serveOffers(argv: readonly string[]): Promise<number> {
+  return runExecutor<Options>({
+    name: 'offers',
+    usage: describeOptions(OPTIONS),
+    read: () => readOptions(OPTIONS, argv),
+    logLevel: (options) => options['log-level'],
+    serve,
+  });
+}
+
+/** The ops that the ffmpeg executor serves on other hosts: `stage`, `publish` and `close`. */
+export function serveTransfers(argv: readonly string[]): Promise<number> {
+  const about = 'Moves the files of offered tasks on a host without ffmpeg.';
+  const open = async (): Promise<Opened<object>> => ({ services: {}, attributes: { onlyOfferedTasks: true } });
+  return serveSessions({ name: 'transfers', about, tasks: [sessionTaskKey(JOB_TYPE)], ops: { list }, open }, argv);
+}
+
+async function serve({ offer: offers, socket: socketPath }: Options, log: Logger): Promise<void> {
+  const connection = {
+    socketPath,
+    software: `reelhost-executor-offers/${ownVersion(import.meta.url)}`,
+    onEvent: eventsTo(log),
+  };
+  const executor = createExecutor({ ...connection, maxConcurrency: MAX_OPS, keepOutput: false });
+  const following = BrokerClient.connect({ ...connection, connectTimeoutMs: Number.POSITIVE_INFINITY }).then((client) =>
+    followExecutors(offers, executor, client),
+  );
+  await Promise.race([untilStopped(executor, log), following]);
+}
+
+async function followExecutors(offers: readonly Offer[], executor: Executor, client: BrokerClient): Promise<void> {
+  const key = sessionTaskKey(JOB_TYPE);
+  let declared = '';
+  for await (const runtimes of client.watchRegistry()) {
+    const states = offers.map(
+      (offer): OfferState => ({ task: offer.task, args: offer.args, problem: problemOf(offer, runtimes) }),
+    );
+    if (JSON.stringify(states) === declared || executor.state === 'stopping') continue;
+    declared = JSON.stringify(states);
+    const served = offers.filter((_, at) => states[at]?.problem === null);
+    const ops = served.map(({ task }) => TASK_OP_PREFIX + task);
+    if (ops.length === 0) executor.removeTask(key);
+    else executor.setTask(key, { ops, handler: (order, job) => runOffered(served, client, order, job) });
+    executor.setTask(OFFERS_TASK, { attributes: { offers: JSON.parse(declared) }, handler: () => null });
+  }
+}
+
+function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly RuntimeInfo[]): OfferState['problem'] {
+  const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
+  if (!servers.some(({ name = '' }) => executors.includes(name))) return 'unserved';
+  return isIdempotent || servers.every(({ tasks }) => tasks[task]?.idempotent) ? null : 'not_idempotent';
+}

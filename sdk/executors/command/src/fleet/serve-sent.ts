@@ -1,0 +1,110 @@
+/** Serves a `[[task]]` with `gateway`: each of its jobs runs on a host that offers the task. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { readFileSync } from 'node:fs';
+import type { Logger } from '@reelhost/daemon';
+import { ownVersion } from '@reelhost/daemon/own-version';
+import { Engine, withCa } from '@reelhost/engine';
+import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';
+import { runExecutor } from '@reelhost/session-ops/internal';
+import {
+  anyText,
+  describeOptions,
+  type OptionValues,
+  readOptions,
+  SESSION_OPTIONS,
+  UsageError,
+  wholeNumber,
+} from '@reelhost/session-ops/options';
+import { eventsTo } from '../task-process.js';
+import { runSent, type SentTask } from './sent-run.js';
+import { untilStopped } from './until-stopped.js';
+
+const OPTIONS = {
+  task: { value: 'NAME', help: 'the name of the task', initial: '', read: anyText },
+  gateway: { value: 'URL', help: 'the address of the gateway', initial: '', read: anyText },
+  'token-file': { value: 'FILE', help: "the gateway's internal token", initial: '', read: anyText },
+  'ca-file': { ...SESSION_OPTIONS['ca-file'], help: 'PEM file with an additional CA' },
+  org: { value: 'NAME', help: 'the organisation whose hosts do the work', read: anyText },
+  defaults: {
+    value: 'JSON',
+    help: 'arguments that a job omits',
+    initial: '{}',
+    read: (json: string): JsonObject => JSON.parse(json),
+  },
+  concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
+  'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1) },
+  'max-output-bytes': { ...SESSION_OPTIONS['max-output-bytes'], help: 'all outputs of a job together' },
+  socket: SESSION_OPTIONS.socket,
+  'log-level': SESSION_OPTIONS['log-level'],
+} as const;
+type Options = OptionValues<typeof OPTIONS>;
+
+export function serveSent(argv: readonly string[]): Promise<number> {
+  return runExecutor<Options>({
+    name: 'command',
+    usage: describeOptions(OPTIONS),
+    read: () => read(argv),
+    logLevel: (options) => options['log-level'],
+    serve: (options, log) => withCa(options['ca-file'], () => serve(options, log)),
+  });
+}
+
+function read(argv: readonly string[]): Options | 'help' | 'check' {
+  const options = readOptions(
+    OPTIONS,
+    argv.filter((word) => word !== '--check'),
+  );
+  if (typeof options === 'string' || !argv.includes('--check')) return options;
+  try {
+    readToken(options['token-file']);
+  } catch (cause) {
+    throw new UsageError((cause as Error).message, { cause });
+  }
+  return 'check';
+}
+
+function serve(options: Options, log: Logger): Promise<void> {
+  const { task: name, gateway, org, defaults, concurrency, 'timeout-sec': timeoutSec } = options;
+  let current: { readonly token: string; readonly engine: Engine } | undefined;
+  const task: SentTask = {
+    name,
+    defaults,
+    maxOutputBytes: options['max-output-bytes'],
+    // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
+    engine() {
+      const token = readToken(options['token-file']);
+      if (current?.token !== token)
+        current = { token, engine: new Engine({ gateway, token, ...(org !== undefined && { orgId: org }) }) };
+      return current.engine;
+    },
+  };
+  const trusting = AsyncLocalStorage.snapshot();
+  const definition: TaskDefinition = {
+    idempotent: true,
+    maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
+    attributes: { sentTo: gateway, required: Object.hasOwn(defaults, 'file') ? [] : ['file'] },
+    handler: (args, job) => trusting(() => runSent(task, args, job)),
+  };
+  const executor = createExecutor({
+    socketPath: options.socket,
+    maxConcurrency: concurrency,
+    software: `reelhost-executor-fleet/${ownVersion(import.meta.url)}`,
+    // sent-output.ts writes the files itself.
+    keepOutput: false,
+    onEvent: eventsTo(log),
+    tasks: { [name]: definition },
+  });
+  return untilStopped(executor, log, { task: name, concurrency });
+}
+
+/** The path is not repeated: it may be the token itself, given by mistake. */
+function readToken(file: string): string {
+  let token: string;
+  try {
+    token = readFileSync(file, 'utf8').trim();
+  } catch (cause) {
+    throw new TaskError('token_missing', `token_file cannot be read (${(cause as NodeJS.ErrnoException).code})`);
+  }
+  if (/^[ -~]+$/.test(token)) return token;
+  throw new TaskError('token_missing', "token_file must hold the gateway's internal token, on one line");
+}

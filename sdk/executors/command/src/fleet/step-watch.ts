@@ -1,0 +1,64 @@
+/** Waits for the step that runs an offered task. Passes its progress on, and gives up where a gateway's op would. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { awakeClock } from '@reelhost/daemon/internal';
+import { type BrokerClient, type JobHandle, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
+import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-ops/session/disk-usage';
+import { fieldsOf } from './task-op.js';
+
+/** Long enough for an executor to restart. */
+const EXECUTOR_AWAY_MS = 30_000;
+/** The SDK gives a handler 10 s after a cancel, and a program gets SIGKILL after 5 s. */
+const STOP_WITHIN_MS = 8_000;
+
+/** @throws TaskError, after it has cancelled the step */
+export async function awaitStep(
+  client: BrokerClient,
+  step: JobHandle,
+  job: TaskContext,
+  folder: string,
+  bounds: SessionBounds,
+): Promise<JobOutcome> {
+  const ended = new AbortController();
+  relayProgress(step, job).catch(() => undefined);
+  try {
+    return await Promise.race([step.outcome, watch(AbortSignal.any([ended.signal, job.signal]))]);
+  } catch (error) {
+    // The session's folder is removed next, so the program should be gone.
+    await step.cancel({ waitMs: STOP_WITHIN_MS }).catch(() => undefined);
+    throw error;
+  } finally {
+    ended.abort();
+  }
+
+  async function watch(signal: AbortSignal): Promise<never> {
+    const startedAt = awakeClock.now();
+    let servedAt = startedAt;
+    let hasWaited = false;
+    for (let next: TaskError | number = WATCH_MS; ; next = await checkRunning(folder, bounds, new Map())) {
+      if (next instanceof TaskError) throw next;
+      await wait(next, undefined, { signal });
+      // The task goes on while the broker is away.
+      const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
+      const { waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
+      const { reason, message } = fieldsOf(waiting);
+      const now = awakeClock.now();
+      if (reason !== 'executor') servedAt = now;
+      if (now > servedAt + EXECUTOR_AWAY_MS)
+        throw new TaskError(
+          'executor_unavailable',
+          `no executor has served the task for ${EXECUTOR_AWAY_MS / 1_000} s`,
+        );
+      // The gateway's clock runs on while the task stands still.
+      if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
+        throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
+      if (reason !== undefined) job.progress({ stage: 'waiting', detail: `waiting for ${message}` });
+      else if (hasWaited) job.progress({ stage: 'running' });
+      hasWaited = reason !== undefined;
+    }
+  }
+}
+
+async function relayProgress(step: JobHandle, job: TaskContext): Promise<void> {
+  for await (const { stage, percent, detail } of step.progress())
+    job.progress({ stage, ...(percent !== undefined && { percent }), ...(detail !== undefined && { detail }) });
+}
