@@ -44,6 +44,8 @@ export interface ContainerPlan {
   readonly maxFileBytes?: number;
   /** Further variables, as `NAME=value`. A dedicated container has its own. */
   readonly variables?: readonly string[];
+  /** Asks for Docker's built-in seccomp profile instead of the engine's default. */
+  readonly builtinSeccomp?: boolean;
   /** For the control of the probe, and for a benchmark if the owner allows it. */
   readonly network?: 'bridge';
   readonly dedicated?: DedicatedPlan;
@@ -77,8 +79,9 @@ export async function makeContainer(
   const { profile, asFile } = plan.dedicated?.seccomp ?? {};
   const folder = asFile ? await mkdtemp(join(tmpdir(), 'reelhost-seccomp-')) : undefined;
   const file = folder && join(folder, 'profile.json');
+  const seccomp = file ?? profile ?? (plan.builtinSeccomp ? 'builtin' : undefined);
   // Without this division dockerode puts everything into the URL too.
-  const request = { _query: { name }, _body: hardened(plan, file ?? profile) };
+  const request = { _query: { name }, _body: hardened(plan, seccomp) };
   try {
     if (file && profile) await writeFile(file, profile);
     await engine.call((abortSignal) => engine.docker.createContainer({ ...request, abortSignal }), { signal });

@@ -48,7 +48,7 @@ export const OPTIONS = {
   },
   'op-processes': {
     value: 'N',
-    help: 'maximum number of processes and threads of one command\n(default: 256; on a paired host 512)',
+    help: 'maximum number of processes and threads of one command\n(default: 256, or 512 on a paired host, plus 64 per CPU)',
     read: wholeNumber(16),
   },
   'stall-sec': {

@@ -14,13 +14,27 @@ export const DELEGATION_FIX =
   'rootless engines need cgroup v2 with its controllers delegated: run "sudo systemctl edit user@.service", ' +
   'add "Delegate=cpu cpuset io memory pids" under [Service], and reboot';
 
-/** Undefined if the engine claims seccomp and the limits on memory, processes and `cpu`. */
+type ReportedEngine = EngineIdentity & { readonly support: EngineSupport };
+
+const seccompOption = (support: EngineSupport): string | undefined =>
+  support.SecurityOptions?.find((option) => option.startsWith('name=seccomp'));
+
+/**
+ * Whether containers must ask for Docker's built-in seccomp profile, because the engine applies none by default. Any
+ * other default stays, since the owner's profile may be stricter.
+ */
+export function needsBuiltinSeccomp({ container, support }: ReportedEngine): boolean {
+  return container === 'docker' && seccompOption(support)?.endsWith('=unconfined') === true;
+}
+
+/** Undefined if the engine claims seccomp for containers of this `plan`, and the limits on memory, processes and `cpu`. */
 export function enforcementProblem(
-  { container, containerMode, support }: EngineIdentity & { readonly support: EngineSupport },
+  { container, containerMode, support }: ReportedEngine,
   cpu: Limit,
+  plan: { readonly builtinSeccomp?: boolean } = {},
 ): string | undefined {
-  const seccomp = support.SecurityOptions?.find((option) => option.startsWith('name=seccomp'));
-  if (seccomp === undefined || seccomp.endsWith('=unconfined'))
+  const seccomp = seccompOption(support);
+  if (seccomp === undefined || (seccomp.endsWith('=unconfined') && !plan.builtinSeccomp))
     return 'the engine filters no system calls (seccomp is off)';
   if (containerMode === 'rootless' && support.CgroupVersion === '1')
     return `the engine ignores all limits; ${DELEGATION_FIX}`;

@@ -34,6 +34,7 @@ const OPEN_VOLUME = `if (fs.statSync('${WORKSPACE}').uid === 0) fs.chmodSync('${
 /** What a new workspace gets. */
 export interface KeeperPlan {
   readonly image: string;
+  readonly builtinSeccomp: boolean;
   readonly quota: Quota;
   readonly layout: ImageLayout;
   /** Changes the copy of the template, before any op sees it. */
@@ -91,7 +92,7 @@ async function create(
   engine: Engine,
   name: string,
   session: BoxSession,
-  { image }: KeeperPlan,
+  { image, builtinSeccomp }: KeeperPlan,
   signal: AbortSignal,
 ): Promise<void> {
   const { docker } = engine;
@@ -100,6 +101,7 @@ async function create(
   await engine.call((abortSignal) => docker.createVolume({ ...volume, abortSignal }), { signal });
   const plan: ContainerPlan = {
     image,
+    builtinSeccomp,
     argv: ['sleep', String(KEEPER_SEC)],
     labels,
     memoryBytes: AGENT_BYTES,

@@ -7,7 +7,7 @@
  */
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { enforcementProblem } from '@reelhost/containers/enforcement';
+import { enforcementProblem, needsBuiltinSeccomp } from '@reelhost/containers/enforcement';
 import { type Engine, statusOf } from '@reelhost/containers/engine';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
 import { labels } from '@reelhost/containers/labels';
@@ -42,6 +42,7 @@ export interface Proven {
   readonly memoryBytes: number;
   readonly processes: number;
   readonly cores: number;
+  readonly builtinSeccomp: boolean;
 }
 
 /** The engine of this computer, if it has one that holds. */
@@ -147,10 +148,11 @@ export class Proof {
       image: known.Id,
       landmarks,
       quota: { workspaceBytes, workspaceFiles, reserveBytes },
-      ...commandLimits(this.options, pairing, found.memoryBytes),
+      ...commandLimits(this.options, pairing, found),
       cores: found.cores,
+      builtinSeccomp: needsBuiltinSeccomp(found),
     };
-    const unfit = memoryProblem(found, proven) ?? enforcementProblem(found, 'CpuCfsQuota');
+    const unfit = memoryProblem(found, proven) ?? enforcementProblem(found, 'CpuCfsQuota', proven);
     if (unfit !== undefined) return unfit;
     // It is opened before the probe, so no end of the engine goes unnoticed.
     const events = await this.#events(engine);

@@ -4,12 +4,13 @@ import { commandLimits } from './command-limits.js';
 const GIB = 1024 ** 3;
 
 it.each([
-  ['no', 16 * GIB, {}, 2 * GIB, 256],
-  ['needs_their_image', 16 * GIB, {}, 4 * GIB, 512],
-  ['allows_own_image', 0, {}, 4 * GIB, 512],
-  ['needs_their_image', 3.75 * GIB, {}, 3 * GIB, 512],
-  ['needs_their_image', 16 * GIB, { memoryBytes: 2 * GIB, processes: 256 }, 2 * GIB, 256],
-  ['needs_their_image', 8 * GIB, { memoryBytes: 7 * GIB }, 7 * GIB, 512],
-])('pairing %s, an engine of %i bytes and the limits %j', (pairing, engineBytes, set, memoryBytes, processes) => {
-  expect(commandLimits(set, pairing, engineBytes)).toEqual({ memoryBytes, processes });
+  ['no', 2, 16 * GIB, {}, 2 * GIB, 384],
+  ['no', 32, 16 * GIB, {}, 2 * GIB, 2_304],
+  ['needs_their_image', 16, 16 * GIB, {}, 4 * GIB, 1_536],
+  ['allows_own_image', 2, 0, {}, 4 * GIB, 640],
+  ['needs_their_image', 2, 3.75 * GIB, {}, 3 * GIB, 640],
+  ['needs_their_image', 32, 16 * GIB, { memoryBytes: 2 * GIB, processes: 256 }, 2 * GIB, 256],
+  ['needs_their_image', 2, 8 * GIB, { memoryBytes: 7 * GIB }, 7 * GIB, 640],
+])('pairing %s, %i CPUs, %i bytes and the limits %j', (pairing, cores, bytes, set, memoryBytes, processes) => {
+  expect(commandLimits(set, pairing, { cores, memoryBytes: bytes })).toEqual({ memoryBytes, processes });
 });

@@ -13,13 +13,19 @@ const GIB = 1024 ** 3;
 const UNPAIRED: CommandLimits = { memoryBytes: 2 * GIB, processes: 256 };
 const PAIRED: CommandLimits = { memoryBytes: 4 * GIB, processes: 512 };
 const PAIRED_MEMORY_SHARE = 0.8;
+/** The limit counts threads, and the bundler, each tab of the browser and ffmpeg size their thread pools by the CPUs. */
+const PROCESSES_PER_CPU = 64;
 
-/** `engineBytes` is the memory of the container engine's machine, or 0 if it is unknown. */
-export function commandLimits(configured: ConfiguredLimits, pairing: Pairing, engineBytes: number): CommandLimits {
-  const share = Math.floor(engineBytes * PAIRED_MEMORY_SHARE) || Number.POSITIVE_INFINITY;
+/** `machine` is the container engine's. A command sees all of its CPUs. Its memory is 0 if it is unknown. */
+export function commandLimits(
+  configured: ConfiguredLimits,
+  pairing: Pairing,
+  machine: { readonly cores: number; readonly memoryBytes: number },
+): CommandLimits {
+  const share = Math.floor(machine.memoryBytes * PAIRED_MEMORY_SHARE) || Number.POSITIVE_INFINITY;
   const defaults = pairing === 'no' ? UNPAIRED : { ...PAIRED, memoryBytes: Math.min(PAIRED.memoryBytes, share) };
   return {
     memoryBytes: configured.memoryBytes ?? defaults.memoryBytes,
-    processes: configured.processes ?? defaults.processes,
+    processes: configured.processes ?? defaults.processes + PROCESSES_PER_CPU * machine.cores,
   };
 }
