@@ -127,6 +127,7 @@ const FOREIGN = /^sdk\/(?:go|python)\//;
 const FOR_TESTS = [
   '@reelhost/conformance',
   '@reelhost/fixtures/bencher',
+  '@reelhost/fixtures/engines',
   '@reelhost/fixtures/harness',
   '@reelhost/fixtures/media',
 ];
