@@ -18,6 +18,7 @@ import { Journal } from './journal.js';
 import { ABANDON_AFTER_SEC, Keepalive } from './keepalive.js';
 import { Lookahead } from './lookahead.js';
 import { MediaSession } from './media-session.js';
+import { hashOf, OpLog } from './op-log.js';
 import { Places } from './places.js';
 import { findRoute } from './routing.js';
 import { CANCEL_WITHIN_MS, type Session } from './session.js';
@@ -70,12 +71,21 @@ export class Engine {
     work: (session: MediaSession) => Promise<T>,
     options: WorkOptions & { readonly jobType?: 'video.compile' | 'video.analyze.extract' } = {},
   ): Promise<T> {
+    return this.#media(work, options, options.executionId !== undefined);
+  }
+
+  #media<T>(
+    work: (session: MediaSession) => Promise<T>,
+    options: WorkOptions & { readonly jobType?: JobOrder['jobType'] },
+    isResumable: boolean,
+  ): Promise<T> {
     const { jobType = 'video.compile' } = options;
     return this.#inTurn(options, async (ids) => {
       const spec = { ...ids, ...(jobType === 'video.compile' && { mode: 'Reencode' }) };
       const context = this.#context(options, { ...ids, jobType, spec });
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
-      return await finished(new MediaSession(context, places), work).finally(() => places.clean(this.#filesForCleanup));
+      const log = isResumable ? this.#storedLog(options, context) : new OpLog();
+      return await finished(new MediaSession(context, log, places), work).finally(() => this.#clean(log, places));
     });
   }
 
@@ -92,7 +102,8 @@ export class Engine {
       api: this.#api,
       files: this.files,
       warn: (text) => this.#warn(text),
-      media: (work, options) => this.media(work, options),
+      // An encode resumes from its work folder. No execution of its jobs is used twice.
+      media: (work, options) => this.#media(work, options, false),
       route: (options, patience) => {
         const { order, mayMove } = this.#context(options, {
           jobType: 'video.compile',
@@ -117,11 +128,31 @@ export class Engine {
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
       const folder = folderOf(options, 'agentFiles/sandbox-journal', ids.executionId);
       const journal = new Journal(places.store, folder, options.signal);
-      return await finished(new WorkspaceSession(context, places, journal), work).finally(async () => {
+      const log = options.executionId === undefined ? new OpLog() : this.#storedLog(options, context);
+      return await finished(new WorkspaceSession(context, log, places, journal), work).finally(async () => {
         await journal.remove(this.#filesForCleanup);
-        await places.clean(this.#filesForCleanup);
+        await this.#clean(log, places);
       });
     });
+  }
+
+  #storedLog(options: WorkOptions, { order, signal, onEvent, warn }: SessionContext): OpLog {
+    return new OpLog({
+      store: this.#filesFor(options),
+      key: `${folderOf(options, 'op-logs', order.executionId)}${hashOf(order.stepId)}.json`,
+      request: hashOf([order.jobType, order.spec, order.orgId, order.requires, order.maxOutputBytes]),
+      signal,
+      warn: (why) => {
+        onEvent?.({ type: 'warning', why });
+        warn(why);
+      },
+    });
+  }
+
+  async #clean(log: OpLog, places: Places): Promise<void> {
+    // A log that stays behind expires with the store's other files.
+    await log.remove(this.#filesForCleanup).catch(() => undefined);
+    await places.clean(this.#filesForCleanup);
   }
 
   /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */

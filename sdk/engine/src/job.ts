@@ -57,7 +57,7 @@ const MAX_TEXT_LENGTH = 256;
 const MAX_MESSAGE_LENGTH = 1_000;
 
 /**
- * Creates the job, or finds it again. Returns undefined if it ended in an earlier life of this engine.
+ * Creates the job, or finds it again. Returns undefined if it has ended or is being cancelled.
  * @throws Refused, GatewayAway
  */
 export async function createJob(
@@ -65,13 +65,16 @@ export async function createJob(
   order: JobOrder,
   purpose: string,
   patience: Patience,
-): Promise<string | undefined> {
+): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
   const { maxOutputBytes, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
   const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes } };
   const answer = await api.call('POST', '/jobs', body, patience);
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
-  return isOver(answer.body) ? undefined : String(answer.body['id']);
+  const { id, state, cancel, created } = answer.body;
+  if (isOver(answer.body) || cancel != null) return undefined;
+  // The specification has no field for this. A job that does not run yet has at least seen no op.
+  return { id: String(id), isNew: answer.status === 201 || (created ?? state !== 'Running') === true };
 }
 
 /** Reads a job. @throws Refused if it does not exist */

@@ -3,12 +3,12 @@
  * workspace journal). Each change has an entry `{seq}.json` and each written file its content `{seq}.bin`. The width of
  * the number is fixed, so a listing has the order of the changes.
  *
- * The journal outlives this process. The next one with the same execution reads it and continues.
+ * A restarted program makes its changes again, perhaps other ones. So the entries of an earlier run are never restored.
  */
 import { posix } from 'node:path';
 import { type FileStore, listAll, removeAll } from './file-store.js';
 import type { Json } from './gateway-api.js';
-import { readSmall, upload } from './transfer.js';
+import { type Digest, writeSmall } from './transfer.js';
 
 /** One change of the workspace. */
 interface Entry {
@@ -37,7 +37,9 @@ export interface Folded {
 
 /** The journal of one execution. `prefix` ends with a slash. */
 export class Journal {
-  #entries: Promise<Entry[]> | undefined;
+  readonly #entries: Entry[] = [];
+  #firstSequence: number | undefined;
+  #isUsed = false;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -65,12 +67,13 @@ export class Journal {
 
   async fold(): Promise<Folded> {
     await this.#last;
-    return fold(await this.#all());
+    this.#isUsed = true;
+    return fold(this.#entries);
   }
 
   /** The workspace does not outlive its execution, and neither does its journal. */
   async remove(store: FileStore): Promise<void> {
-    if (this.#entries !== undefined) await removeAll(store, this.prefix);
+    if (this.#isUsed) await removeAll(store, this.prefix);
   }
 
   /** One change after the other, in the order of the calls. */
@@ -79,39 +82,28 @@ export class Journal {
     change: (name: string) => Promise<Omit<Entry, 'sequence' | 'path' | 'recordedAt'>>,
   ): Promise<void> {
     const result = this.#last.then(async () => {
-      const entries = await this.#all();
-      const sequence = (entries.at(-1)?.sequence ?? -1) + 1;
+      this.#isUsed = true;
+      this.#firstSequence ??= await this.#nextFreeSequence();
+      const sequence = this.#firstSequence + this.#entries.length;
       const name = `${this.prefix}${String(sequence).padStart(8, '0')}`;
       const recordedAt = new Date().toISOString();
       const entry = { sequence, path: posix.normalize(path), ...(await change(name)), recordedAt };
       await this.#put(`${name}.json`, Buffer.from(JSON.stringify(entry)));
-      entries.push(entry);
+      this.#entries.push(entry);
     });
     this.#last = result.catch(() => undefined);
     return result;
   }
 
-  #all(): Promise<Entry[]> {
-    this.#entries ??= this.#load();
-    return this.#entries;
+  /** A `hydrate` of the earlier run may still read that run's files, so they are not overwritten. */
+  async #nextFreeSequence(): Promise<number> {
+    const last = (await listAll(this.store, this.prefix)).at(-1);
+    return last === undefined ? 0 : Number.parseInt(last.slice(this.prefix.length), 10) + 1;
   }
 
-  async #load(): Promise<Entry[]> {
-    const keys = (await listAll(this.store, this.prefix)).filter((key) => key.endsWith('.json'));
-    const entries: Entry[] = [];
-    for (const key of keys) {
-      const text = await readSmall(() => this.store.presign({ method: 'GET', key }), this.signal);
-      entries.push(JSON.parse(text) as Entry);
-    }
-    return entries;
-  }
-
-  #put(key: string, content: Uint8Array): ReturnType<typeof upload> {
+  #put(key: string, content: Uint8Array): Promise<Digest> {
     const url = (): Promise<string> => this.store.presign({ method: 'PUT', key, maxBytes: content.length });
-    const open = async function* (): AsyncGenerator<Uint8Array> {
-      yield content;
-    };
-    return upload(url, { bytes: content.length, open }, this.signal);
+    return writeSmall(url, content, this.signal);
   }
 }
 

@@ -51,8 +51,11 @@ export class MediaSession extends TransferSession {
 
   /** Brings a file into the session under the name `path`. @throws OpFailed stage_failed, file_too_large, disk_full */
   async stage(source: Source, path: string, options: StageOptions = {}): Promise<void> {
-    const step = await this.stagingInTurn(source, path, options);
-    this.#done.push({ step, result: await this.run(step) });
+    const staging = this.stagingInTurn(source, path, options);
+    await this.runStage(
+      source,
+      staging.then((step) => this.#replayed(step)),
+    );
   }
 
   /**
@@ -62,7 +65,7 @@ export class MediaSession extends TransferSession {
    */
   async ffmpeg(words: readonly string[], options: RunOptions = {}): Promise<string> {
     if (!Array.isArray(words)) throw new TypeError("ffmpeg() takes an array, such as ['-i', 'in.mov', 'out.mp4']");
-    const argv = words[0] === 'ffmpeg' ? words.slice(1) : words;
+    const argv = words[0] === 'ffmpeg' ? words.slice(1) : [...words];
     const label = options.label ?? `ffmpeg ${argv.at(-1) ?? ''}`;
     return await this.#ffmpeg(this.#program('ffmpeg', label, argv, options), !onlyMeasures(argv));
   }
@@ -90,8 +93,7 @@ export class MediaSession extends TransferSession {
       ffprobe: async (argv) => {
         const isSample = !argv.includes('-show_format');
         const step = this.#program('ffprobe', `${isSample ? 'sample' : 'probe'} ${argv.at(-1)}`, argv, options);
-        const result = await this.run(step);
-        if (!isSample) this.#done.push({ step, result });
+        const result = await this.run(isSample ? step : this.#replayed(step));
         const { exitCode, stdout = '', stderrTail = '' } = result;
         return { exitCode: Number(exitCode), stdout: String(stdout), stderrTail: String(stderrTail) };
       },
@@ -111,8 +113,7 @@ export class MediaSession extends TransferSession {
     const label = options.label ?? `probe ${path}`;
     const argv = ['-v', 'error', '-of', 'json', '-show_format', '-show_streams', ...(options.inputOptions ?? []), path];
     const step = this.#program('ffprobe', label, argv, options);
-    const result = await this.run(step);
-    this.#done.push({ step, result });
+    const result = await this.run(this.#replayed(step));
     if (result['exitCode'] !== 0) {
       throw new ProgramFailed(label, Number(result['exitCode']), String(result['stderrTail'] ?? ''));
     }
@@ -160,9 +161,7 @@ export class MediaSession extends TransferSession {
     // A replay must not see what the caller changes later.
     const copy = JSON.parse(JSON.stringify(args)) as Json;
     const step = { op: name, label, args: () => copy, timeoutSec };
-    const result = await this.run(step);
-    if (replay) this.#done.push({ step, result });
-    return result;
+    return await this.run(replay ? this.#replayed(step) : step);
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
@@ -172,10 +171,13 @@ export class MediaSession extends TransferSession {
     }
   }
 
+  #replayed(step: Step): Step {
+    return { ...step, record: (result) => this.#done.push({ step, result }) };
+  }
+
   async #ffmpeg(step: Step, writesFiles: boolean): Promise<string> {
-    const result = await this.run(step);
     // A failed run may leave files too, so it is repeated like the others.
-    if (writesFiles) this.#done.push({ step, result });
+    const result = await this.run(writesFiles ? this.#replayed(step) : step);
     const log = String(result['stderrTail'] ?? '');
     if (result['exitCode'] !== 0) throw new ProgramFailed(step.label, Number(result['exitCode']), log);
     return log;

@@ -16,9 +16,11 @@ import {
   type JobOrder,
   type OpenJob,
   oneLine,
+  readJob,
 } from './job.js';
 import type { Lookahead } from './lookahead.js';
 import { type Need, withNeed } from './needs.js';
+import type { OpLog } from './op-log.js';
 import { QueueWait } from './queue.js';
 import { expectsRunners, findRoute, runnersOf } from './routing.js';
 
@@ -35,11 +37,14 @@ const EXPECT_WITHIN_MS = 300_000;
 const EXPECT_EVERY_MS = 2_000;
 /** The gateway keeps a job a little longer than its time limit. */
 const AFTER_THE_END_MS = 60_000;
+/** Longer than a gateway waits for a runner to confirm a cancel. */
+const CANCELLED_WITHIN_SEC = 30;
 
 export class Placement {
   /** The running job. */
   open: OpenJob | undefined;
   readonly #context: SessionContext;
+  readonly #log: OpLog;
   readonly #line: string;
   #order: JobOrder;
   #ticket: ReturnType<Lookahead['join']> | undefined;
@@ -53,9 +58,10 @@ export class Placement {
   #handedBack = 0;
   readonly #moves: Fault[] = [];
 
-  constructor(context: SessionContext) {
+  constructor(context: SessionContext, log: OpLog) {
     const { order, mayMove, startWithinMs, stalledAfterMs } = context;
     this.#context = context;
+    this.#log = log;
     this.#order = order;
     this.#line = JSON.stringify([
       order.jobType,
@@ -140,6 +146,15 @@ export class Placement {
     });
   }
 
+  /** Ends a job of an earlier run that this run cannot use. That is no fault of its runner. */
+  async startOver(why: string, patience: Patience = this.patience): Promise<void> {
+    const jobId = this.#job?.id;
+    await this.end(patience);
+    // Only then may the same execution open another session.
+    if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
+    this.#context.onEvent?.({ type: 'lost', why });
+  }
+
   /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */
   async moveOff(fault: Fault, failure: Failure, isLastChance: boolean): Promise<boolean> {
     const { api, signal, startWithinMs = EXPECT_WITHIN_MS } = this.#context;
@@ -174,7 +189,7 @@ export class Placement {
   /** Cancels the job, or ends it as failed. Never throws. */
   async end(patience: Patience, failure?: Failure): Promise<void> {
     const { api } = this.#context;
-    const asked = this.#asked && (await createJob(api, this.#order, this.#asked, patience).catch(() => undefined));
+    const asked = this.#asked && (await createJob(api, this.#order, this.#asked, patience).catch(() => undefined))?.id;
     const jobId = this.#job?.id ?? asked;
     if (jobId !== undefined) await (failure ? failJob(api, jobId, failure, patience) : cancelJob(api, jobId, patience));
     // An interrupted call may not have arrived. The cancel that follows an abort repeats it.
@@ -215,15 +230,17 @@ export class Placement {
   async #create(patience: Patience): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec } = this.#order;
-    let id: string | undefined;
-    while (id === undefined) {
+    for (;;) {
       this.#jobCount += 1;
       this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
-      id = await createJob(api, this.#order, this.#asked, patience);
+      const job = await createJob(api, this.#order, this.#asked, patience);
+      this.#asked = undefined;
+      if (job === undefined) continue;
+      const { id, isNew } = job;
+      this.#job = { id, release: abandonAfterSec === undefined ? undefined : keepalive.hold(id, abandonAfterSec) };
+      if (await this.#log.claim(id, isNew)) return id;
+      await this.startOver('the earlier job of this execution has other options, or no log of its ops', patience);
     }
-    this.#asked = undefined;
-    this.#job = { id, release: abandonAfterSec === undefined ? undefined : keepalive.hold(id, abandonAfterSec) };
-    return id;
   }
 
   async #countLoss(): Promise<void> {

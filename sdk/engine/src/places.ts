@@ -3,7 +3,7 @@
  * keeps its old one.
  */
 
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdtemp, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { pipeline } from 'node:stream/promises';
 import { fitStem } from '@reelhost/media/internal';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
 import { flushFolder, makeFolder } from './folders.js';
-import { type Content, type Digest, download, type Moved, upload } from './transfer.js';
+import { type Content, type Digest, download, type Moved, readVersion, upload } from './transfer.js';
 
 /** A file of this computer, bytes, a stream, or an object of the store. */
 export type Source = string | Uint8Array | Readable | { readonly key: string };
@@ -67,12 +67,36 @@ export class Places {
     const url = (): Promise<string> => this.store.presign({ method: 'GET', key });
     const bytes = download(url, digest, this.signal, moved);
     if (typeof to === 'string') await writeWhole(to, bytes);
-    else if (!('key' in to)) await pipeline(bytes, to);
+    else if (!('key' in to)) await writeStream(to, bytes);
     else {
       for await (const _ of bytes); // Only the digest matters.
       return await this.#move(key, to.key, digest.bytes);
     }
     await this.store.remove([key]);
+  }
+
+  isMissing(key: string): Promise<boolean> {
+    return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).then(
+      () => false,
+      isMissingObject,
+    );
+  }
+
+  /** Whether the destination is known to have this content already. */
+  async holds(to: Destination, digest: Digest): Promise<boolean> {
+    if (typeof to !== 'string' && !('key' in to)) return false;
+    try {
+      if (typeof to === 'string') return await hasDigest(to, digest);
+      for await (const _ of download(() => this.store.presign({ method: 'GET', key: to.key }), digest, this.signal));
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Changes with the object's content. An object that cannot be read equals no other; its runner reports the error. */
+  versionOf(key: string): Promise<string> {
+    return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).catch(() => randomUUID());
   }
 
   /** Moves an object among the files of this execution. @returns its new key */
@@ -115,6 +139,35 @@ async function fileAt(path: string): Promise<Content> {
   const { size } = await stat(path);
   // A file that grows meanwhile is sent as it was.
   return { bytes: size, open: () => createReadStream(path, { start: 0, end: Math.max(0, size - 1) }) };
+}
+
+async function hasDigest(path: string, { bytes, sha256 }: Digest): Promise<boolean> {
+  const found = await stat(path);
+  if (!found.isFile() || found.size !== bytes) return false;
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  return hash.digest('hex') === sha256;
+}
+
+/** The gateway's store and a bucket throw different classes. */
+export function isMissingObject(error: unknown): boolean {
+  return error instanceof Error && 'status' in error && error.status === 404;
+}
+
+/** A pipeline destroys its stream at an error. A missing object is published again, so it must leave the stream open. */
+async function writeStream(to: Writable, bytes: AsyncGenerator<Uint8Array>): Promise<void> {
+  // The pipeline reports an error that the stream has had meanwhile.
+  to.once('error', () => undefined);
+  const first = bytes.next();
+  await first.catch((error: unknown) => {
+    if (isMissingObject(error)) throw error;
+  });
+  const all = async function* (): AsyncGenerator<Uint8Array> {
+    const { done, value } = await first;
+    if (done !== true) yield value;
+    yield* bytes;
+  };
+  await pipeline(all(), to).finally(() => bytes.return(undefined));
 }
 
 async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {

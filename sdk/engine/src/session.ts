@@ -4,16 +4,19 @@
  * If the computer is lost, the session begins again on another one: a new job with a new key, then `restore` brings back
  * what the lost one had, then the op that was interrupted runs. The caller only sees that it took longer.
  *
- * The name of an op (its opId) comes from its place and its content. An engine that dies and starts again with the same
- * execution therefore gets the finished ops from the runner's memory and goes on where it was.
+ * A program that is restarted with the same execution gets its finished ops from the runner's memory. From its first op
+ * that differs (op-log.ts), it goes on in a new session, as after a loss.
  */
-import { createHash } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { faultOf } from '@reelhost/reelbolt-protocol/faults';
 import type { SessionContext } from './context.js';
-import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed, Refused } from './errors.js';
-import { type Json, messageOf, sleep, throwIfCancelled } from './gateway-api.js';
-import { type Failure, isOver, JobLost, readJob, whyOver } from './job.js';
+import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed } from './errors.js';
+import { type Json, sleep, throwIfCancelled } from './gateway-api.js';
+import { type Failure, JobLost, type OpenJob, readJob } from './job.js';
 import { needOf } from './needs.js';
+import { Diverged, hashOf, type OpLog, type Outcome } from './op-log.js';
+import { PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
 import { Placement } from './placement.js';
 import type { Moved } from './transfer.js';
 
@@ -26,14 +29,21 @@ export interface Step {
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */
   readonly done?: () => Promise<void>;
+  /** Runs after the first success only, before the next op. It records what `restore` needs. */
+  readonly record?: (result: Json) => unknown;
+  /** What decides the op's effect, where that is not `args`: a signed URL is new at each try. */
+  readonly identity?: (args: Json) => unknown;
+  /** What a rebuilt session runs in place of this step. */
+  readonly replay?: Step;
+  /** The program did not ask for this op, so its next run need not repeat it. */
+  readonly isUnlogged?: boolean;
 }
 
 /** Tries of an op whose error may pass. */
 const MAX_TRIES = 4;
-const RETRY_MS = 500;
 /** A new URL helps against these, even if the runner calls them final. */
 const WITH_A_NEW_URL = new Set(['stage_failed', 'publish_failed']);
-const PROGRESS_MS = 1_000;
+const READ_ONLY_OPS = new Set(['publish', 'stat', 'read', 'list', 'ffprobe', 'readFile', 'listFiles']);
 const END_WITHIN_MS = 30_000;
 /** How long failed work tries to end its job. */
 export const CANCEL_WITHIN_MS = 10_000;
@@ -45,38 +55,63 @@ class Relocated extends Error {}
 export abstract class Session {
   readonly #context: SessionContext;
   protected readonly placement: Placement;
-  /** The place of each step in the work. A repeated step keeps it, so it keeps its opId too. */
-  readonly #places = new WeakMap<Step, number>();
-  #stepCount = 0;
+  protected readonly log: OpLog;
+  /** How many of the program's steps may have changed the session's files. */
+  protected changeCount = 0;
+  #restoredJob: OpenJob | undefined;
+  #lastReturn: Promise<unknown> = Promise.resolve();
   #lastOp: string | undefined;
   #hasFailed = false;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(context: SessionContext) {
+  constructor(context: SessionContext, log: OpLog) {
     this.#context = context;
-    this.placement = new Placement(context);
+    this.placement = new Placement(context, log);
+    this.log = log;
   }
 
   /** Brings a new and empty session to where the lost one was. */
   protected abstract restore(attempt: (step: Step) => Promise<Json>): Promise<void>;
 
   /** Runs an op after all earlier ones. @throws EngineError */
-  protected run(step: Step): Promise<Json> {
-    this.#stepCount += 1;
-    this.#places.set(step, this.#stepCount);
-    const result = this.#last.then(() => this.#perform(step));
+  protected run(step: Step | Promise<Step>): Promise<Json> {
+    const prepared = Promise.resolve(step);
+    // A failed upload is reported in its turn.
+    prepared.catch(() => undefined);
+    return this.inCallOrder(this.inTurn(async () => this.perform(await prepared)));
+  }
+
+  /** Gives `work` the session after all earlier ops. */
+  protected inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
     this.#last = result.catch(() => undefined);
     return result;
+  }
+
+  /**
+   * In resumable work, calls return in the order in which they were made. Branches that run side by side then send their
+   * ops in the same order in every run, however long each transfer takes.
+   */
+  protected inCallOrder<T>(call: Promise<T>): Promise<T> {
+    if (!this.log.isResumable) return call;
+    // The pause lets the previous caller make its next call first.
+    this.#lastReturn = Promise.allSettled([this.#lastReturn, call]).then(() => setImmediate());
+    return this.#lastReturn.then(() => call);
   }
 
   /** Ends the session in order. Its files on the runner are removed. */
   async close(): Promise<void> {
     await this.#last;
     const { open } = this.placement;
-    if (open === undefined) return await this.cancel(END_WITHIN_MS);
+    // A `close` would wait for an op that only the earlier run wanted.
+    if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
+    // A run that starts while the session closes must not resume it.
+    await this.log.remove().catch(() => undefined);
     try {
-      await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60 });
+      await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60, isUnlogged: true }).then(
+        (outcome) => resultOf('close', outcome),
+      );
       // Only now may the same execution open another session.
       await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
       this.placement.forget();
@@ -124,7 +159,8 @@ export abstract class Session {
     };
   }
 
-  async #perform(step: Step): Promise<Json> {
+  /** Runs an op now. Call it only inside `inTurn`. */
+  protected async perform(step: Step): Promise<Json> {
     const { onEvent, signal } = this.#context;
     const { op, label } = step;
     let result: Json | undefined;
@@ -136,11 +172,16 @@ export abstract class Session {
         // A step that ran beside the failed one must not order a job that nobody would end.
         if (this.#hasFailed) throw new Cancelled('the work has ended');
         try {
-          if (this.placement.open === undefined) await this.#begin();
-          result = await this.#attempt(step);
+          await this.#prepare();
+          const outcome = await this.#attempt(step);
+          if (step.isUnlogged !== true) this.log.finished(outcome);
+          if (step.isUnlogged !== true && !isReadOnly(step)) this.changeCount += 1;
+          result = resultOf(op, outcome);
+          await step.record?.(result);
           return result;
         } catch (error) {
           if (error instanceof JobLost) await this.placement.lose(error.message, error);
+          else if (error instanceof Diverged) await this.placement.startOver(`${label} differs from the earlier run`);
           else if (!(error instanceof Relocated)) throw error;
         }
       }
@@ -152,13 +193,16 @@ export abstract class Session {
     }
   }
 
-  async #begin(): Promise<void> {
+  async #prepare(): Promise<void> {
     try {
-      await this.placement.begin();
+      if (this.placement.open === undefined) await this.placement.begin();
       if (this.#hasFailed) throw new Cancelled('the work has ended');
-      await this.restore((step) => this.#attempt(step));
+      // The earlier run restored this job after its inherited steps, so this run does that at the same point.
+      if (this.#restoredJob === this.placement.open || this.log.hasInherited) return;
+      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
+      this.#restoredJob = this.placement.open;
     } catch (error) {
-      if (error instanceof JobLost || error instanceof Relocated) throw error;
+      if (error instanceof JobLost || error instanceof Relocated || error instanceof Diverged) throw error;
       // The next op must not meet a session that is half restored.
       await this.placement.end(
         { until: error instanceof GatewayAway ? 0 : Date.now() + CANCEL_WITHIN_MS },
@@ -168,27 +212,28 @@ export abstract class Session {
     }
   }
 
-  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, Relocated, OpFailed */
-  async #attempt(step: Step): Promise<Json> {
-    this.#lastOp = step.op;
+  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, Relocated, Diverged */
+  async #attempt(step: Step): Promise<Outcome> {
+    const { op, label, timeoutSec = this.#context.order.timeoutSec, isUnlogged = false } = step;
+    this.#lastOp = op;
     for (let tries = 1; ; tries += 1) {
-      if (this.placement.open === undefined) throw new Cancelled('the work has ended');
-      const { jobId, sessionId } = this.placement.open;
-      const args = await step.args(jobId);
-      const opId = `${this.#places.get(step) ?? 0}-${tries}-${contentOf(step.op, args)}`;
-      const answer = await this.#ask({ jobId, sessionId, opId }, step, args);
-      const need = needOf(step.op, args, answer);
-      if (need !== undefined && (await this.placement.moveFor(need, step.op))) throw new Relocated();
-      if (answer['ok'] === true) {
-        await step.done?.();
-        return (answer['result'] ?? {}) as Json;
-      }
-      await this.#beforeRetry(step, (answer['error'] ?? {}) as Json, tries);
+      const { open, patience } = this.placement;
+      if (open === undefined) throw new Cancelled('the work has ended');
+      const args = await step.args(open.jobId);
+      const digest = hashOf([op, (await step.identity?.(args)) ?? args]);
+      if (this.log.hasInherited && !isUnlogged) return this.log.inherit(digest);
+      const opId = isUnlogged ? randomUUID() : await this.log.next(digest);
+      const answer = await requestOp(this.#context, open, { opId, op, args, timeoutSec, label }, patience);
+      const need = needOf(op, args, answer);
+      if (need !== undefined && (await this.placement.moveFor(need, op))) throw new Relocated();
+      if (answer['ok'] === true) await step.done?.();
+      else if (await this.#mayRetry(step, (answer['error'] ?? {}) as Json, tries)) continue;
+      return { digest, answer };
     }
   }
 
-  /** Returns if the same runner should try again. @throws JobLost, Relocated, OpFailed */
-  async #beforeRetry({ op, label }: Step, error: Json, tries: number): Promise<void> {
+  /** Whether the same runner should try again. @throws JobLost, Relocated */
+  async #mayRetry({ op, label }: Step, error: Json, tries: number): Promise<boolean> {
     const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
     if (code === 'op_expired') throw new JobLost(message);
     const fault = faultOf({ code, retryable });
@@ -199,62 +244,20 @@ export abstract class Session {
     const mayMove = isLasting && op !== 'close' && code !== 'unsupported_op';
     if (mayMove && (await this.placement.moveOff(fault, { class: 'runner', code, message, op }, isLast)))
       throw new Relocated();
-    if (isLast) throw new OpFailed(op, code, message);
+    if (isLast) return false;
     this.#context.onEvent?.({ type: 'retried', label, reason: code });
     await sleep(RETRY_MS * tries, this.#context.signal);
-  }
-
-  /** Asks until the runner has answered, always with the same opId. */
-  async #ask(
-    { jobId, sessionId, opId }: { jobId: string; sessionId: string; opId: string },
-    step: Step,
-    args: Json,
-  ): Promise<Json> {
-    const { api, order, signal } = this.#context;
-    const { patience } = this.placement;
-    const body = { opId, op: step.op, args, timeoutSec: step.timeoutSec ?? order.timeoutSec };
-    const progress = this.#watch(jobId, opId, step.label);
-    try {
-      for (;;) {
-        const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, patience);
-        if (answer.status === 200) return answer.body;
-        // 410 also means that the runner is away for a moment. Only the job says whether it is lost.
-        if (answer.status !== 410 && answer.status !== 409) throw new Refused(`${step.op}: ${messageOf(answer)}`);
-        const job = await readJob(api, jobId, patience);
-        if (isOver(job)) throw whyOver(job);
-        if (answer.body['error'] === 'op_cancelled') throw new Cancelled(`the work was stopped: ${messageOf(answer)}`);
-        await sleep(RETRY_MS, signal);
-      }
-    } finally {
-      clearInterval(progress);
-    }
-  }
-
-  /** Reads the job once a second while an op runs, if anybody wants to know. */
-  #watch(jobId: string, opId: string, label: string): NodeJS.Timeout | undefined {
-    const { api, signal, onEvent } = this.#context;
-    if (onEvent === undefined) return undefined;
-    let last = '';
-    const look = async (): Promise<void> => {
-      const { progress } = await readJob(api, jobId, { until: 0, signal });
-      const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
-      const now = JSON.stringify(progress);
-      if (typeof stage !== 'string' || now === last || (of !== undefined && of !== opId)) return;
-      last = now;
-      onEvent({
-        type: 'progress',
-        label,
-        stage,
-        percent: typeof percent === 'number' ? percent : undefined,
-        detail: typeof detail === 'string' ? detail : undefined,
-      });
-    };
-    return setInterval(() => void look().catch(() => undefined), PROGRESS_MS).unref();
+    return true;
   }
 }
 
-/** The digest of an op. URLs are new at each try, so they do not count. */
-function contentOf(op: string, args: Json): string {
-  const lasting = JSON.stringify(args, (name, value: unknown) => (/^(?:url|putUrl)$/.test(name) ? undefined : value));
-  return createHash('sha256').update(`${op} ${lasting}`).digest('hex').slice(0, 32);
+export function isReadOnly({ op }: Step): boolean {
+  return READ_ONLY_OPS.has(op);
+}
+
+/** @throws OpFailed */
+function resultOf(op: string, { answer }: Outcome): Json {
+  if (answer['ok'] === true) return (answer['result'] ?? {}) as Json;
+  const { code, message } = (answer['error'] ?? {}) as Json;
+  throw new OpFailed(op, String(code), String(message));
 }

@@ -176,13 +176,47 @@ async function startOf({ body }: Response): Promise<string> {
 }
 
 /** Reads a small file of our own. @throws StoreFailed, Cancelled */
-export async function readSmall(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+export function readSmall(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+  return readWith(url, signal, textOf);
+}
+
+async function readWith(
+  url: () => Promise<string>,
+  signal: AbortSignal | undefined,
+  read: (answer: Response) => Promise<string>,
+): Promise<string> {
   for (let tries = 1; ; tries += 1) {
     const answer = await request(await url(), signal, {});
     if (answer instanceof Response && answer.ok) {
-      const text = await textOf(answer).catch((error: unknown) => error as Error);
+      const text = await read(answer).catch((error: unknown) => error as Error);
       if (typeof text === 'string') return text;
       await again(text, tries, signal);
     } else await again(answer, tries, signal);
   }
+}
+
+/** Sends a small file of our own. @throws StoreFailed, Cancelled */
+export function writeSmall(
+  url: () => Promise<string>,
+  content: Uint8Array,
+  signal: AbortSignal | undefined,
+): Promise<Digest> {
+  const open = async function* (): AsyncGenerator<Uint8Array> {
+    yield content;
+  };
+  return upload(url, { bytes: content.length, open }, signal);
+}
+
+/** A string that changes with an object's content: its strong ETag, or else its SHA-256. @throws StoreFailed, Cancelled */
+export function readVersion(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+  return readWith(url, signal, async ({ headers, body }) => {
+    const etag = headers.get('etag');
+    if (etag !== null && !etag.startsWith('W/')) {
+      await body?.cancel();
+      return etag;
+    }
+    const hash = createHash('sha256');
+    for await (const chunk of body ?? []) hash.update(chunk);
+    return hash.digest('hex');
+  });
 }

@@ -7,8 +7,8 @@ export interface WorkOptions {
   /** The name in the gateway's lists, cut to 256 characters. Default: that of the first staged file. */
   readonly name?: string;
   /**
-   * Names this piece of work. Keep it, and an engine that died goes on where it was. By default it is new each time, and
-   * nobody can go on.
+   * Names this piece of work. Keep it, and an engine that died goes on where it was, as far as it repeats its calls with
+   * the same input. By default it is new each time, and nobody can go on.
    */
   readonly executionId?: string;
   /** Names a part of the execution. */

@@ -2,16 +2,19 @@
  * A Remotion project on another computer, for an agent that writes, builds and renders. Everything that is written or
  * staged goes into a journal. If the computer is lost, another one gets the workspace from there, and the interrupted op
  * runs again. What commands have made is not in the journal: run them again.
+ *
+ * A restarted program that departs from its earlier run gets a new workspace, in which its commands are repeated too.
  */
 
 import { extname } from 'node:path';
 import type { SessionContext } from './context.js';
-import { OpFailed } from './errors.js';
+import { OpFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
 import type { Journal } from './journal.js';
 import type { RunOptions } from './media-session.js';
+import type { OpLog } from './op-log.js';
 import type { Destination, Places, Source } from './places.js';
-import type { Step } from './session.js';
+import { isReadOnly, type Step } from './session.js';
 import type { Digest } from './transfer.js';
 import { type StageOptions, TransferSession } from './transfer-session.js';
 
@@ -38,9 +41,11 @@ const FORMATS = new Set(['.mp4', '.webm', '.mov', '.mkv', '.gif', '.mp3', '.wav'
 /** A session of the type `remotion.workspace-session`. */
 export class WorkspaceSession extends TransferSession {
   readonly #journal: Journal;
+  /** The changes whose results came from an earlier run. */
+  readonly #repeated: { readonly step: Step; readonly result: Json }[] = [];
 
-  constructor(context: SessionContext, places: Places, journal: Journal) {
-    super(context, places);
+  constructor(context: SessionContext, log: OpLog, places: Places, journal: Journal) {
+    super(context, log, places);
     this.#journal = journal;
   }
 
@@ -48,8 +53,12 @@ export class WorkspaceSession extends TransferSession {
     const bytes = Buffer.from(content as string);
     const text = typeof content === 'string' ? content : bytes.toString('base64');
     const args = { path, content: text, encoding: typeof content === 'string' ? 'utf8' : 'base64' };
-    await this.run({ op: 'writeFile', label: options.label ?? `write ${path}`, args: () => args });
-    await this.#journal.wrote(path, bytes);
+    await this.run({
+      op: 'writeFile',
+      label: options.label ?? `write ${path}`,
+      args: () => args,
+      record: () => this.#journal.wrote(path, bytes),
+    });
   }
 
   /** Reads a file of at most 4 MiB. @throws OpFailed file_too_large, and invalid_path if it is absent */
@@ -68,20 +77,27 @@ export class WorkspaceSession extends TransferSession {
 
   /** Deletes a file, or a folder with everything in it. */
   async deletePath(path: string): Promise<void> {
-    await this.run({ op: 'deletePath', label: `delete ${path}`, args: () => ({ path }) });
-    await this.#journal.deleted(path);
+    await this.run({
+      op: 'deletePath',
+      label: `delete ${path}`,
+      args: () => ({ path }),
+      record: () => this.#journal.deleted(path),
+    });
   }
 
   /** Brings a file into the workspace. */
   async stage(source: Source, path: string, options: StageOptions = {}): Promise<void> {
-    const { step, key } = await this.staging(source, path, options);
-    await this.#journal.staged(path, await this.run(step), key);
+    const staging = this.staging(source, path, options).then(
+      ({ step, key }): Step => ({ ...step, record: (result) => this.#journal.staged(path, result, key) }),
+    );
+    await this.runStage(source, staging);
   }
 
   /** Runs `npm run <script>` or `npx remotion <command>`. @throws OpFailed exec_not_allowed, timeout */
   async exec(command: 'npm' | 'npx', args: readonly string[], options: RunOptions = {}): Promise<CommandEnd> {
     const { timeoutSec = this.maxSec, label = [command, ...args].join(' ') } = options;
-    const step = { op: 'exec', label, args: () => ({ command, args, timeoutSec }), timeoutSec };
+    const request = { command, args: structuredClone(args), timeoutSec };
+    const step = { op: 'exec', label, args: () => request, timeoutSec };
     const { exitCode, stdout, stderr } = await this.run(step);
     return { exitCode: Number(exitCode), stdout: String(stdout), stderr: String(stderr) };
   }
@@ -98,22 +114,30 @@ export class WorkspaceSession extends TransferSession {
   ): Promise<Digest> {
     const { args = [], label = `render ${compositionId}`, timeoutSec } = options;
     const { outputName = `${compositionId}${formatOf(to)}` } = options;
-    return await this.sent(to, label, (putUrl) => ({
-      op: 'render',
-      args: async (jobId) => ({ compositionId, args, putUrl: await putUrl(jobId), outputName }),
-      timeoutSec,
-    }));
+    const request = { compositionId, args: structuredClone(args), outputName };
+    return await this.sent({ op: 'render', label, timeoutSec, path: `out/${outputName}`, args: request }, to);
   }
 
   /** Runners say `not_found` for an absent path, and ours said `invalid_path` up to 0.2.0. Callers keep getting that. */
-  protected override run(step: Step): Promise<Json> {
-    return super.run(step).catch((error: unknown) => {
+  protected override async perform(step: Step): Promise<Json> {
+    const result = await super.perform(step).catch((error: unknown) => {
       if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;
       throw new OpFailed(error.op, 'invalid_path', error.message.slice(`${error.op}: ${error.reason}: `.length));
     });
+    if (this.log.isRepeating && !isReadOnly(step) && step.isUnlogged !== true) this.#repeated.push({ step, result });
+    return result;
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
+    if (!this.log.isRebuilt) return await this.#hydrate(attempt);
+    for (const { step, result } of this.#repeated) {
+      const now = await attempt(step.replay ?? step);
+      const compared = step.op === 'stage' ? 'sha256' : 'exitCode';
+      if (now[compared] !== result[compared]) throw new ResultsDiffer(step.label, result, now);
+    }
+  }
+
+  async #hydrate(attempt: (step: Step) => Promise<Json>): Promise<void> {
     const { written, deleted } = await this.#journal.fold();
     for (const path of deleted) await attempt({ op: 'deletePath', label: `delete ${path}`, args: () => ({ path }) });
     for (let at = 0; at < written.length; at += FILES_AT_ONCE) {
@@ -124,7 +148,8 @@ export class WorkspaceSession extends TransferSession {
         url: await this.places.store.presign({ method: 'GET', key: blobKey }),
       });
       const args = async (): Promise<Json> => ({ manifest: await Promise.all(files.map(fresh)) });
-      await attempt({ op: 'hydrate', label: 'bring the workspace back', args });
+      const identity = (): unknown => files.map(({ path, sha256 }) => [path, sha256]);
+      await attempt({ op: 'hydrate', label: 'bring the workspace back', args, identity });
     }
   }
 }

@@ -3,7 +3,6 @@
  * download then only downloads them again.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { stampOf } from '@reelhost/chunked/internal';
@@ -81,16 +80,9 @@ export class StoredOutputs {
         const isGone = error instanceof StoreFailed && error.status === 404;
         if (!isGone && !(error instanceof FileDiffers)) throw error;
         // An object is removed once it is delivered.
-        if (!(await hasDigest(path, object))) return false;
+        if (!(await places.holds(path, object))) return false;
       }
     }
     return true;
   }
-}
-
-async function hasDigest(path: string, { sha256 }: Digest): Promise<boolean> {
-  if (!existsSync(path)) return false;
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
-  return hash.digest('hex') === sha256;
 }
