@@ -17,6 +17,11 @@ export interface Answer {
   readonly body: Json;
 }
 
+interface Reply extends Answer {
+  /** False for the page of a proxy. A gateway sends a JSON object, which names a failure in `error`. */
+  readonly isOwn: boolean;
+}
+
 /** How long to repeat a call, and what ends it early. */
 export interface Patience {
   /** Unix milliseconds. */
@@ -33,6 +38,11 @@ const FIRST_ANSWER_WITHIN_MS = 30_000;
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
 /** Proxies and gateways answer so when they are away themselves, or when they stood still. */
 const AWAY = new Set([408, 500, 502, 503, 504]);
+/** A proxy that finds a request too large will do so again. */
+const TOO_LARGE = new Set([413, 414, 431]);
+const NO_ROUTE = new Set([404, 405]);
+/** The routes that every gateway has. */
+const SPECIFIED = /^(?:POST \/jobs$|(?:GET|DELETE) \/jobs\/|POST \/sessions\/|GET \/runners)/;
 const UNKNOWN_CA = /self.signed certificate|issuer certificate|verify the first certificate/;
 const TRUST_ADVICE =
   'name a private CA, such as authority.pem, with --ca-file, or for a program in NODE_EXTRA_CA_CERTS';
@@ -42,6 +52,8 @@ export class GatewayApi {
   readonly #base: string;
   readonly #token: string;
   #hasAnswered = false;
+  /** The gateway itself has answered, so the address is right. */
+  #isConfirmed = false;
   /** When a call last found the gateway away, in Unix milliseconds. */
   awayAt = 0;
   /** Why the latest try failed. Undefined after an answer. */
@@ -61,7 +73,7 @@ export class GatewayApi {
     const soon = Date.now() + FIRST_ANSWER_WITHIN_MS;
     let last = 'it does not answer';
     for (let tries = 0; ; tries += 1) {
-      const answer = await this.#try(method, path, body, patience.signal);
+      const answer = await this.#ask(method, path, body, patience.signal);
       if (!(answer instanceof Error)) {
         this.#hasAnswered = true;
         this.outage = undefined;
@@ -80,7 +92,23 @@ export class GatewayApi {
     }
   }
 
-  async #try(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
+  /** One try. Once the address is confirmed, a reply that is not the gateway's own is an outage. */
+  async #ask(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
+    let reply = await this.#try(method, path, body, signal);
+    if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {
+      // A gateway that lacks one of our extensions may send the same plain 404 as a proxy that starts.
+      const probe = await this.#try('GET', '/jobs/00000000-0000-0000-0000-000000000000', undefined, signal);
+      const isUp = !(probe instanceof Error) && probe.isOwn;
+      if (isUp) reply = await this.#try(method, path, body, signal);
+      if (isUp && isPlainNoRoute(reply)) return reply;
+    }
+    if (reply instanceof Error) return reply;
+    this.#isConfirmed ||= reply.isOwn;
+    if (reply.isOwn || !this.#isConfirmed || TOO_LARGE.has(reply.status) || AWAY.has(reply.status)) return reply;
+    return new Error(`a reply with status ${reply.status} is not the gateway's own`);
+  }
+
+  async #try(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Reply | Error> {
     try {
       const response = await send(`${this.#base}${path}`, {
         method,
@@ -88,8 +116,7 @@ export class GatewayApi {
         ...(body !== undefined && { body: JSON.stringify(body) }),
         ...(signal !== undefined && { signal }),
       });
-      const text = await textOf(response);
-      return { status: response.status, body: bodyOf(response.status, text) };
+      return replyOf(response.status, await textOf(response));
     } catch (error) {
       if ((signal?.reason as Error | undefined)?.name === 'TimeoutError') this.outage = 'it does not answer';
       throwIfCancelled(signal);
@@ -125,12 +152,18 @@ export function throwIfCancelled(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new Cancelled('the work was cancelled', { cause: signal.reason });
 }
 
-function bodyOf(status: number, text: string): Json {
+function isPlainNoRoute(reply: Reply | Error): boolean {
+  return !(reply instanceof Error) && !reply.isOwn && NO_ROUTE.has(reply.status);
+}
+
+function replyOf(status: number, text: string): Reply {
   try {
     const parsed: unknown = JSON.parse(text);
-    if (typeof parsed === 'object' && parsed !== null) return parsed as Json;
+    if (typeof parsed === 'object' && parsed !== null)
+      return { status, body: parsed as Json, isOwn: status < 300 || 'error' in parsed };
   } catch {
     // A proxy in between answers with a page.
   }
-  return { message: `the gateway answered ${status}${explainStoreAnswer(status, text, '')}` };
+  const message = `the gateway answered ${status}${explainStoreAnswer(status, text, '')}`;
+  return { status, body: { message }, isOwn: text === '' && (status === 202 || status === 204) };
 }

@@ -30,6 +30,10 @@ const RETRY_MS = 500;
 const MAX_REFUSAL_BYTES = 8_192;
 const REFUSAL_WITHIN_MS = 2_000;
 const ROOM_RETRY_MS = 1_000;
+/** Cloudflare reports an unreachable or slow server with 520 and above. */
+const FIRST_PROXY_STATUS = 520;
+/** How the gateway's store and S3 name a failure. */
+const STORE_ERROR = /"error"\s*:|<Code>/;
 
 /**
  * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
@@ -153,8 +157,9 @@ async function again(problem: Response | Error, tries: number, signal: AbortSign
   if (problem instanceof Response) {
     const { status, url } = problem;
     const body = await startOf(problem);
+    const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
     // 403 may mean that the URL is too old, and the next try has a new one.
-    if (tries >= MAX_TRIES || !(status === 403 || isTransientStoreAnswer(status, body))) {
+    if (tries >= MAX_TRIES || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body))) {
       const words = explainStoreAnswer(status, body, new URL(url).search);
       throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
     }
