@@ -35,6 +35,13 @@ export function awaitedJobs(
   return [...jobs.values()].filter(({ repeatable }) => patience === 'all' || !repeatable);
 }
 
+/** A script that is interrupted may cancel the job that it waits for, so nobody can promise that this one starts over. */
+export function mayEndWithScript({ connected }: BrokerStatus, id: string): boolean {
+  return connected.some(({ jobs }) =>
+    jobs.some(({ jobId, awaited, repeatable }) => jobId === id && awaited && repeatable),
+  );
+}
+
 /** `transcribe 1a2b3c4d` */
 export function jobName({ task, jobId }: HeldJob): string {
   return `${task} ${jobId.slice(0, 8)}`;

@@ -4,7 +4,7 @@ import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { endedNow, runPriceLines, withPauseLimits } from '../client/owner-endings.js';
-import { awaitedJobs, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
+import { awaitedJobs, mayEndWithScript, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
 import type { PathOptions } from '../config/paths.js';
@@ -92,7 +92,13 @@ async function localJobs(
     awaitedJobs(broker, [executor], 'all')?.some(({ repeatable }) => repeatable),
   );
   const stopSec = Math.max(0, ...limiting.map((part) => part.stopSec ?? 0));
-  return { awaited: countOf(patience), limited: countOf('all') - countOf(patience), hasSteps, stopSec };
+  const nested = patience === 'all' ? 0 : local.filter(({ id }) => mayEndWithScript(broker, id)).length;
+  return {
+    awaited: countOf(patience),
+    limited: Math.max(0, countOf('all') - countOf(patience) - nested),
+    hasSteps,
+    stopSec,
+  };
 }
 
 /** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */

@@ -93,7 +93,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
   it('a plain run does not fail a script that starts over after a stop', async () => {
     const id = await queue('repeatable', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(600)} -f null -`);
     await nicenessOfFfmpeg(sine(600));
-    expect(await user.ok('stop', '--wait')).toContain('start over');
+    expect(await user.ok('stop', '--wait')).toMatch(/^1 job may run .* start over/m);
     expect(await user.job(id)).toMatchObject({ state: 'waiting' });
   });
 });

@@ -10,7 +10,7 @@ import { readRemoteJobs } from '../client/bridge-status.js';
 import { readBrokerStatus, rereadGate } from '../client/broker-status.js';
 import type { UpLog } from '../client/host-log.js';
 import { watchIdle } from '../client/local-host.js';
-import { awaitedJobs, type Patience } from '../client/patience.js';
+import { awaitedJobs, mayEndWithScript, type Patience } from '../client/patience.js';
 import { NO_CHANGES, serveRequests, type UpChanges, type UpRequest } from '../client/requests.js';
 import { describePart, removeUpStatus, writeUpStatus } from '../client/status-file.js';
 import type { UpConfig } from '../config/config.js';
@@ -209,6 +209,7 @@ async function tellWaits(
     ) ?? [];
   const cutOff = (broker.activity?.running ?? [])
     .filter(({ id, from }) => from === 'local' && !awaited.some(({ jobId }) => jobId === id))
+    .filter(({ id }) => !mayEndWithScript(broker, id))
     .map(({ what }) => what);
   log('info', 'up.stops', { why, jobs, limitMs, cutOff });
   for (;;) {
