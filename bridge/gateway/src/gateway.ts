@@ -7,6 +7,7 @@ import { networkInterfaces } from 'node:os';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
+import { privateAuthorityIn } from './auth/authority.js';
 import { publicKeyOf } from './auth/credentials.js';
 import { type Components, compose } from './compose.js';
 import { answerFilesCall } from './files/index.js';
@@ -157,6 +158,13 @@ export class Gateway {
   /** An address that opens the page and logs in, once and within ten minutes. */
   async pageLink(): Promise<string> {
     return `${this.publicUrl}/#${await linkKey(this.parts)}`;
+  }
+
+  /** Serves new connections with another certificate. New invitations pin its CA. @throws if it is unusable */
+  useCertificate(pair: NonNullable<GatewayOptions['tls']>): void {
+    const fingerprint = privateAuthorityIn(pair.cert) ?? '';
+    this.#front.useCertificate(pair);
+    this.parts.authority.fingerprint = fingerprint;
   }
 
   /** Pairs a device. @throws {Error} if the key is invalid */

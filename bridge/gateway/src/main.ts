@@ -8,6 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
+import { isatty } from 'node:tty';
 import { exitOnCrash } from '@reelhost/daemon';
 import { type EventLog, eventLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
@@ -20,6 +21,7 @@ import { gatewayHostOf } from '@reelhost/reelbolt-protocol';
 import Sqlite from 'better-sqlite3';
 import { CommanderError } from 'commander';
 import { authorityKey, createAuthority } from './auth/authority.js';
+import { followCertificate } from './auth/certificate-files.js';
 import { DAY_MS } from './core/limits.js';
 import { BucketMisconfigured } from './files/bucket.js';
 import { bucketOptions, type FileStore, openBucket, openLocalFiles } from './files/index.js';
@@ -60,7 +62,7 @@ export async function run(argv: string[]): Promise<number> {
       const pageLink = await gateway.pageLink();
       process.stdout.write(guidance(gateway.publicUrl, pageLink, flags.stateDir, ownAuthority(flags)));
     }
-    await stopped(gateway, log);
+    await stopped(gateway, log, flags.tlsCert !== undefined);
     stop();
     log('info', 'gateway.stopped');
     return ExitCode.done;
@@ -97,6 +99,7 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
     return text;
   };
   let gateway: Gateway | undefined;
+  let tls: GatewayOptions['tls'];
   const files =
     bucket === undefined
       ? openLocalFiles({
@@ -109,7 +112,7 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
   try {
     const publicHosts = [...publicHost, ...(flags.publicUrl === undefined ? [] : [gatewayHostOf(flags.publicUrl)])];
     const others = address === undefined ? [] : [gatewayHostOf(address)];
-    const tls = await certificateOf(flags, database, [...publicHosts, ...others, 'localhost', '127.0.0.1', '::1']);
+    tls = await certificateOf(flags, database, [...publicHosts, ...others, 'localhost', '127.0.0.1', '::1']);
     gateway = await startGateway({
       database,
       host,
@@ -137,7 +140,15 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
     throw error;
   }
   writeWorkerConfig(gateway.publicUrl, stateDir, ownAuthority(flags));
-  return { gateway, stop: () => files.close() };
+  const stopFollowing =
+    tlsCert === undefined || tlsKey === undefined || tls === undefined
+      ? undefined
+      : followCertificate({ cert: tlsCert, key: tlsKey }, tls, (pair) => gateway.useCertificate(pair), log);
+  const stop = (): void => {
+    stopFollowing?.();
+    files.close();
+  };
+  return { gateway, stop };
 }
 
 function checkPublicUrl(text: string): void {
@@ -210,12 +221,13 @@ function read(file: string): string {
 }
 
 /** Resolves when the gateway has ended in order. A second signal ends it at once. */
-async function stopped(gateway: Gateway, log: EventLog): Promise<void> {
+async function stopped(gateway: Gateway, log: EventLog, reloadsAtHangUp: boolean): Promise<void> {
   // The gateway's timers do not keep the process alive. This one does, until a signal comes.
   const alive = setInterval(() => undefined, 1_000_000);
   await new Promise<void>((resolve) => {
     let isStopping = false;
-    const endSignals = onStopSignal((signal) => {
+    const hadTerminal = isatty(1);
+    const stop = (signal: NodeJS.Signals): void => {
       log('info', 'gateway.stopping', { signal });
       const ended = isStopping ? gateway.crash() : gateway.close();
       isStopping = true;
@@ -223,7 +235,9 @@ async function stopped(gateway: Gateway, log: EventLog): Promise<void> {
         endSignals();
         resolve();
       });
-    });
+    };
+    // A terminal that closes sends SIGHUP too, and still ends the gateway.
+    const endSignals = onStopSignal(stop, () => reloadsAtHangUp && isatty(1) === hadTerminal);
   });
   clearInterval(alive);
 }

@@ -1,8 +1,12 @@
 /** `reelhost gateway` as people start it. */
-import { chmodSync, readFileSync, statSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
+import { createAuthority } from './auth/authority.js';
 
 const scope = new Scope();
 afterEach(() => scope.close());
@@ -63,4 +67,33 @@ test('other computers are let in with TLS only [RB-NET-04]', async () => {
   // Behind a TLS proxy it passes the check and goes on to its database.
   expect(await refusal(75, '--public-url', 'https://gateway.example.com')).toContain('PostgreSQL: connect ENOENT');
   expect(await refusal(78, '--public-url', 'https://gateway.example.com/reel')).toContain('cannot have a path (/reel)');
+});
+
+test('a renewed certificate is served without a restart, and half a renewal changes nothing', async () => {
+  const dir = await scope.tempDir('gateway');
+  const wait = { timeoutMs: 120_000 };
+  const authority = createAuthority('test', 1);
+  const [old, renewed] = [authority.issue(['127.0.0.1']), authority.issue(['127.0.0.1'])];
+  const [certFile, keyFile] = [join(dir, 'cert.pem'), join(dir, 'key.pem')];
+  writeFileSync(certFile, old.cert);
+  writeFileSync(keyFile, old.key);
+  const tls = ['--tls-cert', certFile, '--tls-key', keyFile];
+  const gateway = spawnReelhost(scope, ['gateway', '--state-dir', join(dir, 'state'), '--port', '0', ...tls]);
+  const { port } = new URL(String((await gateway.event('gateway.ready', wait))['url']));
+  const expectServed = async (cert: string): Promise<void> => {
+    const socket = connect({ host: '127.0.0.1', port: Number(port), ca: authority.caPem });
+    await once(socket, 'secureConnect');
+    const { fingerprint256 } = socket.getPeerCertificate();
+    socket.destroy();
+    expect(fingerprint256).toBe(new X509Certificate(cert).fingerprint256);
+  };
+
+  writeFileSync(certFile, renewed.cert);
+  gateway.signal('SIGHUP');
+  await gateway.event('certificate.unusable', wait);
+  await expectServed(old.cert);
+  writeFileSync(keyFile, renewed.key);
+  await gateway.event('certificate.loaded', wait);
+  await expectServed(renewed.cert);
+  expect(await gateway.stop()).toEqual({ code: 0, signal: null });
 });

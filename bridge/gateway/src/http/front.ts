@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { createServer as createHttpsServer } from 'node:https';
+import { createServer as createHttpsServer, Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { CLOSE_CODES, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
@@ -114,6 +114,11 @@ export class Front {
     if (address === null || typeof address === 'string') throw new Error('the gateway does not listen');
     const host = this.parts.host.includes(':') ? `[${this.parts.host}]` : this.parts.host;
     return `${scheme}${this.parts.tls === undefined ? '' : 's'}://${host}:${address.port}`;
+  }
+
+  useCertificate(pair: NonNullable<FrontParts['tls']>): void {
+    if (!(this.#server instanceof HttpsServer)) throw new Error('this gateway was started without TLS');
+    this.#server.setSecureContext(pair);
   }
 
   /** Accepts no more runners. HTTP goes on. */

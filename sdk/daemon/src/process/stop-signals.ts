@@ -14,11 +14,12 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 /**
  * Calls `stop` for each signal that asks this process to end; a second call means: stop now. Returns
  * a function that ends this. SIGHUP never hurries: the system sends one when a terminal closes, and its shell another.
+ * While `isReload` returns true, SIGHUP is left to the caller's own listener.
  */
-export function onStopSignal(stop: (signal: NodeJS.Signals) => void): () => void {
+export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: () => boolean): () => void {
   let mayHangUp = !isHangUpIgnored();
   const onSignal = (signal: NodeJS.Signals): void => {
-    if (signal === 'SIGHUP' && !mayHangUp) return;
+    if (signal === 'SIGHUP' && (!mayHangUp || isReload?.() === true)) return;
     mayHangUp = false;
     stop(signal);
   };

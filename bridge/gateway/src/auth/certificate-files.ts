@@ -1,0 +1,55 @@
+/** Follows the files of `--tls-cert` and `--tls-key`, so that a renewal needs no restart. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+import type { EventLog } from '@reelhost/daemon/bounded-log';
+
+/** Two PEM strings, or the paths of their files. */
+export interface CertificatePair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** The files are polled, because a file watch misses the swapped links of certbot and Kubernetes. */
+const POLL_EVERY_MS = 10_000;
+
+/** Calls `use` with each new pair that is complete, at a poll or at SIGHUP. @returns a function that ends this */
+export function followCertificate(
+  files: CertificatePair,
+  initial: CertificatePair,
+  use: (pair: CertificatePair) => void,
+  log: EventLog,
+): () => void {
+  let served = initial;
+  let lastProblem: string | undefined;
+  const check = (): void => {
+    try {
+      const pair = { cert: readFileSync(files.cert, 'utf8'), key: readFileSync(files.key, 'utf8') };
+      if (pair.cert !== served.cert || pair.key !== served.key) {
+        const { validTo } = validate(pair);
+        use(pair);
+        served = pair;
+        log('info', 'certificate.loaded', { validTo });
+      }
+      lastProblem = undefined;
+    } catch (error) {
+      const reason = `the previous certificate stays in use: ${(error as Error).message}`;
+      if (reason !== lastProblem) log('warn', 'certificate.unusable', { reason });
+      lastProblem = reason;
+    }
+  };
+  const timer = setInterval(check, POLL_EVERY_MS).unref();
+  process.on('SIGHUP', check);
+  return () => {
+    clearInterval(timer);
+    process.off('SIGHUP', check);
+  };
+}
+
+function validate(pair: CertificatePair): X509Certificate {
+  const certificate = new X509Certificate(pair.cert);
+  // A secure context accepts a key of another type than the certificate's, and then fails each handshake.
+  if (!certificate.checkPrivateKey(createPrivateKey(pair.key))) throw new Error('--tls-key does not match --tls-cert');
+  createSecureContext(pair);
+  return certificate;
+}
