@@ -1,4 +1,4 @@
-/** `reelhost gateway test`: a sample job that shows that a runner takes work and can encode. */
+/** `reelhost gateway test`: a sample job that shows that a runner takes work, can encode, and can move files. */
 import { randomUUID } from 'node:crypto';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
@@ -9,9 +9,11 @@ import type { GatewayJob } from './job-text.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
 
 const JOB_TYPE = 'video.compile';
-/** Both are below the timeout of a request to the gateway. */
+/** These are below the timeout of a request to the gateway. */
 const START_TIMEOUT_SEC = 10;
 const ENCODE_TIMEOUT_SEC = 12;
+const TRANSFER_TIMEOUT_SEC = 12;
+const MAX_FILE_BYTES = 1024 ** 2;
 /** Ends the job if this command is killed. */
 const ABANDON_AFTER_SEC = 60;
 const ARGV = ['-f', 'lavfi', '-i', 'testsrc2=size=320x180:rate=25:duration=1', '-c:v', 'mpeg4', 'test.mp4'];
@@ -20,10 +22,16 @@ type Runner = { readonly kind: string; readonly orgId: string | null; readonly s
 type Route = { readonly target: string; readonly orgId: string };
 type OpAnswer = {
   readonly error?: { readonly code: string; readonly message: string };
-  readonly result?: { readonly exitCode: number; readonly stderrTail: string; readonly durationMs: number };
+  readonly result?: {
+    readonly exitCode: number;
+    readonly stderrTail: string;
+    readonly durationMs: number;
+    readonly sha256?: string;
+  };
 };
+type RunOp = (op: string, args: object, timeoutSec?: number) => Promise<OpAnswer>;
 
-/** @throws CommandError tryAgain if no runner takes the job; unexpected if the encode fails */
+/** @throws CommandError tryAgain if no runner takes the job; unexpected if the encode or a transfer fails */
 export async function testJob(options: GatewayPlace & { org?: string; json?: boolean }): Promise<number> {
   const { id } = await askGateway<GatewayJob>(options, 'POST', '/jobs', {
     name: 'reelhost gateway test',
@@ -42,7 +50,10 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   try {
     const { runner, durationMs } = await encoded;
     if (options.json === true) printJson({ schema: 'reelhost.gateway-test/1', jobId: id, runner, durationMs });
-    else print(`Job ${id.slice(0, 8)} succeeded: ${runner} encoded a test pattern in ${formatDuration(durationMs)}.`);
+    else
+      print(
+        `Job ${id.slice(0, 8)} succeeded: ${runner} encoded a test pattern in ${formatDuration(durationMs)}, and moved it to the store and back.`,
+      );
     return ExitCode.done;
   } catch (error) {
     await cancel();
@@ -65,14 +76,41 @@ async function encode(id: string, place: GatewayPlace): Promise<{ runner: string
     const reason = job.error?.message ?? job.waiting?.message ?? `it is ${job.state.toLowerCase()}`;
     throw new CommandError(ExitCode.tryAgain, `the test job did not start within ${START_TIMEOUT_SEC} s: ${reason}`);
   }
-  const run = (op: string, args: object): Promise<OpAnswer> =>
-    askGateway<OpAnswer>(place, 'POST', `/sessions/${String(job['sessionId'])}/ops`, { op, args });
+  const run: RunOp = (op, args, timeoutSec) =>
+    askGateway<OpAnswer>(place, 'POST', `/sessions/${String(job['sessionId'])}/ops`, { op, args, timeoutSec });
   const { error, result } = await run('ffmpeg', { argv: ARGV, timeoutSec: ENCODE_TIMEOUT_SEC });
   if (result?.exitCode !== 0) {
     const reason = error?.message ?? result?.stderrTail.trimEnd().split('\n').at(-1);
     const advice = 'run "reelhost doctor" on that host';
     throw new CommandError(ExitCode.unexpected, `the test encode failed on ${job.runnerName}: ${reason}; ${advice}`);
   }
+  await moveFile(job, place, run);
   await run('close', {});
   return { runner: job.runnerName, durationMs: result.durationMs };
+}
+
+/** The runner uploads its result and downloads it again, by the URLs that real jobs get. */
+async function moveFile(job: GatewayJob, place: GatewayPlace, run: RunOp): Promise<void> {
+  const key = `runner-staging/${job.id}/test.mp4`;
+  const maxBytes = MAX_FILE_BYTES;
+  const advice = "check the gateway's --public-url or --bucket";
+  const transfer = async (method: 'PUT' | 'GET', args: (url: string) => object): Promise<OpAnswer['result']> => {
+    const { url } = await askGateway<{ url: string }>(place, 'POST', '/files/url', { method, key, maxBytes });
+    const { error, result } = await run(method === 'PUT' ? 'publish' : 'stage', args(url), TRANSFER_TIMEOUT_SEC);
+    if (error === undefined) return result;
+    const what = `${method === 'PUT' ? 'upload to' : 'download from'} ${new URL(url).origin}`;
+    throw new CommandError(ExitCode.unexpected, `${job.runnerName} could not ${what}: ${error.message}; ${advice}`);
+  };
+  try {
+    const sent = await transfer('PUT', (putUrl) => ({ path: 'test.mp4', putUrl, maxBytes, contentType: 'video/mp4' }));
+    // With a digest in the request, the runner could take the file from its cache.
+    const fetched = await transfer('GET', (url) => ({ url, path: 'copy.mp4', maxBytes }));
+    if (fetched?.sha256 !== sent?.sha256)
+      throw new CommandError(
+        ExitCode.unexpected,
+        `${job.runnerName} downloaded another file than it uploaded; ${advice}`,
+      );
+  } finally {
+    await askGateway(place, 'DELETE', `/files?${new URLSearchParams({ key })}`).catch(() => undefined);
+  }
 }
