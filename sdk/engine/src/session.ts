@@ -150,13 +150,18 @@ export abstract class Session {
 
   /** Tells about a transfer of this computer. */
   protected moving(label: string, stage: 'upload' | 'download'): Moved {
-    const { onEvent } = this.#context;
+    const { onEvent, warn } = this.#context;
     let toldAt = Date.now();
-    return (done, total) => {
+    const moved: Moved = (done, total) => {
       if (Date.now() < toldAt + PROGRESS_MS) return;
       toldAt = Date.now();
       onEvent?.({ type: 'progress', label, stage, percent: (100 * done) / total, detail: undefined });
     };
+    const stalled = (why: string): void => {
+      onEvent?.({ type: 'warning', why: `${label}: ${why}` });
+      warn(why);
+    };
+    return Object.assign(moved, { stalled });
   }
 
   /** Runs an op now. Call it only inside `inTurn`. */

@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Engine } from './engine.js';
 import { GatewayApi } from './gateway-api.js';
 import { download, type Moved, upload } from './transfer.js';
 
@@ -54,4 +55,24 @@ it('a store or gateway whose answer has no end fills no memory', async () => {
   await expect(call).rejects.toThrow('the answer has more than');
   endless.closeAllConnections();
   endless.close();
+});
+
+it('warns of a stalled upload, and names the store without the signature', async () => {
+  const silent = createServer();
+  onTestFinished(() => silent.close().closeAllConnections());
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  const origin = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const nothing = async (): Promise<void> => undefined;
+  const files = { presign: async () => `${origin}/a?secret`, list: async () => [], move: nothing, remove: nothing };
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  const [stop, onEvent] = [new AbortController(), vi.fn()];
+  const engine = new Engine({ gateway: origin, token: 'unused', files });
+  const work = engine.media((session) => session.stage(Buffer.from('film'), 'a'), { onEvent, signal: stop.signal });
+  await buffer((await once(silent, 'request'))[0]);
+  vi.advanceTimersByTime(20_000);
+  const why = `stage a: the upload has waited 20 s for the store at ${origin} to reply, after 4 of 4 bytes`;
+  expect(onEvent).toHaveBeenCalledWith({ type: 'warning', why });
+  stop.abort();
+  await expect(work).rejects.toMatchObject({ code: 'cancelled' });
 });

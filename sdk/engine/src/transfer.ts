@@ -22,7 +22,11 @@ export interface Content {
 }
 
 /** Hears how many bytes of how many have moved. After a broken connection the count may begin again. */
-export type Moved = (done: number, total: number) => void;
+export interface Moved {
+  (done: number, total: number): void;
+  /** Hears what an upload waits for, once it has stood still for a while. */
+  readonly stalled?: (why: string) => void;
+}
 
 /** Tries without any new byte in between. */
 const MAX_TRIES = 6;
@@ -30,6 +34,7 @@ const RETRY_MS = 500;
 const MAX_REFUSAL_BYTES = 8_192;
 const REFUSAL_WITHIN_MS = 2_000;
 const ROOM_RETRY_MS = 1_000;
+const STALLED_AFTER_MS = 20_000;
 /** Cloudflare reports an unreachable or slow server with 520 and above. */
 const FIRST_PROXY_STATUS = 520;
 /** How the gateway's store and S3 name a failure. */
@@ -48,17 +53,30 @@ export async function upload(
 ): Promise<Digest> {
   for (let tries = 1; ; tries += 1) {
     const hash = createHash('sha256');
+    const target = await url();
     let done = 0;
+    let isReading = false;
+    const stall = setTimeout(() => {
+      // The rest of the URL is a secret.
+      const store = `the store at ${new URL(target).origin} to ${done < content.bytes ? 'take more' : 'reply'}`;
+      const waited = `the upload has waited ${STALLED_AFTER_MS / 1_000} s for ${isReading ? 'its source' : store}`;
+      moved?.stalled?.(`${waited}, after ${done} of ${content.bytes} bytes`);
+    }, STALLED_AFTER_MS);
     const hashed = async function* (): AsyncGenerator<Uint8Array> {
+      isReading = true;
       for await (const chunk of content.open()) {
+        isReading = false;
+        stall.refresh();
         hash.update(chunk);
         done += chunk.length;
         moved?.(done, content.bytes);
         yield chunk;
+        isReading = true;
       }
+      isReading = false;
     };
     const body = hashed();
-    const answer = await request(await url(), signal, {
+    const answer = await request(target, signal, {
       method: 'PUT',
       ...(content.bytes === 0
         ? { body: '' }
@@ -67,7 +85,7 @@ export async function upload(
             headers: { 'content-length': String(content.bytes) },
             duplex: 'half',
           }),
-    });
+    }).finally(() => clearTimeout(stall));
     try {
       if (answer instanceof Response && answer.ok) {
         // Only the status counts, and the rest may have no end.

@@ -175,6 +175,7 @@ function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
     },
     onEvent(event) {
       modes.delegate();
+      if (event.type === 'warning') coordinator.log.write(Buffer.from(`warning: ${event.why}\n`));
       if (event.type !== 'opened') return;
       reporter.waitingForFleet = undefined;
       renewLocalOrder(job.stateDir, jobId);
