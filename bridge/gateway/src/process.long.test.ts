@@ -1,10 +1,11 @@
 /** `reelhost gateway` as people start it. */
+import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
-import { Scope, spawnReelhost } from '@reelhost/fixtures/harness';
+import { reelhostScript, repositoryRoot, requires, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { createAuthority } from './auth/authority.js';
 
@@ -97,3 +98,22 @@ test('a renewed certificate is served without a restart, and half a renewal chan
   await expectServed(renewed.cert);
   expect(await gateway.stop()).toEqual({ code: 0, signal: null });
 });
+
+test.runIf(requires('program:systemd-analyze'))(
+  "systemd accepts the guide's unit, and its command starts",
+  async () => {
+    const dir = await scope.tempDir('unit');
+    const guide = readFileSync(join(repositoryRoot(), 'docs/guides/gateway.md'), 'utf8');
+    const [, unit = ''] = /```ini\n(.*?)```/s.exec(guide) ?? [];
+    const [program = '', ...args] = /^ExecStart=(.*)/m.exec(unit)?.[1]?.split(' ') ?? [];
+    const file = join(dir, 'reelhost-gateway.service');
+    writeFileSync(file, unit.replace(program, `"${process.execPath}" "${reelhostScript()}"`));
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
+    expect({ status, about: stderr.match(/.*reelhost-gateway.*/g) }).toEqual({ status: 0, about: null });
+    const gateway = spawnReelhost(scope, [...args, '--host', '127.0.0.1', '--port', '0'], {
+      env: { REELHOST_HOME: dir },
+    });
+    expect((await gateway.event('gateway.ready', { timeoutMs: 120_000 }))['url']).toMatch(/^https:/);
+    expect(await gateway.stop()).toEqual({ code: 0, signal: null });
+  },
+);
