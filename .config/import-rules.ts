@@ -48,7 +48,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
   {
     dir: 'sdk/engine',
-    ours: ['@reelhost/chunked', '@reelhost/media', '@reelhost/reelbolt-protocol'],
+    ours: ['@reelhost/chunked', '@reelhost/daemon', '@reelhost/media', '@reelhost/reelbolt-protocol'],
     onlyExternal: [],
   },
   { dir: 'sdk/compat/log', ours: ['@reelhost/daemon'], onlyExternal: [] },

@@ -7,11 +7,13 @@ import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
+import { ProxyRoutes } from './proxy.js';
 import { USER_AGENT } from './user-agent.js';
 
 /** As in `fetch`. */
 const SILENCE_MS = 300_000;
-const agents = new AsyncLocalStorage<Agent>();
+const agents = new AsyncLocalStorage<{ readonly direct: Agent; readonly proxies: ProxyRoutes }>();
+const defaultProxies = new ProxyRoutes();
 
 subscribe('undici:client:connected', repeatMissedClose);
 
@@ -31,18 +33,24 @@ export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promi
   if (ca === undefined) return work();
   // Since Node 22.15. Unlike the bundled list, it includes NODE_EXTRA_CA_CERTS and --use-system-ca.
   const trusted = (tls as { getCACertificates?: () => string[] }).getCACertificates?.() ?? tls.rootCertificates;
-  const agent = new Agent({ keepAlive: true, secureContext: tls.createSecureContext({ ca: [...trusted, ca] }) });
-  return agents.run(agent, work).finally(() => agent.destroy());
+  const secureContext = tls.createSecureContext({ ca: [...trusted, ca] });
+  const direct = new Agent({ keepAlive: true, secureContext });
+  return agents.run({ direct, proxies: new ProxyRoutes(secureContext) }, work).finally(() => direct.destroy());
 }
 
-/** `fetch`, for a body that is text or a stream. Inside {@link withCa} it follows no redirect. */
+/** `fetch`, for a body that is text or a stream. Inside {@link withCa} and through a proxy it follows no redirect. */
 export function send(url: string, init: RequestInit): Promise<Response> {
-  const agent = agents.getStore();
+  if (!url.startsWith('https:')) return sendBy(undefined, url, init);
+  const { direct, proxies = defaultProxies } = agents.getStore() ?? {};
+  return proxies.send(new URL(url), (agent) => sendBy(agent ?? direct, url, init));
+}
+
+function sendBy(agent: Agent | undefined, url: string, init: RequestInit): Promise<Response> {
   const headers: Record<string, string> = {
     'user-agent': USER_AGENT,
     ...Object.fromEntries(new Headers(init.headers)),
   };
-  if (agent === undefined || !url.startsWith('https:')) return fetch(url, { ...init, headers });
+  if (agent === undefined) return fetch(url, { ...init, headers });
   const { method, body, signal } = init;
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body));
   return new Promise<IncomingMessage>((resolve, reject) => {

@@ -1,0 +1,54 @@
+/** Connects through an HTTP proxy. The operator chose the proxy, so the network rule does not judge its address. */
+import http from 'node:http';
+import https from 'node:https';
+import { isIP } from 'node:net';
+import type { Duplex } from 'node:stream';
+
+/** How long the proxy may take to connect. */
+const TUNNEL_TIMEOUT_MS = 60_000;
+
+/** Asks `proxy` for a connection to `host`:`port`. @throws TunnelRefused, and the socket's errors */
+export function openTunnel(
+  proxy: URL,
+  host: string,
+  port: number,
+  tls: https.RequestOptions,
+  { userAgent, signal }: { readonly userAgent: string; readonly signal?: AbortSignal },
+): Promise<Duplex> {
+  return new Promise((resolve, reject) => {
+    const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
+    const user = [proxy.username, proxy.password].map(decodeURIComponent).join(':');
+    const headers = {
+      host: path,
+      'user-agent': userAgent,
+      ...(user === ':' ? {} : { 'proxy-authorization': `Basic ${Buffer.from(user).toString('base64')}` }),
+    };
+    const { protocol, hostname, port: proxyPort } = proxy;
+    const [start, own] = protocol === 'https:' ? [https.request, tls] : [http.request, {}];
+    const at = { protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
+    const sent = start({ ...own, ...at, method: 'CONNECT', path, headers, agent: false, signal });
+    const refuse = ({ statusCode = 0 }: http.IncomingMessage, socket?: Duplex): void => {
+      socket?.destroy();
+      sent.destroy();
+      reject(new TunnelRefused(statusCode));
+    };
+    sent.on('connect', (answer, socket, head) => {
+      if (answer.statusCode !== 200) return refuse(answer, socket);
+      if (head.length > 0) socket.unshift(head);
+      resolve(socket);
+    });
+    sent.on('response', refuse);
+    sent.on('error', reject);
+    sent.setTimeout(TUNNEL_TIMEOUT_MS, () => {
+      sent.destroy(Object.assign(new Error('the proxy did not answer'), { code: 'ETIMEDOUT' }));
+    });
+    sent.end();
+  });
+}
+
+export class TunnelRefused extends Error {
+  constructor(readonly status: number) {
+    const why = status === 407 ? 'it wants a user name and password' : 'see its log';
+    super(`the proxy refused the connection (${status}): ${why}; check HTTPS_PROXY and NO_PROXY`);
+  }
+}
