@@ -69,7 +69,8 @@ export async function createJob(
   const { maxOutputBytes, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
   const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes } };
-  const answer = await api.call('POST', '/jobs', body, patience);
+  const evictWhenSilent = order.abandonAfterSec === undefined;
+  const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, patience);
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
   const { id, state, cancel, created } = answer.body;
   if (isOver(answer.body) || cancel != null) return undefined;

@@ -18,6 +18,7 @@ import {
   oneLine,
   readJob,
 } from './job.js';
+import { ABANDON_AFTER_SEC } from './keepalive.js';
 import type { Lookahead } from './lookahead.js';
 import { type Need, withNeed } from './needs.js';
 import type { OpLog } from './op-log.js';
@@ -48,7 +49,7 @@ export class Placement {
   readonly #line: string;
   #order: JobOrder;
   #ticket: ReturnType<Lookahead['join']> | undefined;
-  #job: { readonly id: string; readonly release: (() => void) | undefined } | undefined;
+  #job: { readonly id: string; readonly release: () => void } | undefined;
   /** The purpose of a job that the gateway may have created, although nobody has heard its id. */
   #asked: string | undefined;
   #jobCount = 0;
@@ -198,7 +199,7 @@ export class Placement {
 
   /** The job has ended. */
   forget(): void {
-    this.#job?.release?.();
+    this.#job?.release();
     this.#job = undefined;
     this.#asked = undefined;
     this.open = undefined;
@@ -229,7 +230,7 @@ export class Placement {
 
   async #create(patience: Patience): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
-    const { abandonAfterSec } = this.#order;
+    const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
     for (;;) {
       this.#jobCount += 1;
       this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
@@ -237,7 +238,7 @@ export class Placement {
       this.#asked = undefined;
       if (job === undefined) continue;
       const { id, isNew } = job;
-      this.#job = { id, release: abandonAfterSec === undefined ? undefined : keepalive.hold(id, abandonAfterSec) };
+      this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       if (await this.#log.claim(id, isNew)) return id;
       await this.startOver('the earlier job of this execution has other options, or no log of its ops', patience);
     }

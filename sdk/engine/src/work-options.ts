@@ -25,7 +25,7 @@ export interface WorkOptions {
   readonly startWithinSec?: number;
   /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */
   readonly stalledAfterSec?: number;
-  /** The gateway ends the job this long after it last heard from this process. Default 45; never with an `executionId`. */
+  /** The gateway ends the job this long after it last heard from this process. Default 45; with an `executionId`, only if other work waits. */
   readonly abandonAfterSec?: number;
   /** How long the session may live. Default and maximum: four hours. */
   readonly timeoutSec?: number;

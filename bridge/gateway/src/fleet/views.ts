@@ -44,7 +44,7 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
     requires,
     uncheckedRequires: uncheckedRequirements(requires),
     avoidRunners: parsed(job.avoidRunners) ?? [],
-    abandonAfterSec: job.abandonAfterSec ?? null,
+    abandonAfterSec: job.abandonAfterSec || null,
     attempt: job.attempt,
     maxAttempts: job.maxAttempts,
     leaseEpoch: job.leaseEpoch,

@@ -20,7 +20,7 @@ import { bad, NO_TEXT, parse, text, texts, whole } from '../http/body-fields.js'
 import { HttpError, type HttpRequest } from '../http/http-answer.js';
 import type { Draft } from '../runners/connection.js';
 import { UNSTORABLE } from '../store/database.js';
-import type { NewJob } from '../store/rows.js';
+import { type NewJob, ONLY_FOR_WAITING_WORK } from '../store/rows.js';
 import { assignOf } from './jobs-in-hand.js';
 
 const GIB = 1024 ** 3;
@@ -56,6 +56,7 @@ const JOB = z.object({
   spec: object,
   target: z.enum(['CloudPool', 'OrgRunner'], 'must be CloudPool or OrgRunner'),
   abandonAfterSec: seconds(MAX_ABANDON_SEC),
+  evictWhenSilent: z.boolean('must be true or false').nullish(),
   priority: z.int('must be an integer; higher runs first').nullish(),
   name: text.nullish(),
 });
@@ -112,7 +113,7 @@ export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: n
     spec,
     name: given.name ?? null,
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
-    abandonAfterSec: given.abandonAfterSec ?? null,
+    abandonAfterSec: given.abandonAfterSec ?? (given.evictWhenSilent === true ? ONLY_FOR_WAITING_WORK : null),
   };
   // All other fields were checked above, so nothing else can keep the assign from being sent.
   const isPlain = job.requires === '{}' && spec.length < SMALL_SPEC;

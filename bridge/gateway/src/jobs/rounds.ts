@@ -7,12 +7,14 @@ import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
 import { DAY_MS } from '../core/limits.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import type { Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 import { NONCE_KEPT_MS, type Standing } from '../store/links.js';
 import type { Assigner } from './assigner.js';
+import { evictSilent } from './eviction.js';
 import type { JobWatch } from './job-watch.js';
 import type { JobsInHand } from './jobs-in-hand.js';
 import type { Ops } from './ops.js';
@@ -31,6 +33,7 @@ interface RoundsParts extends Context {
   readonly jobsInHand: JobsInHand;
   readonly pool: PoolCredentials;
   readonly health: Health;
+  readonly fleet: FleetWatch;
 }
 
 export class Rounds {
@@ -121,6 +124,7 @@ export class Rounds {
         jobsInHand.left(await store.jobs.reap(now, limits.cancelGraceMs), 'lease_lost');
         jobsInHand.left(await store.jobs.passDeadlines(now));
         jobsInHand.left(await store.jobs.abandon(now, this.#reachableSince, limits.cancelGraceMs));
+        jobsInHand.left(await evictSilent(this.parts, now, this.#reachableSince));
         await store.failures.expireStrikes(now - DAY_MS);
         await store.duties.tidy(now, NONCE_KEPT_MS);
         void this.#removeEnded();

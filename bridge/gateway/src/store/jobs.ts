@@ -18,6 +18,7 @@ import {
   type Moved,
   moveText,
   type NewJob,
+  ONLY_FOR_WAITING_WORK,
   orphansText,
 } from './rows.js';
 
@@ -28,6 +29,13 @@ export interface Ending {
   readonly metrics?: string | undefined;
 }
 
+/** Queued jobs that the same runners match. */
+export interface QueuedGroup extends Pick<Job, 'lane' | 'maxOutputBytes'> {
+  /** How many of them have a client that is not known to be silent. */
+  readonly wanted: number;
+}
+
+const IS_SILENT = `abandon_after_sec = ${ONLY_FOR_WAITING_WORK} AND coalesce(wanted_at, created_at) <= :since`;
 const ENDING = ', failure = coalesce(failure, :failure), result = :result, metrics = :metrics';
 /** Texts that each job needs are made once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
@@ -170,6 +178,42 @@ export class JobTable {
     const cause: CancelCause = { reason: 'execution_ended', why: 'abandoned', deadline: now + graceMs };
     const values = { now, reachableMs: Math.floor(now - reachableSince) };
     return moved(await this.database.run(...this.#cancelling(isAbandoned, cause, values)));
+  }
+
+  /** Evictable jobs that hold a slot and have had no keepalive after `since`, the longest silent first. */
+  async silentHolders(since: number): Promise<Pick<Job, 'id' | 'runnerKey'>[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT id, runner_key FROM runner_jobs WHERE state IN ${HELD} AND cancel_deadline IS NULL AND ${IS_SILENT}
+       ORDER BY coalesce(wanted_at, created_at)`,
+      { since },
+    ]);
+    return rows.map((row) => fromRow(row));
+  }
+
+  async queuedGroups(since: number, createdBefore: number): Promise<QueuedGroup[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT lane, max_output_bytes, count(CASE WHEN ${IS_SILENT} THEN NULL ELSE 1 END) AS wanted FROM runner_jobs
+       WHERE state = 'Queued' AND created_at <= :createdBefore GROUP BY lane, max_output_bytes`,
+      { since, createdBefore },
+    ]);
+    return rows.map((row) => fromRow(row));
+  }
+
+  /** Cancels these held jobs and the queued ones of these lanes, as far as they are evictable and still silent. */
+  async evict(
+    ids: readonly string[],
+    lanes: readonly string[],
+    times: Record<'since' | 'now' | 'deadline', number>,
+  ): Promise<Moved[]> {
+    const cause: CancelCause = { reason: 'execution_ended', why: 'abandoned', deadline: times.deadline };
+    return moved(
+      await this.database.run(
+        ...lanes.flatMap((lane) =>
+          this.#cancelling(`lane = :lane AND ${IS_SILENT}`, cause, { ...times, lane }).slice(0, 1),
+        ),
+        ...ids.flatMap((job) => this.#cancelling(`id = :job AND ${IS_SILENT}`, cause, { ...times, job })),
+      ),
+    );
   }
 
   /** Those of the listed jobs that have ended, or with `orStarted` at least started. */

@@ -32,9 +32,12 @@ export interface NewJob {
   readonly name?: string | null;
   /** JSON text. */
   readonly avoidRunners?: string | null;
-  /** The job is cancelled after this long without a keepalive. */
+  /** The job is cancelled after this long without a keepalive. See also {@link ONLY_FOR_WAITING_WORK}. */
   readonly abandonAfterSec?: number | null;
 }
+
+/** As `abandonAfterSec`: a job without keepalives ends only if other work waits. Older replicas read it as "never". */
+export const ONLY_FOR_WAITING_WORK = 0;
 
 /** One job. Times are milliseconds since 1970. `failure`, `result`, `metrics` and `progress` are JSON texts. */
 export interface Job extends NewJob {

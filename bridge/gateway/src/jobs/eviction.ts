@@ -1,0 +1,36 @@
+/** Takes slots from jobs whose engine client is silent, one for each waiting job that their runner could take. */
+import type { Context } from '../context.js';
+import { whyWaiting } from '../core/waiting.js';
+import type { FleetWatch } from '../fleet/fleet-watch.js';
+import type { Moved } from '../store/rows.js';
+
+const SILENT_AFTER_MS = 45_000;
+/** A younger job may be on its way to a free slot. */
+const WAITING_AFTER_MS = 3_000;
+
+/** Silence before `reachableSince` does not count. @returns the queued jobs that have ended */
+export async function evictSilent(
+  { store, limits, fleet }: Context & { readonly fleet: FleetWatch },
+  now: number,
+  reachableSince: number,
+): Promise<Moved[]> {
+  const since = now - SILENT_AFTER_MS;
+  const holders = since < reachableSince ? [] : await store.jobs.silentHolders(since);
+  if (holders.length === 0) return [];
+  const runners = new Map((await fleet.candidates()).map((runner) => [runner.identity.key, runner]));
+  const evicted = new Set<string>();
+  const queues: { lane: string; blockers: string[] }[] = [];
+  for (const group of await store.jobs.queuedGroups(since, now - WAITING_AFTER_MS)) {
+    const lane = await store.queue.lane(group.lane);
+    const blockers = holders.flatMap(({ id, runnerKey }) => {
+      const runner = runners.get(runnerKey ?? '');
+      return lane && runner && whyWaiting(lane, group.maxOutputBytes, [runner]).reason === 'busy' ? id : [];
+    });
+    queues.push({ lane: group.lane, blockers });
+    for (const id of blockers.filter((blocker) => !evicted.has(blocker)).slice(0, group.wanted)) evicted.add(id);
+  }
+  if (evicted.size === 0) return [];
+  // Silent jobs in the queue would take the freed slots one after the other. They have no results to lose.
+  const lanes = queues.filter(({ blockers }) => blockers.some((id) => evicted.has(id))).map(({ lane }) => lane);
+  return await store.jobs.evict([...evicted], lanes, { since, now, deadline: now + limits.cancelGraceMs });
+}
