@@ -120,6 +120,8 @@ func failureReport(err error, terms core.Terms, directory string) core.Report {
 		}
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		found.Type, found.Retryable = "disk_full", terms.Extension
+	case directory != "" && cannotStart(err):
+		found.Type, found.Retryable = "command_failed", terms.Extension
 	case directory != "" && errors.As(err, &path):
 		found.Type = "invalid_path"
 	}
@@ -136,6 +138,16 @@ func failureReport(err error, terms core.Terms, directory string) core.Report {
 		}
 		found.Traceback = clip(found.Traceback, limit/2)
 	}
+}
+
+// cannotStart reports whether this host could not start a program. Another host may have it.
+func cannotStart(err error) bool {
+	var lookup *exec.Error
+	var path *fs.PathError
+	if errors.As(err, &path) && path.Op == "fork/exec" {
+		return !errors.Is(err, syscall.E2BIG) && !errors.Is(err, syscall.EINVAL)
+	}
+	return errors.As(err, &lookup)
 }
 
 // detailsOf leaves out details that cannot be sent, so that the failure itself arrives.

@@ -212,6 +212,21 @@ class Programs(unittest.TestCase):
             assert error is not None
             self.assertEqual((error.type, error.message), ("command_failed", message))
 
+    def test_only_a_sessions_program_that_cannot_start_is_the_hosts_fault(self) -> None:
+        def handler(args: dict[str, Any], job: Job) -> None:
+            job.run([args["program"]], cwd=args["cwd"])
+
+        with tempfile.TemporaryDirectory() as folder:
+            for program, cwd, workspace, retryable in (
+                ("no-such-program", None, folder, True),
+                ("no-such-program", None, None, False),
+                ("false", None, folder, False),
+                ("true", "/no/such/folder", folder, False),
+            ):
+                error = testing.run(handler, {"program": program, "cwd": cwd}, workspace=workspace).error
+                assert error is not None
+                self.assertEqual((error.type, error.retryable), ("command_failed", retryable))
+
     def test_what_a_program_leaves_behind_ends_with_it(self) -> None:
         with mock.patch("reelhost.command.LEFTOVER_GRACE", 0.2), self.assertLogs("reelhost.job", "WARNING") as logs:
             outcome = self.run_program("sh", "-c", "sleep 60 & echo $!")

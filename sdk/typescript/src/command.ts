@@ -8,6 +8,7 @@
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { TaskError } from './errors.js';
@@ -62,7 +63,7 @@ const MAX_LINE_CHARACTERS = 500;
  */
 export async function runCommand(
   argv: readonly string[],
-  options: CommandOptions,
+  options: CommandOptions & { readonly isInSession?: boolean },
   signal: AbortSignal,
   isStopping: () => boolean,
   warn: (message: string) => void,
@@ -87,7 +88,9 @@ export async function runCommand(
   if (child.pid === undefined) {
     guard.stop();
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
-    throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`);
+    // Another host may have the program. A missing `cwd` gives the same code, but would be missing there too.
+    const retryable = options.isInSession === true && (cwd === undefined || existsSync(cwd));
+    throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, { retryable });
   }
   guard.watch(child.pid, keepDaemons);
   const tree = new ProcessTree(child.pid, marker, keepDaemons);

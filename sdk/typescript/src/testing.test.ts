@@ -130,6 +130,17 @@ describe('a program of a job', () => {
     expect(await runTask(running(argv, { maxOutputBytes: 1000 }))).toMatchObject({ state: 'discarded', error });
   });
 
+  it("blames the host only for a session's program that cannot start", async () => {
+    const session = { workspace: folder() };
+    const outcomes = [
+      await runTask(running(['/no/such/program']), {}, session),
+      await runTask(running(['/no/such/program'])),
+      await runTask(running(['false']), {}, session),
+      await runTask(running(['true'], { cwd: '/no/such/folder' }), {}, session),
+    ];
+    expect(outcomes.map(({ error }) => error.retryable === true)).toEqual([true, false, false, false]);
+  });
+
   it('returns a bad exit code when asked', async () => {
     expect(await runTask(running(node('process.exit(3)'), { check: false }))).toMatchObject({
       result: { exitCode: 3 },

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import errno
 import logging
 import os
 import signal
@@ -132,6 +133,7 @@ def run(
     max_output: int,
     keep_daemons: bool = False,
     output: Sink | None = None,
+    in_session: bool = False,
 ) -> Completed:
     """See `Job.run`."""
     job.check()
@@ -152,7 +154,10 @@ def run(
     except BaseException as error:
         guard.stop()
         if isinstance(error, OSError):
-            raise TaskError("command_failed", f"{name} cannot be started: {error.strerror}") from error
+            # Another host may have the program. Overlong arguments and a missing `cwd` would fail there too.
+            retryable = in_session and error.errno != errno.E2BIG and (cwd is None or os.path.isdir(cwd))
+            message = f"{name} cannot be started: {error.strerror}"
+            raise TaskError("command_failed", message, retryable=retryable) from error
         raise
     guard.watch(process.pid, keep_daemons)
     program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard)
