@@ -36,7 +36,21 @@ export interface WorkspaceEntry {
 /** Files of one hydrate op. Each has a URL, and an op has at most 4 MiB. */
 const FILES_AT_ONCE = 1_000;
 /** The extensions from which Remotion derives a codec. */
-const FORMATS = new Set(['.mp4', '.webm', '.mov', '.mkv', '.gif', '.mp3', '.wav', '.aac', '.m4a']);
+const FORMATS = new Set([
+  '.mp4',
+  '.webm',
+  '.mov',
+  '.mkv',
+  '.gif',
+  '.mp3',
+  '.wav',
+  '.aac',
+  '.m4a',
+  '.m4b',
+  '.mxf',
+  '.ts',
+  '.hevc',
+]);
 
 /** A session of the type `remotion.workspace-session`. */
 export class WorkspaceSession extends TransferSession {
@@ -114,7 +128,10 @@ export class WorkspaceSession extends TransferSession {
   ): Promise<Digest> {
     const { args = [], label = `render ${compositionId}`, timeoutSec } = options;
     const { outputName = `${compositionId}${formatOf(to)}` } = options;
-    const request = { compositionId, args: structuredClone(args), outputName };
+    // Remotion reads `.mov` as ProRes, which refuses `--crf`. Such a destination has always got H.264.
+    const isMov = options.outputName === undefined && outputName.endsWith('.mov');
+    const codec = isMov && !args.some((flag) => /^--(?:codec|prores-profile)\b/.test(flag)) ? ['--codec=h264'] : [];
+    const request = { compositionId, args: [...args, ...codec], outputName };
     return await this.sent({ op: 'render', label, timeoutSec, path: `out/${outputName}`, args: request }, to);
   }
 
