@@ -57,12 +57,14 @@ export async function run(argv: string[]): Promise<number> {
   const endCrashWatch = exitOnCrash('gateway');
   try {
     const { gateway, stop } = await start(flags, log);
+    // A signal may follow the next line at once.
+    const ended = stopped(gateway, log, flags.tlsCert !== undefined);
     log('info', 'gateway.ready', { connectUrl: gateway.connectUrl, url: gateway.url, stateDir: flags.stateDir });
     if (process.stdout.isTTY) {
       const pageLink = await gateway.pageLink();
       process.stdout.write(guidance(gateway.publicUrl, pageLink, flags.stateDir, ownAuthority(flags)));
     }
-    await stopped(gateway, log, flags.tlsCert !== undefined);
+    await ended;
     stop();
     log('info', 'gateway.stopped');
     return ExitCode.done;
