@@ -14,6 +14,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { type HostPaths, type PathOptions, runningHost } from '../config/paths.js';
+import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../core/host-reach.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
@@ -74,85 +75,105 @@ export async function openHost(options: HostChoice, note: (text: string) => void
   throw new CommandError(ExitCode.unhealthy, 'the host was killed repeatedly; see "reelhost logs"');
 }
 
+/** One try to reach a host. */
+interface Attempt {
+  readonly options: HostChoice;
+  readonly note: (text: string) => void;
+  readonly host: HostPaths;
+  readonly askedAt: number;
+  ownHost: OwnHost;
+}
+
 /** Undefined when the host was killed meanwhile. */
 async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
   const host = runningHost(options);
-  const askedAt = Date.now();
-  const until = askedAt + START_WITHIN_MS;
+  const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
   if (isStopping(up)) note('the host is stopping; new jobs wait for its next start');
+  const connection = await reachBroker(attempt);
+  return connection && (await reachExecutor(attempt, connection));
+}
+
+async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
+  const { options, host, askedAt } = attempt;
   const withinJob = options.wait === true || options.follow === true ? enclosingJob() : undefined;
-  let starting: StartedHost | undefined;
-  let connection: Connection | undefined;
-  while (connection === undefined) {
-    connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run', withinJob);
-    if (connection !== undefined) break;
-    if (starting === undefined && isUpRunning(host.stateDir)) {
-      if (Date.now() > until) throw brokerAway();
-    } else if (options.attached === true) {
-      if (Date.now() > until) throw new CommandError(ExitCode.notRunning, `no host is running at ${host.socket}`);
-    } else if (starting === undefined) {
-      // Here the user sees the whole error.
-      if (existsSync(host.config)) await (await import('../config/local-config.js')).readLocalConfig(host);
-      else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${host.config}`);
-      note('starting a host; it stops when it is idle');
-      starting = startHost(host, options.needsFfmpeg === false);
-    }
-    if (starting?.end === 'killed') return undefined;
-    if (starting?.end === 'not needed') {
-      // Another command has just started one. If that dies too, the next turn starts ours.
-      starting = undefined;
-      await wait(START_AGAIN_MS);
-    }
-    if (starting?.end === 'failed' || Date.now() > until) throw await notStarted(host.stateDir);
-    await wait(LOOK_EVERY_MS);
-  }
-  const { client, lost } = connection;
-  const appearsBy = Date.now() + APPEAR_WITHIN_MS;
+  const wants = options.attached === true ? 'wait' : 'start';
   for (;;) {
-    // Its executor takes no local job while the host may not work. The job waits at the broker.
-    const gate = readGate(host.stateDir);
-    if (!gate.isOpen) {
-      const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
-      note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
-      return client;
+    const connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run', withinJob);
+    if (connection !== undefined) return connection;
+    const isLate = Date.now() - askedAt > START_WITHIN_MS;
+    switch (withoutBroker({ wants, isUpRunning: isUpRunning(host.stateDir), ownHost: attempt.ownHost, isLate })) {
+      case 'start over':
+        return undefined;
+      case 'broker away':
+        throw brokerAway();
+      case 'no host':
+        throw new CommandError(ExitCode.notRunning, `no host is running at ${host.socket}`);
+      case 'start failed':
+        throw await notStarted(host.stateDir);
+      case 'start host':
+        await startHost(attempt);
+        break;
+      case 'forget own host':
+        // If the other command's host dies too, a later turn starts ours.
+        attempt.ownHost = 'none';
+        await wait(START_AGAIN_MS);
+        break;
+      case 'wait':
+        await wait(LOOK_EVERY_MS);
     }
-    if (options.needsFfmpeg === false) return client;
+  }
+}
+
+async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Promise<BrokerClient | undefined> {
+  const { stateDir } = attempt.host;
+  const appearsBy = Date.now() + APPEAR_WITHIN_MS;
+  while (needsExecutorNow(attempt)) {
     const state = await Promise.race([canRun(client), lost]);
-    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(host.stateDir, 'standby')))) return client;
-    if (state === 'lost') {
-      await client.close();
-      return undefined;
-    }
-    const fault = await Promise.race([confirmFfmpegFault(client, host.stateDir, askedAt), lost]);
+    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
+    if (state === 'lost') return void (await client.close());
+    const fault = await Promise.race([confirmFfmpegFault(client, stateDir, attempt.askedAt), lost]);
     if (fault === 'lost') continue;
-    const current = readUpStatus(host.stateDir);
-    if (isStopping(current)) {
-      // Its executor will not come back. Unless it ends soon, the job waits at the broker. It cannot end under a job.
-      if (Date.now() > appearsBy || enclosingJob() !== undefined) return client;
-      await wait(LOOK_EVERY_MS);
-      continue;
-    }
-    const executor = current?.parts.find(isFfmpeg);
-    const hasFailed = executor !== undefined && isUnusable(executor);
-    // It may just start again, and a busy computer needs long for that.
-    const limit = executor === undefined ? appearsBy : until;
-    if (fault !== undefined || hasFailed || starting?.end === 'failed' || Date.now() > limit) {
+    const up = readUpStatus(stateDir);
+    const executor = up?.parts.find(isFfmpeg);
+    const action = withoutFfmpeg({
+      executor: executorState(executor),
+      fault,
+      isStopping: isStopping(up),
+      isOnDemand: up?.config === LOCAL_HOST,
+      isWithinJob: enclosingJob() !== undefined,
+      ownHost: attempt.ownHost,
+      isPastGrace: Date.now() > appearsBy,
+      isLate: Date.now() - attempt.askedAt > START_WITHIN_MS,
+    });
+    if (action === 'submit') break;
+    if (action !== 'wait') {
       await client.close();
-      const error = await whyNoFfmpeg(host.stateDir, fault, executor);
-      // After a later fault the host is left running: a new one might fall back to no sandbox.
-      if (!(fault?.isAtStart ?? hasFailed) || readUpStatus(host.stateDir)?.config !== LOCAL_HOST) throw error;
-      // Jobs of other executors must not be cut off.
-      if ((await readBrokerStatus(host.socket)).executors.some(({ inFlight }) => inFlight > 0)) throw error;
-      // The cure may change PATH or a variable. Only a new host sees that.
-      await endLocalHost(host.stateDir);
-      if (starting === undefined) return undefined;
+      const error = await whyNoFfmpeg(stateDir, fault, executor);
+      if (action === 'end host' && (await endIdleHost(attempt.host)) && attempt.ownHost === 'none') return undefined;
       throw error;
     }
     await wait(LOOK_EVERY_MS);
   }
+  return client;
+}
+
+/** The executor takes no local job while the host may not work. The user is told then that the job waits at the broker. */
+function needsExecutorNow({ options, host, note }: Attempt): boolean {
+  const gate = readGate(host.stateDir);
+  if (gate.isOpen) return options.needsFfmpeg !== false;
+  const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
+  note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
+  return false;
+}
+
+/** False if jobs of other executors run, which must not be cut off. */
+async function endIdleHost({ socket, stateDir }: HostPaths): Promise<boolean> {
+  if ((await readBrokerStatus(socket)).executors.some(({ inFlight }) => inFlight > 0)) return false;
+  await endLocalHost(stateDir);
+  return true;
 }
 
 function isStopping(up: UpStatus | null): boolean {
@@ -237,8 +258,10 @@ async function tryConnect(socketPath: string, command: string, withinJob?: strin
 }
 
 /** An owner's own executor of that name reports what it lacks by its exit code. */
-function isUnusable({ phase, lastExit }: UpPartStatus): boolean {
-  return phase === 'failed' || (phase === 'waiting' && lastExit?.code === ExitCode.badConfig);
+function executorState(part: UpPartStatus | undefined): FfmpegAbsence['executor'] {
+  if (part === undefined) return 'unlisted';
+  const { phase, lastExit } = part;
+  return phase === 'failed' || (phase === 'waiting' && lastExit?.code === ExitCode.badConfig) ? 'unusable' : 'starting';
 }
 
 async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not yet' | 'lost'> {
@@ -249,12 +272,14 @@ async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not 
   return servers.some(({ standby }) => standby === undefined) ? 'ready' : 'standby';
 }
 
-/** How a host that was started has ended; undefined while it runs. */
-interface StartedHost {
-  end: 'killed' | 'failed' | 'not needed' | undefined;
-}
-
-function startHost({ stateDir, socket, config }: HostPaths, isLazy: boolean): StartedHost {
+async function startHost(attempt: Attempt): Promise<void> {
+  const { host, note, options } = attempt;
+  const { stateDir, socket, config } = host;
+  // Here the user sees the whole error.
+  if (existsSync(config)) await (await import('../config/local-config.js')).readLocalConfig(host);
+  else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${config}`);
+  note('starting a host; it stops when it is idle');
+  const isLazy = options.needsFfmpeg === false;
   takeStateFolder(stateDir);
   const log = new HostLog(stateDir);
   // `up` writes the log itself. This is for what it says when it cannot start.
@@ -269,12 +294,11 @@ function startHost({ stateDir, socket, config }: HostPaths, isLazy: boolean): St
     env: { ...env, ...places, REELHOST_CHILD: NO_JOB_MARKER },
   });
   log.close();
-  const started: StartedHost = { end: undefined };
+  attempt.ownHost = 'running';
   child.once('exit', (code) => {
-    started.end = code === null ? 'killed' : code === ExitCode.alreadyRunning ? 'not needed' : 'failed';
+    attempt.ownHost = code === null ? 'killed' : code === ExitCode.alreadyRunning ? 'not needed' : 'failed';
   });
   child.unref();
-  return started;
 }
 
 async function whyNoFfmpeg(

@@ -1,6 +1,7 @@
 /** Between two brokers of a living `reelhost up`, jobs go on. A command must not take that host for idle or absent. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
+import { withoutBroker } from '../core/host-reach.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
@@ -52,9 +53,12 @@ export async function askAcrossRestarts<T>(
   for (;;) {
     const host = runningHost(options);
     const answer = await ask(host);
-    if (!isAway(answer) || !isUpRunning(host.stateDir)) return answer;
+    if (!isAway(answer)) return answer;
     const waitedMs = performance.now() - beganAt;
-    if (waitedMs >= withinMs) throw brokerAway();
+    const isLate = waitedMs >= withinMs;
+    const action = withoutBroker({ wants: 'know', isUpRunning: isUpRunning(host.stateDir), ownHost: 'none', isLate });
+    if (action === 'no host') return answer;
+    if (action === 'broker away') throw brokerAway();
     if (options.waitLimit?.leftMs() === 0) throw options.waitLimit.timedOut(AWAY);
     if (!hasTold && waitedMs >= TELL_AFTER_MS) {
       remark(`${AWAY}; waiting for it`);
