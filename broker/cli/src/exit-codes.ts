@@ -1,5 +1,5 @@
 /** How a command ends: the exit codes that all daemons share, and the error that carries one. */
-import type { ExitCodeValue } from '@reelhost/daemon/exit-codes';
+import { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
 
 export { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
 
@@ -18,4 +18,9 @@ export class CommandError extends Error {
   ) {
     super(message, options);
   }
+}
+
+/** The error for a mistake on the command line. */
+export function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
 }

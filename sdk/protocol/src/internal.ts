@@ -1,6 +1,7 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
+export { isOlderThan } from './broker-version.js';
 export { isName } from './enqueue-options.js';
 export { rawMemberOf } from './envelope.js';
 export { capacityOf, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';

@@ -2,6 +2,7 @@
  * The connection of a client: hello, requests and replies, over any number of reconnects. After a lost connection it
  * sends repeatable requests again. All others end as `unknown_outcome`. The owner decides what a message means.
  */
+
 import {
   checkJson,
   type Envelope,
@@ -12,7 +13,7 @@ import {
   readPush,
   readWireError,
 } from '@reelhost/protocol';
-import { TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
+import { isOlderThan, TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
 import { Deferred } from './deferred.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
@@ -143,7 +144,8 @@ export class ClientConnection implements LinkOwner {
   requireSteps(what: string): void {
     this.requireExtension(what);
     const { brokerVersion = '' } = this.terms;
-    if (!this.isUp || !/^0\.[1-4]\./.test(brokerVersion)) return;
+    // The scripted broker of the conformance suite is no release, and reports 0.0.0.
+    if (!this.isUp || brokerVersion === '0.0.0' || !isOlderThan(brokerVersion, '0.5.0')) return;
     throw new BrokerError(
       'not_supported',
       `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}; restart the host after an upgrade`,

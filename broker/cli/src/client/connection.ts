@@ -1,6 +1,7 @@
 /** How every command connects to a broker and reads its state. */
+
 import { stateDirOf } from '@reelhost/daemon/internal';
-import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
+import { INSPECT_READERS, type InspectReplies, isOlderThan } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -16,12 +17,12 @@ export function codeOf(error: unknown): string | undefined {
 
 /** A broker before 0.3.0 may still run after an upgrade. */
 export function isEarlierRelease({ terms }: BrokerClient): boolean {
-  return /^0\.[0-2]\./.test(terms.brokerVersion ?? '0.0.0');
+  return isOlderThan(terms.brokerVersion, '0.3.0');
 }
 
 /** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
 export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
-  if (!/^0\.[0-3]\./.test(terms.brokerVersion ?? '0.0.0')) return;
+  if (!isOlderThan(terms.brokerVersion, '0.4.0')) return;
   const advice = 'run "reelhost stop --wait" and try again';
   throw new CommandError(
     ExitCode.unhealthy,
@@ -47,4 +48,17 @@ export async function inspect<What extends keyof InspectReplies>(
 ): Promise<{ readonly data: InspectReplies[What]; readonly nextCursor: string | null }> {
   const { data, nextCursor } = await client.inspect(what, query);
   return { data: INSPECT_READERS[what](data) as InspectReplies[What], nextCursor };
+}
+
+/** Every page of a list. @throws BrokerError */
+export async function* inspectPages<What extends keyof InspectReplies>(
+  client: Broker,
+  what: What,
+  query?: InspectQuery,
+): AsyncGenerator<InspectReplies[What]> {
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const page = await inspect(client, what, { ...query, cursor });
+    yield page.data;
+    cursor = page.nextCursor;
+  }
 }

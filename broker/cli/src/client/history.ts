@@ -11,7 +11,7 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isBencherJob, type JobView, type StatsView } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
-import { type Broker, inspect } from './connection.js';
+import { type Broker, inspect, inspectPages } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
 import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './owner-endings.js';
 import { withCommandTitles } from './queued-command.js';
@@ -252,14 +252,12 @@ export async function readSession(client: Broker, sessionId: string): Promise<Jo
 /** The sessions that were closed for this reason at `since` (Unix milliseconds) or later. */
 export async function closedSessions(client: Broker, reason: string, since: number): Promise<Fields[]> {
   const found: Fields[] = [];
-  for (let cursor: string | null | undefined; cursor !== null; ) {
-    // `id` also matches the beginning of any label.
-    const page = await inspect(client, 'sessions', { id: reason, limit: PAGE, cursor });
-    for (const session of page.data.map(fieldsOf)) {
+  // `id` also matches the beginning of any label.
+  for await (const page of inspectPages(client, 'sessions', { id: reason, limit: PAGE })) {
+    for (const session of page.map(fieldsOf)) {
       const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
       if (isRecent && fieldsOf(session['labels'])['closeReason'] === reason) found.push(session);
     }
-    cursor = page.nextCursor;
   }
   return found;
 }

@@ -3,7 +3,7 @@ import type { JobView } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
-import { type Broker, inspect } from './connection.js';
+import { type Broker, inspectPages } from './connection.js';
 import {
   closedSessions,
   entryOf,
@@ -155,11 +155,9 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
     keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
   }
   // Between two ops a session has no running job.
-  for (let cursor: string | null | undefined; isLive && cursor !== null; ) {
-    const page = await inspect(client, 'sessions', { state: 'open', cursor });
-    keep((await readSessions(page.data)).filter(({ createdAt }) => Date.parse(createdAt) >= since));
-    cursor = page.nextCursor;
-  }
+  if (isLive)
+    for await (const page of inspectPages(client, 'sessions', { state: 'open' }))
+      keep((await readSessions(page)).filter(({ createdAt }) => Date.parse(createdAt) >= since));
   return [...found.values()];
 }
 

@@ -1,6 +1,7 @@
 /** Turns the flags that commands share into the options of a job. */
+
 import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
-import { type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
+import { isOlderThan, type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
@@ -57,7 +58,7 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
 
 /** The name that a watch or a schedule gives its jobs. Both must work with a broker before 0.5.0, which takes none. */
 export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
-  return /^0\.[0-4]\./.test(terms.brokerVersion ?? '0.0.0') ? undefined : name;
+  return isOlderThan(terms.brokerVersion, '0.5.0') ? undefined : name;
 }
 
 /** A name only helps people, so its characters must not cost the job. */

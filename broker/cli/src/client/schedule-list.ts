@@ -1,6 +1,6 @@
 /** Reads the schedules of a broker. */
 import type { ScheduleView } from '@reelhost/protocol/internal';
-import { type Broker, inspect } from './connection.js';
+import { type Broker, inspectPages } from './connection.js';
 import { timeOf } from './json-fields.js';
 
 /** Times are RFC 3339, UTC. */
@@ -22,11 +22,7 @@ export interface ScheduleEntry {
 /** Those that were not removed, by id. */
 export async function readSchedules(client: Broker): Promise<ScheduleEntry[]> {
   const found: ScheduleView[] = [];
-  for (let cursor: string | null | undefined; cursor !== null; ) {
-    const page = await inspect(client, 'schedules', { cursor });
-    found.push(...page.data);
-    cursor = page.nextCursor;
-  }
+  for await (const page of inspectPages(client, 'schedules')) found.push(...page);
   return found.filter((schedule) => schedule.cancelled_at === null).map(entryOf);
 }
 

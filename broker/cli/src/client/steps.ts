@@ -1,6 +1,6 @@
 /** The steps of a job. Each is a job for the broker, but lists show only the job that they belong to. */
 import type { JobView } from '@reelhost/protocol/internal';
-import { type Broker, codeOf, inspect } from './connection.js';
+import { type Broker, codeOf, inspect, inspectPages } from './connection.js';
 import { entryOf, type JobEntry } from './history.js';
 import { shortId } from './job-ids.js';
 import { jobName, stepName } from './job-names.js';
@@ -13,11 +13,7 @@ const PAGE = 500;
 export async function readSteps(client: Broker, { id, root = id, stepPath = [] }: JobEntry): Promise<JobEntry[]> {
   const all: JobView[] = [];
   try {
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const page = await inspect(client, 'steps', { id: root, limit: PAGE, cursor });
-      all.push(...page.data);
-      cursor = page.nextCursor;
-    }
+    for await (const page of inspectPages(client, 'steps', { id: root, limit: PAGE })) all.push(...page);
   } catch (error) {
     // A broker before 0.5.0 has no steps, and any may have just forgotten the job.
     if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;

@@ -1,5 +1,5 @@
 /** `reelhost gateway jobs`: lists, shows and cancels the jobs of a gateway. */
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { type DetailedJob, type GatewayJob, jobLines, jobTable } from './job-text.js';
@@ -111,8 +111,4 @@ async function cancel(jobs: readonly GatewayJob[], options: GatewayJobsOptions):
   }
   if (options.json === true) printJson({ schema: 'reelhost.gateway-jobs-cancelled/1', cancelled });
   else print(`cancelled ${count(cancelled.length, 'job')}`);
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { expandHome } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { usage } from '../exit-codes.js';
 
 export interface DistributionFlags {
   /** Seconds. */
@@ -56,8 +56,4 @@ function read(path: string, flag: string): string {
   } catch (error) {
     throw usage(`the file of ${flag} cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

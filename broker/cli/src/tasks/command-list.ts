@@ -2,7 +2,7 @@
  * Reads the file of `submit --batch`, as xargs would. The words of each line are appended to the command, if there is
  * one. If the command has `{}`, the whole line replaces that instead. Quotes work as in a shell, but nothing is expanded.
  */
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { CommandError, usage } from '../exit-codes.js';
 import { filledLines } from './arguments.js';
 
 /** Stands for a line. */
@@ -72,8 +72,4 @@ function unescaped(text: string): string {
     if (escaped === undefined) throw usage(`${found} ${NO_SHELL}`);
     return escaped;
   });
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -7,7 +7,7 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { isUpAlive, type UpPartStatus, type UpStatus } from '../client/status-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { usage } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import type { Order } from './order-writer.js';
 import type { TaskFacts } from './task-host.js';
@@ -114,8 +114,4 @@ function environOf(pid: number | 'self'): Buffer[] | undefined {
 function split(entry: Buffer): [string, string] {
   const [name = '', ...value] = entry.toString().split('=');
   return [name, value.join('=')];
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -1,7 +1,7 @@
 /** The words after a task's name: one JSON object, or `key=value`, `key:=JSON` and one bare value. */
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { usage } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
 import type { TaskFacts } from './task-host.js';
@@ -61,8 +61,4 @@ function warnOfUnused(task: string, keys: readonly string[], { placeholders }: T
 function askForNames(task: string, open: readonly string[]): string {
   const example = (open.length > 0 ? open : ['key']).map((name) => `${name}=…`).join(' ');
   return `name each argument, and quote values with spaces: ${task} ${example}`;
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -4,7 +4,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connection.js';
 import { inBatches, type JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { usage } from '../exit-codes.js';
 
 export interface Dependencies {
   /** Ids of old jobs. */
@@ -55,8 +55,4 @@ export function dependenciesFirst<Job>(
     else stack.push(id, ...missing);
   }
   return ordered;
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

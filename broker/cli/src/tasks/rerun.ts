@@ -25,7 +25,7 @@ import { interruptSignal } from '../client/job-wait.js';
 import { commandLine } from '../client/queued-command.js';
 import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { commandEnvironment, serveCommands, whyNoProgram } from './command-job.js';
 import { refuseDescriptors } from './descriptor-paths.js';
@@ -244,8 +244,4 @@ function changed(before: EnvFlags, changes: EnvFlags): EnvFlags {
     named: { ...others(before.named), ...changes.named },
     templates: { ...others(before.templates), ...changes.templates },
   };
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

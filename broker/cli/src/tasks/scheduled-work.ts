@@ -1,8 +1,9 @@
 /** What a schedule runs: a task, or a command. A command's order is stored once, and the broker copies it for each job. */
+
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { readOrderedCommand } from '@reelhost/daemon/internal';
-import { SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
+import { isOlderThan, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { submitter } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
@@ -93,7 +94,7 @@ function scheduledCommand(
   const declare = async (declaration: Declaration): Promise<void> => {
     const client = await openHost();
     // An earlier broker would accept the schedule, and fail each of its jobs.
-    if (/^0\.[0-3]\./.test(client.terms.brokerVersion ?? '0.0.0'))
+    if (isOlderThan(client.terms.brokerVersion, '0.4.0'))
       throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };

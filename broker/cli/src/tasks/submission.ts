@@ -3,7 +3,7 @@ import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connection.js';
 import { stepOf } from '../client/step-request.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { usage } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
 import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
@@ -142,8 +142,4 @@ function taskOrder(
   const brought = [...given, ...Object.keys(inherited)];
   warnOfOtherValues(facts, brought);
   return brought.length === 0 && stdin === undefined ? undefined : { environment: { ...env, inherited }, stdin };
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -7,7 +7,7 @@ import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { type JobFlags, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { type DistributionFlags, distributionOf } from '../run/distribution.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
@@ -146,8 +146,4 @@ function makeOutFolder(path: string): void {
   } catch (cause) {
     throw new CommandError(ExitCode.unhealthy, (cause as Error).message, { cause });
   }
-}
-
-function usage(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }
