@@ -75,9 +75,10 @@ export function restore(core: Core, stored: StoredState): void {
     (job.state === 'executing' ? running : waiting).push(job);
   }
   waiting.sort((a, b) => (a.dueAt ?? a.createdAt) - (b.dueAt ?? b.createdAt) || a.seq - b.seq);
-  for (const job of waiting) restoreWaiting(core, job);
   // All come back before any ends, because the end of a job stops its steps.
   const executions = running.map((job) => restoreExecution(core, job));
+  // A step's place in the queue depends on the executions of its ancestors.
+  for (const job of waiting) restoreWaiting(core, job);
   const strays = stored.jobs.filter((job) => hasOutlivedAttempt(core, job));
   abortSteps(core, strays, stepInterruption());
   for (const execution of executions) if (execution.phase === 'running') continueExecution(core, execution);

@@ -62,3 +62,16 @@ it("gives a slot of its parent's executor to a step before the next parent", () 
   const step = h.submit('script', { parent, step: 'a' });
   expect([h.started(), h.finish(other)]).toEqual([[parent, other], [step]]);
 });
+
+it.each(['before', 'after'])('keeps that slot for a step that is asked for %s a restart of the broker', (when) => {
+  const h = new SharedHost();
+  const hello = { max_concurrency: 2, pid: 1 };
+  h.executor('script', hello);
+  const [parent, other] = [1, 2, 3].map(() => h.submit('script'));
+  const resume = h.started().map((id) => ({ ...h.runs.get(id).ids, job_id: id, state: 'running' }));
+  if (when === 'after') h.crash();
+  const step = h.submit('script', { parent, step: 'a' });
+  if (when === 'before') h.crash();
+  h.request(h.executor('script', { ...hello, resume }), 'succeeded', h.runs.get(other).ids);
+  expect(h.started()).toEqual([step]);
+});

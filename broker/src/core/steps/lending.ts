@@ -45,8 +45,9 @@ export function placeGiver(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
   if (job.step === null) return whole;
   const ancestors = ancestorsOf(core, job);
+  // An executor that is away may serve the task.
   const sharesSlots = ({ connection }: Execution): boolean =>
-    connection?.tasks.has(job.definition.task) === true && needsOn(core, job, connection) === null;
+    connection?.tasks.has(job.definition.task) !== false && needsOn(core, job, connection) === null;
   return lendersAmong(ancestors).length > 0 || ancestors.some(sharesSlots) ? whole : undefined;
 }
 
