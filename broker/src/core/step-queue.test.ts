@@ -75,3 +75,15 @@ it.each(['before', 'after'])('keeps that slot for a step that is asked for %s a 
   h.request(h.executor('script', { ...hello, resume }), 'succeeded', h.runs.get(other).ids);
   expect(h.started()).toEqual([step]);
 });
+
+it('lets a step pass a job that is blocked by a wait for a job behind the step', () => {
+  const h = new SharedHost({}, { resources: { gpu: 1, cpu: 1, disk: 1 } });
+  h.executor('work');
+  const [waiter, parent] = [h.submit('work', { uses: ['cpu'] }), h.submit('work')];
+  h.submit('work', { uses: ['cpu', 'gpu'] });
+  const step = h.submit('work', { parent, step: 'a', uses: ['gpu', 'disk'] });
+  const awaited = h.submit('work', { uses: ['disk'] });
+  expect(h.started()).toEqual([waiter, parent]);
+  h.request(h.client({ within_job: waiter }), 'watch', { job_ids: [awaited] });
+  expect([h.started(), h.finish(step)]).toEqual([[step], [awaited]]);
+});

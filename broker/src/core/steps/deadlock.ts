@@ -74,12 +74,18 @@ function allWaits(core: Core): Wait[] {
   return waits;
 }
 
-/** The executions whose steps queue for resources, and those that cannot end before them. */
+/**
+ * The executions that may be unable to end before a queued step: those whose steps queue for resources, those that wait
+ * for an independent job, which may be behind such a step, and those that cannot end before any of them.
+ */
 export function runsBehindSteps(core: Core): Execution[] {
   const scripts = [...core.executions.values()].filter(
     (run) => (run.job.steps?.size ?? 0) > 0 && lendersAmong([run, ...ancestorsOf(core, run.job)]).length === 0,
   );
-  return [...stuckAmong(core, allWaits(core), scripts)].filter((run) => !core.coordinators.has(run));
+  const waits = allWaits(core);
+  const holdsSlot = (run: Execution): boolean => !core.coordinators.has(run);
+  const waiters = waits.flatMap(({ waiter, client }) => (client !== null && holdsSlot(waiter) ? [waiter] : []));
+  return [...stuckAmong(core, waits, [...scripts, ...waiters])].filter(holdsSlot);
 }
 
 /** Assumes that all waiters are stuck, and drops those that can end even so, until none can. The `given` ones stay. */
