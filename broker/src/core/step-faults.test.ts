@@ -225,14 +225,16 @@ describe('a wait', () => {
     expect(endless(h, script, h.submit('work', { uses: ['disk'] }))).toMatch(/resources/);
   });
 
-  it('is endless for a coordinator whose parts a drain holds', () => {
+  it.each([true, false])('for a coordinator is endless in a drain only if its executor drains: %s', (draining) => {
     const { h, script } = running();
     const encode = h.submit('work');
     h.started();
     h.finish(encode, 'progress', COORDINATING);
-    h.reload({ draining: true });
-    h.submit('work', { queue: partsQueue(encode) });
-    expect(endless(h, script, encode)).toMatch(/stopping/);
+    h.reload({ draining: true, executors: { work: { draining } } });
+    const part = h.submit('work', { queue: partsQueue(encode) });
+    expect([endless(h, script, encode), h.started()]).toEqual(
+      draining ? [expect.stringContaining('stopping'), []] : [undefined, [part]],
+    );
   });
 
   it('is not endless in a drain for the job of an open session', () => {
