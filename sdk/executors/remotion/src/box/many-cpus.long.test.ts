@@ -38,9 +38,12 @@ it.runIf(requires('container-engine', 'remotion-image', 'program:cc'))(
     const kit = scope.use(await openBoxKit({ ...limits, image, workspaceBytes: 1024 ** 3, workspaceFiles: 50_000 }));
     const script = `echo ${readFileSync(library, 'base64')} | base64 -d >/tmp/cpus.so
       export LD_PRELOAD=/tmp/cpus.so
-      nproc && node_modules/.bin/remotion render Main out.mp4 --frames=0-15 --timeout=300000`;
+      nproc && node_modules/.bin/remotion render Main out.mp4 --width=1920 --height=1080 --timeout=300000 || exit
+      cat /sys/fs/cgroup/pids.events || cat /sys/fs/cgroup/pids/pids.events`;
     const { exitCode, stdout, stderr } = await sh(await kit.open(), script, { timeoutSec: 600 });
     expect(exitCode, stderr).toBe(0);
-    expect(stdout).toMatch(new RegExp(`^${CPUS}\n.*Encoded 16/16`, 's'));
+    expect(stdout).toMatch(new RegExp(`^${CPUS}\n.*Encoded 60/60`, 's'));
+    // A render can survive a refused thread, so check the kernel's count of refusals.
+    expect(/^max (\d+)$/m.exec(stdout)?.[1]).toBe('0');
   },
 );
