@@ -177,6 +177,17 @@ describe('a step', { timeout: 240_000 }, () => {
     expect([await watch('--retry'), read('firsts')]).toEqual([0, '\n\n']);
   });
 
+  it('runs in a new job when watch --retry allows more time', async () => {
+    user.write('timed/a', `${PRELUDE}step first -- true; exit 1`);
+    const watch = async (...flags) => {
+      const { out } = await user.run('watch', 'timed', '--task', 'script', '--once', '--settle', '100ms', ...flags);
+      return /"job":"(\w+)"/.exec(out)[1];
+    };
+    const first = await watch('--timeout', '1h');
+    expect(await watch('--retry', '--timeout', '1h')).toBe(first);
+    expect(await watch('--retry', '--timeout', '2h')).not.toBe(first);
+  });
+
   it('outlasts a restart of the broker', async () => {
     const id = await queue(`step slow -- sh -c 'echo one; echo >> begun; ${gate('go')}; echo two'`);
     await appears('begun');

@@ -1,6 +1,8 @@
 /** Finds or submits the job of a watched file, so that the file's work is not done twice. */
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
+import { inspect } from '../client/connection.js';
 import { findEntries } from '../client/history.js';
+import { timeoutOf } from '../client/job-options.js';
 import { readSteps } from '../client/steps.js';
 import { retryAsOwner } from '../tasks/retry-orders.js';
 import type { Attempt } from './backlog.js';
@@ -23,12 +25,20 @@ export async function findRetried(
  * Retries the file's last job if it has finished steps, which a new job would repeat.
  * @returns the attempt of that job, or undefined if the file needs a new job
  */
-export async function continueSteps(client: BrokerClient, memo: Attempt): Promise<Attempt | undefined> {
+export async function continueSteps(
+  client: BrokerClient,
+  memo: Attempt,
+  timeout: number | undefined,
+): Promise<Attempt | undefined> {
   if (memo.attempt === 0) return undefined;
   for (let attempt = memo.attempt; attempt >= 0; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
     if (attempt === memo.attempt || !(await readSteps(client, job)).some(({ state }) => state === 'done')) break;
+    // A retry keeps the job's timeout, within which a long step may never finish.
+    const { data } = await inspect(client, 'job', { id: job.id });
+    const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
+    if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
     await retryAsOwner(client, job.id);
     return { ...memo, attempt };
   }

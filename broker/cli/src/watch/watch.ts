@@ -138,7 +138,7 @@ class Watcher {
       const client = await this.#host();
       const outName = this.#backlog.outNameOf(film);
       let retried = await findRetried(client, memo);
-      const continued = retried === undefined ? await continueSteps(client, memo) : undefined;
+      const continued = retried === undefined ? await continueSteps(client, memo, options.timeout) : undefined;
       if (continued !== undefined) {
         memo = continued;
         this.#backlog.returnTo(memo);
