@@ -18,7 +18,15 @@ export async function printVersions(options: { json?: boolean }): Promise<number
   parts['better-sqlite3'] = sqliteVersion();
   if (options.json === true) {
     const { platform, arch, versions } = process;
-    printJson({ schema: 'reelhost.version/1', reelhost: version, node: versions.node, platform, arch, parts });
+    printJson({
+      schema: 'reelhost.version/1',
+      reelhost: version,
+      node: versions.node,
+      platform,
+      arch,
+      /** The version of each package. Null if it is not installed. */
+      parts,
+    });
     return 0;
   }
   print(`reelhost ${version} (node ${process.versions.node}, ${process.platform} ${process.arch})`);

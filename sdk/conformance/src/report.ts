@@ -71,7 +71,13 @@ export function asJson(verdict: Verdict, command: readonly string[]): string {
     schema: 'reelhost.conformance/1',
     command,
     ok: isFine(verdict),
-    ...{ failed: ids(failed), failedAsExpected: ids(expected), passedUnexpectedly: ids(surprises) },
+    ...{
+      /** The ids of checks that failed and were not expected to. */
+      failed: ids(failed),
+      failedAsExpected: ids(expected),
+      /** The ids of checks that passed although they were expected to fail. */
+      passedUnexpectedly: ids(surprises),
+    },
     checks: results,
   };
   return `${JSON.stringify(document, null, 2)}\n`;

@@ -69,32 +69,115 @@ function object<
 }
 
 const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
-const claim = { job_id: text, task: text, count: number };
+const claim = {
+  job_id: text,
+  task: text,
+  /** How many units it holds. */
+  count: number,
+};
 const holder = object(
-  { ...claim, executor: text, pid: maybeNumber, since: number, stopping: flag },
-  { units: list(text) },
+  {
+    ...claim,
+    executor: text,
+    /** The executor's process. Null if it is unknown. */
+    pid: maybeNumber,
+    /** Unix milliseconds. */
+    since: number,
+    /** Its job has ended, but the work may still run. */
+    stopping: flag,
+  },
+  {
+    /** The names of the units that it holds. */
+    units: list(text),
+  },
 );
-const demand = { holders: list(holder), waiting: number, waiters: list(object({ ...claim, priority: number })) };
-const resource = object({ name: text, capacity: number, used: number, ...demand }, { units: list(text) });
+const demand = {
+  holders: list(holder),
+  /** How many wait for it in all. */
+  waiting: number,
+  /** The first ten in the queue. */
+  waiters: list(object({ ...claim, priority: number })),
+};
+const resource = object(
+  {
+    name: text,
+    /** How many units the host has. */
+    capacity: number,
+    /** How many units are held. */
+    used: number,
+    ...demand,
+  },
+  {
+    /** The names of its units, if they have names. */
+    units: list(text),
+  },
+);
 const resources = object({ resources: list(resource), host: object(demand) });
 
 const stats = object(
   {
-    ...{ version: text, generation: any, uptime_ms: number, durability: text, connections: number, runtimes: number },
-    ...{ in_flight: number, sessions_open: number, counters: record(number), limits: record(any) },
+    ...{
+      version: text,
+      /** Grows with each start of a broker on this journal. */
+      generation: any,
+      uptime_ms: number,
+      /** `full` survives a power cut, `normal` a crash. */
+      durability: text,
+      connections: number,
+      /** The number of executors, including those on standby. */
+      runtimes: number,
+    },
+    ...{
+      /** The number of executions in progress. */
+      in_flight: number,
+      sessions_open: number,
+      /** Events since this broker process started. */
+      counters: record(number),
+      limits: record(any),
+    },
     journal: object({
       bytes: number,
+      /** The size of SQLite's write-ahead log. */
       wal_bytes: number,
+      /** The number of jobs in each of the broker's states. */
       jobs: record(number),
+      /** Why the journal cannot be written, so that new work is refused. Null if it can. */
       degraded: orNull(object({ code: text, message: text })),
     }),
   },
   {
-    space: object({ free_bytes: maybeNumber, reserve_bytes: number, low: flag }),
-    ...{ host_taken: flag, host_busy: flag, awaited_tasks: list(text) },
+    /** The disk of the state directory. */
+    space: object({
+      /** Null if it is unknown. */
+      free_bytes: maybeNumber,
+      reserve_bytes: number,
+      /** Free space has fallen below the reserve. */
+      low: flag,
+    }),
+    ...{
+      /** An exclusive job holds or claims the host. */
+      host_taken: flag,
+      /** An exclusive job would have to wait, or a session is open. */
+      host_busy: flag,
+      /** The tasks of jobs that are due and have not started; at most 100. */
+      awaited_tasks: list(text),
+    },
+    /** Waiting parts and steps of other jobs. Absent if there are none. */
     waiting_parts: number,
+    /** The share of steps in `journal.jobs` and `counters`. */
     steps: object({ jobs: record(number), counters: record(number) }),
-    held_slots: list(object({ job_id: text, task: text, executor: text, repeatable: flag, reason: text })),
+    /** Work that holds a slot, but is not among the jobs of a connected executor. */
+    held_slots: list(
+      object({
+        job_id: text,
+        task: text,
+        executor: text,
+        /** It would run again after a graceful interruption. */
+        repeatable: flag,
+        /** `starting` from standby, `away` while its executor may resume it, or `stopping` after a cancel or timeout. */
+        reason: text,
+      }),
+    ),
   },
 );
 

@@ -92,9 +92,12 @@ export type JobOutcome =
 
 /** Why a job did not complete. `type` is the code the task or the broker gave. */
 export interface OutcomeError {
+  /** A code, or the class of the handler's exception. */
   readonly type: string;
   readonly message: string;
+  /** The same work, enqueued anew, may succeed. */
   readonly retryable: boolean;
+  /** Further data from the executor. Its shape depends on `type`. */
   readonly details?: JsonValue;
   /** The stack of an unexpected error in the handler. */
   readonly traceback?: string;

@@ -12,6 +12,7 @@ export interface BackupContents {
   readonly bytes: number;
   readonly devices: number;
   readonly jobs: number;
+  /** How many of the jobs may run again after a restore. */
   readonly unfinishedJobs: number;
 }
 
@@ -27,7 +28,15 @@ export async function backUp(stateDir: string, file: string): Promise<BackupCont
 }
 
 /** Makes a backup the database of a stopped gateway. `replaced` is the folder that keeps the previous database. */
-export async function restore(stateDir: string, file: string): Promise<BackupContents & { replaced: string | null }> {
+export async function restore(
+  stateDir: string,
+  file: string,
+): Promise<
+  BackupContents & {
+    /** Where the previous database is now. Null if there was none. */
+    replaced: string | null;
+  }
+> {
   if (!existsSync(file)) throw new Error(`${file} does not exist`);
   takeStateFolder(stateDir);
   const target = join(stateDir, SQLITE_FILE);

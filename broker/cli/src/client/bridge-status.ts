@@ -23,33 +23,45 @@ export interface BridgeStatus {
   readonly alive: boolean;
   /** It exists, but has not written its status for 15 s. */
   readonly stuck: boolean;
+  /** The time since the bridge wrote its status. */
   readonly ageMs: number | null;
   /** Why the file could not be read, when there is one. */
   readonly unreadable: string | null;
   readonly pid: number | null;
+  /** The state of its connection, such as `connected` or `revoked`. Use `healthy` for alerts. */
   readonly state: string | null;
   readonly healthy: boolean;
+  /** When `state` began. */
   readonly since: string | null;
+  /** Why it is in `state`, if it says so. */
   readonly reason: string | null;
   /** Its own advice while it is not healthy. */
   readonly fix: string | null;
   /** When it tries to connect next. Null unless it waits for that. */
   readonly nextAttemptAt: string | null;
+  /** The address that it connects to. */
   readonly gateway: string | null;
+  /** The gateway's id of this host. Null while it is not connected. */
   readonly runnerId: string | null;
+  /** How many remote jobs it may hold at once. */
   readonly slots: number | null;
+  /** How many more remote jobs it would take now. */
   readonly freeSlots: number | null;
   readonly paused: boolean;
   /** Why: `owner`, or a rule of a guest. */
   readonly pauseCode: string | null;
   readonly pauseNote: string | null;
+  /** Null without a pause, or if its end is unknown. */
   readonly pausedUntil: string | null;
   /** The gateway's operator has paused this host. `paused` is only the host's own pause. */
   readonly pausedByGateway: boolean;
   /** The connected gateway has not named itself as a reelhost gateway. */
   readonly isOtherGateway?: true;
+  /** The job types that the gateway may assign. */
   readonly jobTypes: readonly string[];
+  /** Tasks that executors serve here and the gateway does not learn of. */
   readonly notOffered: BridgeStatusFile['notOffered'];
+  /** The remote jobs that it holds. */
   readonly jobs: readonly BridgeJob[];
   readonly lastError: string | null;
   /** Only if it relays requests to a model server. */

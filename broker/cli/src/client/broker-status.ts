@@ -22,10 +22,15 @@ export interface ExecutorStatus {
   /** Its name in the configuration. */
   readonly name: string | null;
   readonly jobs: readonly HeldJob[];
+  /** The id that the executor gave itself in `hello`. */
   readonly runtimeId: string;
+  /** Its SDK or program, with the version. Null if it names none. */
   readonly software: string | null;
+  /** Null if the broker knows no process for it. */
   readonly pid: number | null;
+  /** The number of its slots in use. */
   readonly inFlight: number;
+  /** The number of its slots. */
   readonly maxConcurrency: number;
   /** Time since its last message, in milliseconds; null when the broker does not measure it. */
   readonly silentMs: number | null;
@@ -45,13 +50,17 @@ interface SlotHolders {
 
 /** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
 export interface BrokerStatus {
+  /** The broker has replied on its socket. */
   readonly answers: boolean;
   /** Why it does not answer: a code that stays the same, and a sentence. */
   readonly code: 'broker_not_running' | 'broker_stuck' | 'socket_forbidden' | 'broker_failed' | null;
+  /** Null while it answers. */
   readonly reason: string | null;
   /** A socket file is there. */
   readonly socketExists: boolean;
+  /** Null when it does not answer. */
   readonly stats: StatsView | null;
+  /** The executors that serve tasks, with those tasks. */
   readonly executors: readonly ExecutorStatus[];
   /** All executors, also those that offer nothing now. */
   readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];

@@ -23,6 +23,7 @@ export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
 /** How far a running op is, as its program says. */
 export interface Progress {
   readonly stage: string | null;
+  /** From 0 to 100. Null if the executor gives none. */
   readonly percent: number | null;
   readonly detail: string | null;
   readonly suspended?: true;
@@ -30,15 +31,19 @@ export interface Progress {
 
 /** One execution: an op of a gateway's job, or the whole of a local one. Times are RFC 3339, UTC. */
 export interface OpEntry {
+  /** The broker's id of the job. */
   readonly id: string;
+  /** The op's name. Null for a job that is no op. */
   readonly op: string | null;
   readonly state: JobState;
   readonly createdAt: string;
   /** Null while it waits. */
   readonly startedAt: string | null;
+  /** Null until it has ended. */
   readonly endedAt: string | null;
   /** Why it failed. */
   readonly reason: string | null;
+  /** The latest report of its executor. Null without one. */
   readonly progress: Progress | null;
   /** The code or exception class of its last error. */
   readonly errorType?: string | undefined;
@@ -74,9 +79,13 @@ export interface JobEntry {
   readonly task: string;
   readonly state: JobState;
   readonly createdAt: string;
+  /** Null until it has started. */
   readonly startedAt: string | null;
+  /** Null until it has ended. */
   readonly endedAt: string | null;
+  /** Why it ended early, or why its last failed op failed. Otherwise null. */
   readonly reason: string | null;
+  /** How many of `ops` have failed. */
   readonly failedOps: number;
   /** Set among the running jobs: it only waits for its parts, and none runs on this host. */
   readonly isIdle?: true;
@@ -98,6 +107,7 @@ export interface JobEntry {
   readonly root?: string | undefined;
   /** Of a step: the names of the steps around it, and then its own. */
   readonly stepPath?: readonly string[] | undefined;
+  /** The ops of a remote job. A local job has one entry, for itself. */
   readonly ops: readonly OpEntry[];
 }
 

@@ -51,7 +51,12 @@ export function continuationLines({ continuesAt }: Partial<PauseLimits>): string
 }
 
 /** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
-export function endedNow(remote: readonly BridgeJob[]): { handedBack: string[]; failedRuns: string[] } {
+export function endedNow(remote: readonly BridgeJob[]): {
+  /** With `--now`: the ids of jobs that their gateway gets back. */
+  handedBack: string[];
+  /** With `--now`: the ids of remote jobs whose workflow runs fail. */
+  failedRuns: string[];
+} {
   const idsOf = (isReplayed: boolean): string[] =>
     remote
       .filter((job) => job.isReplayed === isReplayed && !job.ending && job.op !== 'close')

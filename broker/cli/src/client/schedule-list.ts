@@ -9,13 +9,21 @@ export interface ScheduleEntry {
   readonly task: string;
   /** Null if they are too large for a list. */
   readonly args: unknown;
+  /** Null for a schedule with an interval. */
   readonly cron: string | null;
+  /** Null for a cron schedule. */
   readonly everyMs: number | null;
+  /** The zone or offset in which `cron` is read. */
   readonly timezone: string;
+  /** What a due time does while an earlier job is unfinished: `skip`, `queue` or `allow`. */
   readonly overlap: string;
+  /** Which missed times still get a job: `latest` or `all`. */
   readonly catchUp: string;
+  /** Null if it will not fire again. */
   readonly nextAt: string | null;
+  /** When it last fired. Null before the first time. */
   readonly lastAt: string | null;
+  /** Null before its first job. */
   readonly lastJobId: string | null;
 }
 

@@ -20,23 +20,35 @@ export interface UpPartStatus {
   readonly stopSec?: number | undefined;
   /** It is about to stop or restart, after these jobs. */
   readonly leavesAfter?: readonly string[] | null;
+  /** `waiting`: for its start or restart. `standby`: stopped until a job needs it. `failed`: `up` has given up. */
   readonly phase: PartView['state']['phase'];
+  /** When `phase` began, in Unix milliseconds. */
   readonly since: number;
+  /** Null while it has no process. */
   readonly pid: number | null;
   /** Tells the process from a later one with the same id. See @reelhost/daemon/processes. */
   readonly mark: string | null;
   readonly restarts: number;
+  /** When it starts again, in Unix milliseconds. Null unless it waits for that. */
   readonly startsAt: number | null;
+  /** Why `up` has given up on it. */
   readonly reason: string | null;
   /** What it said last when it failed. */
   readonly lastError: string | null;
-  readonly lastExit: { readonly code: number | null; readonly signal: string | null; readonly at: number } | null;
+  /** Null if it has never exited. */
+  readonly lastExit: {
+    /** Null if it gave none, as when a signal ended it. */
+    readonly code: number | null;
+    readonly signal: string | null;
+    readonly at: number;
+  } | null;
 }
 
 /** The content of the file. */
 export interface UpStatus {
   readonly schema: 'reelhost.up-status/1';
   readonly pid: number;
+  /** Tells the process from a later one with the same id. */
   readonly mark: string | null;
   /** The boot in which all its processes ran. Missing before 0.3.0. */
   readonly boot?: string | null;
@@ -50,6 +62,7 @@ export interface UpStatus {
   readonly stopping?: boolean;
   /** It knows the request `stop`. Missing before 0.5.0. */
   readonly takesStop?: boolean;
+  /** The components that it supervises. */
   readonly parts: readonly UpPartStatus[];
 }
 

@@ -11,6 +11,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** The places of one installation; all absolute. */
 export interface HostPaths {
+  /** Whether these are the paths of one user or of a system-wide host. */
   readonly mode: 'system' | 'user';
   readonly config: string;
   readonly stateDir: string;

@@ -19,6 +19,7 @@ export interface DayJob {
 
 /** The answer. Times in milliseconds. */
 export interface DaySummary {
+  /** How many jobs the report covers. */
   readonly jobs: number;
   readonly done: number;
   readonly failed: number;
@@ -36,6 +37,7 @@ export interface DaySummary {
     readonly longestMs: number;
     readonly totalMs: number;
   }[];
+  /** The job that ran longest. Null if none ran. */
   readonly longest: { readonly id: string; readonly what: string; readonly ms: number } | null;
 }
 

@@ -2,7 +2,11 @@
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 
 /** One line of a log: the name of an event, its level, and whatever belongs to it. */
-export type LoggedEvent = Readonly<Record<string, unknown>> & { readonly event: string; readonly level: number };
+export type LoggedEvent = Readonly<Record<string, unknown>> & {
+  readonly event: string;
+  /** As in pino: 30 is info, 40 a warning, 50 an error. */
+  readonly level: number;
+};
 
 const WARN = 40;
 

@@ -76,10 +76,13 @@ export async function doctor(
   if (options.json === true) {
     printJson({
       schema: 'reelhost.doctor/1',
+      /** The version of this command. */
       reelhost: version,
       node: process.versions.node,
+      /** No check has failed, and with `--strict` none has warned. */
       ok: bad.length === 0,
       checks: results,
+      /** The suggested next step. Null unless `ok`. */
       next,
     });
   } else {

@@ -10,9 +10,12 @@ const MAX_NAME_WIDTH = 30;
 const MAX_STATE_WIDTH = 80;
 
 interface Cause {
+  /** Why the host takes no work. */
   readonly text: string;
+  /** False for a pause or a shutdown. */
   readonly isFault: boolean;
   readonly since: string;
+  /** Null if no end is known. */
   readonly until: string | null;
   readonly note: string | null;
 }
@@ -22,12 +25,16 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly name: string | null;
   readonly orgId: string;
   readonly pairedAt: string;
+  /** Null unless it is revoked. */
   readonly revokedAt: string | null;
   readonly connected: boolean;
   /** Absent at gateways before 0.4.0. */
   readonly causes?: readonly Cause[];
+  /** Null if it has never connected. */
   readonly lastSeenAt: string | null;
+  /** When two hosts were last seen with this key. Otherwise null. */
   readonly sharedKeyAt?: string | null;
+  /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;
 }
 

@@ -12,6 +12,7 @@ interface Invitation extends Readonly<Record<string, unknown>> {
   readonly joinCode: string;
   readonly expiresAt: string;
   readonly gateway: string;
+  /** The whole `reelhost join` line for the other host. */
   readonly command: string;
 }
 

@@ -11,19 +11,30 @@ interface Problem {
 export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly id: string;
   readonly name: string | null;
+  /** `Queued`, `Assigned`, `Running`, `Succeeded`, `Failed`, `Expired` or `Cancelled`. */
   readonly state: string;
   readonly jobType: string;
+  /** The engine client's id of the work that the job belongs to. */
   readonly executionId: string;
+  /** Null if no runner has taken it. */
   readonly runnerName: string | null;
   readonly createdAt: string;
+  /** Null until it has started. */
   readonly startedAt: string | null;
+  /** Null until it has ended. */
   readonly finishedAt: string | null;
-  readonly cancel: { readonly why: string } | null;
+  /** Null unless its end was requested. */
+  readonly cancel: {
+    /** `cancelled`, `failed`, `abandoned`, `execution_ended`, `session_timeout` or `idle_timeout`. */
+    readonly why: string;
+  } | null;
   readonly error: Problem | null;
+  /** Why it is still queued. Otherwise null. */
   readonly waiting: { readonly message: string } | null;
 }
 
 export interface DetailedJob extends GatewayJob {
+  /** What a runner must have to take it. */
   readonly requires: object;
   readonly failures: readonly (Problem & { readonly log: string | null })[];
 }

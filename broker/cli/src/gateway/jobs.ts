@@ -57,7 +57,13 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
 
 async function list(query: Query, options: GatewayJobsOptions): Promise<void> {
   const { jobs, next } = await collect(query, options.limit ?? DEFAULT_LIMIT, options);
-  if (options.json === true) return printJson({ schema: 'reelhost.gateway-jobs/1', jobs, next });
+  if (options.json === true)
+    return printJson({
+      schema: 'reelhost.gateway-jobs/1',
+      jobs,
+      /** The `--cursor` for older jobs. Null at the end of the list. */
+      next,
+    });
   if (jobs.length === 0) return print('no job matches');
   const [head = '', ...lines] = jobTable(jobs);
   print(colorsFor(process.stdout, options.color).dim(head), ...lines);
@@ -109,6 +115,11 @@ async function cancel(jobs: readonly GatewayJob[], options: GatewayJobsOptions):
     if (after?.cancel == null) remark(`${id} has already finished`);
     else cancelled.push(id);
   }
-  if (options.json === true) printJson({ schema: 'reelhost.gateway-jobs-cancelled/1', cancelled });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.gateway-jobs-cancelled/1',
+      /** The ids of the jobs. */
+      cancelled,
+    });
   else print(`cancelled ${count(cancelled.length, 'job')}`);
 }

@@ -49,7 +49,14 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   interrupt.addEventListener('abort', cancel);
   try {
     const { runner, durationMs } = await encoded;
-    if (options.json === true) printJson({ schema: 'reelhost.gateway-test/1', jobId: id, runner, durationMs });
+    if (options.json === true)
+      printJson({
+        schema: 'reelhost.gateway-test/1',
+        jobId: id,
+        /** The name of the host that ran the test. */
+        runner,
+        durationMs,
+      });
     else
       print(
         `Job ${id.slice(0, 8)} succeeded: ${runner} encoded a test pattern in ${formatDuration(durationMs)}, and moved it to the store and back.`,

@@ -62,10 +62,13 @@ export interface RemoteWork {
 /** The fields that `--now` adds to `pause --json`. */
 export interface PauseEffect {
   readonly suspended: readonly NamedJob[];
+  /** Jobs that run on during the pause. */
   readonly notSuspended: readonly NamedJob[];
+  /** Jobs that their gateway has again. */
   readonly handedBack: readonly NamedJob[];
   /** Bencher's jobs, and a gateway's that had no time left for a pause. */
   readonly failed: readonly NamedJob[];
+  /** How many relayed model requests the pause has ended. */
   readonly abortedModelRequests: number;
   /** Jobs that are cancelled or handed back, and that their executors have not stopped yet. */
   readonly stopping: number;

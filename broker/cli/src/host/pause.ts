@@ -45,6 +45,7 @@ interface Answer extends Partial<PauseEffect> {
   readonly running?: number;
   /** Executors and tasks with `ignore_pause`. */
   readonly exempt?: string[];
+  /** The pause was made with `--now`. */
   readonly now?: true;
   /** After `resume`: `guest`, `operator` or `stopping`. */
   readonly closedBy?: string[];

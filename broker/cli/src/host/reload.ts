@@ -29,6 +29,7 @@ export interface ChangeOptions extends PathOptions {
 /** A part that has not reached its new state. */
 interface Unsettled {
   readonly name: string;
+  /** `draining`: it finishes its jobs first. `loading`: it has started, and has not connected yet. */
   readonly state: 'draining' | 'stopping' | 'loading' | 'failed';
   readonly message: string;
 }
@@ -70,6 +71,7 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     printJson({
       schema: request.type === 'reload' ? 'reelhost.reload/1' : 'reelhost.restart/1',
       ...changes,
+      /** Components that have not reached their new state. */
       unsettled: left,
     });
   else print(...describe(changes, left));

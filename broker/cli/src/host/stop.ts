@@ -58,10 +58,16 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.json === true)
     printJson({
       schema: 'reelhost.stop/1',
+      /** The process of `reelhost up`. */
       pid: up.pid,
+      /** False while the host is still stopping. */
       stopped: !isUpAlive(up),
+      /** How many jobs an orderly stop had to wait for when the command began. */
       jobs,
-      ...(local === null && { jobsUnknown: true }),
+      ...(local === null && {
+        /** The broker did not answer, so `jobs` lacks the local ones. */
+        jobsUnknown: true,
+      }),
       ...(patience === 'none' && endedNow(remote)),
     });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);

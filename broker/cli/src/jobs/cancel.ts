@@ -123,7 +123,19 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
 }
 
 function printCancelled({ id, stopped, handedBack, failedRun }: Cancelled, isOneOfMany: boolean): void {
-  printJson({ schema: 'reelhost.cancel/1', id, stopped, handedBack, failedRun }, isOneOfMany);
+  printJson(
+    {
+      schema: 'reelhost.cancel/1',
+      id,
+      /** False while its program is still stopping. */
+      stopped,
+      /** Its gateway has it again. */
+      handedBack,
+      /** Nobody replays it, so its workflow run has failed. */
+      failedRun,
+    },
+    isOneOfMany,
+  );
 }
 
 /** Cleans up. @returns how many jobs have failed with a dependency since the command began */

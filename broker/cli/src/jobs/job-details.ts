@@ -11,17 +11,25 @@ export interface JobDetails {
   /** Its `--outputs`; empty for `--no-outputs`. */
   readonly outputs?: readonly string[] | undefined;
   readonly queue: string;
+  /** The number of its latest attempt, from 1. */
   readonly attempt: number;
+  /** Its retries plus one. */
   readonly maxAttempts: number;
+  /** The interruptions that count against `max_interruptions`. */
   readonly interruptions: number;
   readonly timeoutMs: number;
   readonly priority: number;
+  /** The ids of the jobs that it depends on. */
   readonly after: readonly string[];
+  /** Its `--run-if`: `success`, `failure` or `always`. */
   readonly runIf: string;
+  /** How many units of each resource it asks for. */
   readonly uses: Fields;
   /** The named units that it holds now. */
   readonly units: Readonly<Record<string, readonly string[]>>;
+  /** It needs the whole host. */
   readonly exclusive: boolean;
+  /** The folder that it was submitted from. Null if the client gave none. */
   readonly cwd: string | null;
   /** Such as `cli` or `watch`. */
   readonly submitter?: string | undefined;

@@ -62,7 +62,21 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
       : job.ops;
     const own = details && { ...details, resultJson: undefined, stderr: undefined, logLines: lines };
     printJsonWithResult(
-      { schema: 'reelhost.job/1', ...job, waiting, ...own, ops, notices, steps, ...(isWhole && { output }) },
+      {
+        schema: 'reelhost.job/1',
+        ...job,
+        /** What it waits for. Null unless it waits. */
+        waiting,
+        ...own,
+        ops,
+        /** What an encode has dropped or converted. */
+        notices,
+        steps,
+        ...(isWhole && {
+          /** The end of each stream in its last run. */
+          output,
+        }),
+      },
       details?.resultJson ?? 'null',
     );
     return ExitCode.done;

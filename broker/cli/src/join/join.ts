@@ -74,12 +74,16 @@ export async function joinGateway(address: string, words: readonly string[], opt
     printJson({
       schema: 'reelhost.join/1',
       gateway: platform === null ? gateway.origin : gateway.href,
+      /** The address of the ReelBolt platform. Null for a reelhost gateway. */
       platform,
       deviceId,
+      /** The organisation whose jobs it runs. Null if the server did not say. */
       orgId,
       config,
+      /** The host's private key. Null if the configuration names none. */
       keyFile,
       problems: faults,
+      /** The command to run next. */
       next,
     });
   }

@@ -29,8 +29,10 @@ type Outcome = Removal | 'failed';
 
 /** The answer of `--json`. `removal` is null if no device existed. */
 interface Left {
+  /** The address of the ReelBolt platform. Null for any other gateway. */
   readonly platform: string | null;
   readonly deviceId: string | null;
+  /** What became of the device at the platform. Null if no device existed. */
   readonly removal: Outcome | null;
 }
 

@@ -52,7 +52,9 @@ export async function report(options: ReportOptions): Promise<number> {
     const hours = summary.hours.map((share) => Math.round(share * 1_000) / 1_000);
     printJson({
       schema: 'reelhost.report/1',
+      /** The local date, as YYYY-MM-DD. */
       day: date,
+      /** The page that was written. */
       file,
       /** The day has more jobs than the report covers. */
       more: isCut,

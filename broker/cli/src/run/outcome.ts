@@ -49,8 +49,10 @@ interface RunResult {
     readonly output: string;
     /** The ffmpeg commands that run before `argv`. */
     readonly before: readonly (readonly string[])[];
+    /** The arguments of the main ffmpeg command. */
     readonly argv: readonly string[];
     readonly streams: readonly { readonly type: string; readonly codec: string }[];
+    /** The length of the media. Null if it is unknown. */
     readonly durationSec: number | null;
   };
   /** The number of chunks of a chunked encode. */

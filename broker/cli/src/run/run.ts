@@ -99,7 +99,14 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   const refusal = isDeferred ? await refusalOf(command) : undefined;
   if (refusal === undefined) return runJob(command, options);
   // Scripts get what the failed job would have given them, but there is no job.
-  if (options.json === true) printJson({ schema: 'reelhost.run/1', id: null, ...resultOf(refusal), sandbox: null });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.run/1',
+      /** Null if the command was refused before it became a job. */
+      id: null,
+      ...resultOf(refusal),
+      sandbox: null,
+    });
   else tell('', refusal, { kind: kindOf(command), isLogShown: false, summary: 'none' });
   return ExitCode.unexpected;
 }

@@ -71,7 +71,16 @@ export async function installService(options: { config?: string; print?: boolean
   const linger = places.mode === 'user' ? lingerFault() : null;
   const { state, troubles } = host;
   if (options.json === true) {
-    printJson({ schema: 'reelhost.service/1', file: manager.file, state, troubles, lingers: linger === null });
+    printJson({
+      schema: 'reelhost.service/1',
+      /** The service's unit or plist. */
+      file: manager.file,
+      /** After `install`: the host's state, as in `status`. */
+      state,
+      troubles,
+      /** False if the service would stop when its user logs out. */
+      lingers: linger === null,
+    });
   } else {
     print(`wrote ${manager.file}, runs as ${userInfo().username}`);
     if (linger !== null) print(`! ${linger.message}`, `  ${linger.fix}`);
@@ -97,7 +106,13 @@ export async function uninstallService(options: { print?: boolean; json?: boolea
     for (const command of forget) await runProgram(command);
     await flushFileSystems(dirname(file));
   }
-  if (options.json === true) printJson({ schema: 'reelhost.service/1', file, removed: isThere });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.service/1',
+      file,
+      /** After `uninstall`: false if there was no service. */
+      removed: isThere,
+    });
   else print(isThere ? `stopped, and removed ${file}` : `there is no service (${file})`);
   return ExitCode.done;
 }

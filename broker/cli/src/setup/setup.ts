@@ -61,10 +61,14 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
     const { publicKey = null } = key ?? {};
     printJson({
       schema: 'reelhost.setup/1',
+      /** The file that was written. Null while the device id is missing. */
       config: file,
+      /** Null on a host for local jobs. */
       gateway: gateway ?? null,
+      /** The key to register at the gateway. Null without a device key. */
       publicKey,
       problems: faults,
+      /** The command to run next. */
       next,
     });
     return ExitCode.done;

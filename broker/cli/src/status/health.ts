@@ -27,7 +27,15 @@ export async function health(options: PathOptions & { live?: boolean; json?: boo
   const warnings = options.live === true ? [] : found.warnings;
   if (options.json !== true) for (const { message } of warnings) remark(`warning: ${message}`);
   if (options.json === true)
-    printJson({ schema: 'reelhost.health/1', probe: mode, ok: code === ExitCode.done, troubles, warnings });
+    printJson({
+      schema: 'reelhost.health/1',
+      /** `live` with `--live`, otherwise `ready`. */
+      probe: mode,
+      ok: code === ExitCode.done,
+      troubles,
+      /** Future troubles, which do not affect `ok`. Empty with `--live`. */
+      warnings,
+    });
   else print(code === ExitCode.done ? 'ok' : troubles.map(({ message }) => message).join('; '));
   return code;
 }

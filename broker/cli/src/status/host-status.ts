@@ -25,11 +25,13 @@ import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './
 /** The whole picture; printed as it is by `status --json`. */
 export interface HostStatus extends Sharing {
   readonly schema: 'reelhost.status/1';
+  /** When this status was read. */
   readonly at: string;
   /**
    * `healthy`: works and can take work, or is paused. `unhealthy`: runs, see `troubles`. `not_running`: nothing runs.
    */
   readonly state: 'healthy' | 'unhealthy' | 'not_running';
+  /** What makes the host unhealthy now. */
   readonly troubles: readonly Trouble[];
   /** Future troubles, if nobody does anything. The host is healthy until then. */
   readonly warnings: readonly Trouble[];
@@ -43,9 +45,16 @@ export interface HostStatus extends Sharing {
   readonly guest: Pick<GuestStatusFile, 'rules' | 'keepsAwake' | 'awakeRefusal'> | null;
   readonly sourceCache: SourceCacheStatus;
   readonly broker: BrokerStatus;
+  /** The bridge to a gateway. Its fields are null, false or empty if it has never run. */
   readonly bridge: BridgeStatus;
+  /** The bridge to Bencher. Its fields are null, false or empty if it has never run. */
   readonly bencher: BridgeStatus;
-  readonly up: (UpStatus & { readonly alive: boolean }) | null;
+  readonly up:
+    | (UpStatus & {
+        /** The process of `reelhost up` exists. Otherwise the other fields are its last report. */
+        readonly alive: boolean;
+      })
+    | null;
 }
 
 type Up = HostStatus['up'];

@@ -8,6 +8,7 @@ import type { Colors } from '../terminal/terminal.js';
 
 export interface SourceCacheStatus {
   readonly folder: string;
+  /** The number of cached sources. */
   readonly objects: number;
   readonly bytes: number;
   /** 0: off. Null while no connected executor has a cache. */

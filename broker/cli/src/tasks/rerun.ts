@@ -83,7 +83,17 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
       for (const { id: rerunOf, task } of jobs) {
         const id = newJobs.get(rerunOf)?.jobId;
         if (id === undefined) continue;
-        if (json) printJson({ schema: 'reelhost.submit/1', id, task, rerunOf }, true);
+        if (json)
+          printJson(
+            {
+              schema: 'reelhost.submit/1',
+              id,
+              task,
+              /** The id of the job that it repeats. */
+              rerunOf,
+            },
+            true,
+          );
         else print(id);
       }
     };

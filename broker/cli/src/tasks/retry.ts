@@ -52,7 +52,16 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     releaseHost();
     for (const [id, revived] of retried) {
       const more = revived.length === 0 ? '' : `, with ${count(revived.length, 'job')} after it`;
-      if (json && !wait) printJson({ schema: 'reelhost.retry/1', id, revived }, true);
+      if (json && !wait)
+        printJson(
+          {
+            schema: 'reelhost.retry/1',
+            id,
+            /** The ids of the dependent jobs that are queued again with it. */
+            revived,
+          },
+          true,
+        );
       else (wait ? remark : print)(`${shortId({ id })} is queued again${more}`);
     }
     const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`);

@@ -63,7 +63,11 @@ export async function readScheduledWork(
 export function withCommand(
   entry: ScheduleEntry,
   stateDir: string,
-): ScheduleEntry & { command?: string; cwd?: string } {
+): ScheduleEntry & {
+  /** The command line, if it runs a command. */
+  command?: string;
+  cwd?: string;
+} {
   const orderId = scheduleOrderId(JSON.stringify(entry.args));
   const order = orderId === undefined ? null : readOrderedCommand(stateDir, orderId);
   return order === null ? entry : { ...entry, command: commandLine(order.argv), cwd: order.cwd };

@@ -146,7 +146,12 @@ export async function removeSchedules(names: readonly string[], options: Schedul
     }
     for (const name of names) await client.cancelSchedule(name);
   });
-  if (options.json === true) printJson({ schema: 'reelhost.schedules-removed/1', removed: names });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.schedules-removed/1',
+      /** The ids of the schedules. */
+      removed: names,
+    });
   else print(...names.map((name) => `${name} is removed`));
   return ExitCode.done;
 }

@@ -81,7 +81,17 @@ export function submitTask(
       return follow(client, jobs, { asRecords: json || (jsonl ?? batch) !== undefined, interrupt, cancels: true });
     // Only now: a reader that leaves early, such as `head`, ends this process.
     for (const { handle, line } of jobs) {
-      if (json) printJson({ schema: 'reelhost.submit/1', id: handle.jobId, task, line }, true);
+      if (json)
+        printJson(
+          {
+            schema: 'reelhost.submit/1',
+            id: handle.jobId,
+            task,
+            /** Its line in the file of `--jsonl` or `--batch`. */
+            line,
+          },
+          true,
+        );
       else print(handle.jobId);
     }
     if (failure !== undefined) throw failure;

@@ -16,6 +16,7 @@ export type WatchEvent =
   | ({
       readonly event: 'begins';
       readonly file: string;
+      /** The job's id. */
       readonly job: string;
       readonly waiting: number;
       readonly outName?: string;
@@ -31,7 +32,12 @@ export type WatchEvent =
   | { readonly event: 'done'; readonly file: string; readonly job: string; readonly result: unknown }
   | { readonly event: 'failed'; readonly file: string; readonly job: string; readonly reason: string }
   | { readonly event: 'waiting'; readonly file: string; readonly job: string; readonly reason: string }
-  | { readonly event: 'held'; readonly reason: string; readonly againInMs: number }
+  | {
+      readonly event: 'held';
+      readonly reason: string;
+      /** The time until the watch tries again. */
+      readonly againInMs: number;
+    }
   | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
   | { readonly event: 'ends'; readonly running: number };
 

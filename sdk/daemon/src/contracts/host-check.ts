@@ -4,6 +4,7 @@
  */
 
 export interface CheckResult {
+  /** The name of the check, for programs. */
   readonly code: string;
   readonly state: 'pass' | 'warn' | 'fail' | 'skip';
   readonly message: string;

@@ -72,7 +72,9 @@ export interface ModelRelayView {
   readonly models: readonly string[];
   /** Why it could not be asked for them the last time. */
   readonly problem: string | null;
+  /** The limit of `active`. */
   readonly concurrency: number;
+  /** Requests that the server is working on. */
   readonly active: number;
   /** Requests that wait for their turn. Since 0.4.0. */
   readonly waiting?: number;
@@ -91,10 +93,12 @@ export interface ModelRelayView {
 export interface BridgeJob {
   readonly jobId: string;
   readonly jobType: string;
+  /** The epoch of the lease, which grows with each assignment of the job. */
   readonly epoch: number | null;
   readonly sessionId: string | null;
   /** How long the lease can still be trusted. */
   readonly leaseLeftMs: number | null;
+  /** The op in progress. Null between ops. */
   readonly op: string | null;
   /** It has ended here; the gateway has not confirmed that yet. */
   readonly ending: boolean;
@@ -104,6 +108,7 @@ export interface BridgeJob {
   readonly drainsAfterCancel?: boolean;
   /** Only if `pause --now` suspends it: it fails unless the pause, and the job itself, are over by then. */
   readonly resumeBy?: string;
+  /** When the job's token ends. The job fails unless it is over by then. */
   readonly finishBy?: string;
   /** At this time its present op continues in spite of `pause --now`. Since 0.6.0. */
   readonly continuesAt?: string;
@@ -151,6 +156,7 @@ export interface GuestStatusFile {
   /** Why the host may not work now; null when it may. `reason` is a part of a sentence. */
   readonly closed: { readonly code: GuestCode; readonly reason: string; readonly until: string | null } | null;
   readonly rules: GuestRules;
+  /** The host is keeping the computer from sleeping now. */
   readonly keepsAwake: boolean;
   /** Why the system did not grant the last request to stay awake. */
   readonly awakeRefusal?: string | null;
@@ -168,6 +174,7 @@ export interface GuestRules {
   readonly on_battery: 'work' | 'pause';
   /** What becomes of running work when the host may no longer work. */
   readonly running_work: 'pause' | 'finish';
+  /** The CPU priority of the work. */
   readonly priority: 'lowest' | 'low';
   readonly stay_awake: boolean;
 }
