@@ -21,7 +21,9 @@ export async function awaitStep(
   const ended = new AbortController();
   relayProgress(step, job).catch(() => undefined);
   try {
-    return await Promise.race([step.outcome, watch(AbortSignal.any([ended.signal, job.signal]))]);
+    const outcome = await Promise.race([step.outcome, watch(AbortSignal.any([ended.signal, job.signal]))]);
+    requireUninterrupted((await client.inspect('job', { id: step.jobId })).data);
+    return outcome;
   } catch (error) {
     // The session's folder is removed next, so the program should be gone.
     await step.cancel({ waitMs: STOP_WITHIN_MS }).catch(() => undefined);
@@ -39,6 +41,7 @@ export async function awaitStep(
       await wait(next, undefined, { signal });
       // The task goes on while the broker is away.
       const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
+      if (view) requireUninterrupted(view.data);
       const { waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
       const { reason, message } = fieldsOf(waiting);
       const now = awakeClock.now();
@@ -56,6 +59,12 @@ export async function awaitStep(
       hasWaited = reason !== undefined;
     }
   }
+}
+
+/** The broker repeats an interrupted step beside its own leftovers. A repeated op gets an empty folder instead. */
+function requireUninterrupted(view: unknown): void {
+  if (Number(fieldsOf(view)['interruptions']) > 0)
+    throw new TaskError('executor_lost', 'the task was interrupted', { retryable: true });
 }
 
 async function relayProgress(step: JobHandle, job: TaskContext): Promise<void> {
