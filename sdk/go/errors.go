@@ -125,6 +125,10 @@ func failureReport(err error, terms core.Terms, directory string) core.Report {
 	case directory != "" && errors.As(err, &path):
 		found.Type = "invalid_path"
 	}
+	// An offered task runs outside a session. This mark moves its work to another host.
+	if terms.Extension && task == nil && cannotStart(err) {
+		found.Details = json.RawMessage(`{"notStarted":true}`)
+	}
 	found.Type = clip(found.Type, maxTypeBytes)
 	if directory != "" {
 		message = strings.ReplaceAll(message, directory+"/", "")

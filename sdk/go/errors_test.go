@@ -21,6 +21,9 @@ func TestOnlyASessionsProgramThatCannotStartIsTheHostsFault(t *testing.T) {
 		{"false", "/session", false},
 	} {
 		body := string(failureReport(exec.Command(each.program).Run(), terms, each.directory).Body)
+		if strings.Contains(body, `"notStarted":true`) != (each.program != "false") {
+			t.Errorf("%+v: %s", each, body)
+		}
 		if strings.Contains(body, `"retryable":true`) != each.retryable {
 			t.Errorf("%+v: %s", each, body)
 		}

@@ -197,6 +197,10 @@ class Programs(unittest.TestCase):
         outcome = self.run_program("sh", "-c", "cat; echo oops >&2; exit 3", input=b"hello", check=False)
         self.assertEqual(outcome.result, [3, "hello", "oops\n"])
 
+    def test_a_program_that_cannot_start_is_marked(self) -> None:
+        errors = [self.run_program(program).error for program in ("./no-such-program", "false")]
+        self.assertEqual([error and error.details for error in errors], [{"notStarted": True}, None])
+
     def test_a_bad_exit_has_the_last_line_of_standard_error(self) -> None:
         for argv, options, message in (
             (

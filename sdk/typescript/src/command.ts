@@ -89,8 +89,11 @@ export async function runCommand(
     guard.stop();
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
     // Another host may have the program. A missing `cwd` gives the same code, but would be missing there too.
-    const retryable = options.isInSession === true && (cwd === undefined || existsSync(cwd));
-    throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, { retryable });
+    const isHostFault = cwd === undefined || existsSync(cwd);
+    throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, {
+      retryable: isHostFault && options.isInSession === true,
+      ...(isHostFault && { details: { notStarted: true } }),
+    });
   }
   guard.watch(child.pid, keepDaemons);
   const tree = new ProcessTree(child.pid, marker, keepDaemons);

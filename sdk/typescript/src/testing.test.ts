@@ -130,6 +130,10 @@ describe('a program of a job', () => {
     expect(await runTask(running(argv, { maxOutputBytes: 1000 }))).toMatchObject({ state: 'discarded', error });
   });
 
+  it('marks a program that cannot start, so that an offered task moves', async () => {
+    expect(await runTask(running(['/no/such/program']))).toMatchObject({ error: { details: { notStarted: true } } });
+  });
+
   it("blames the host only for a session's program that cannot start", async () => {
     const session = { workspace: folder() };
     const outcomes = [

@@ -155,9 +155,10 @@ def run(
         guard.stop()
         if isinstance(error, OSError):
             # Another host may have the program. Overlong arguments and a missing `cwd` would fail there too.
-            retryable = in_session and error.errno != errno.E2BIG and (cwd is None or os.path.isdir(cwd))
+            host_fault = error.errno != errno.E2BIG and (cwd is None or os.path.isdir(cwd))
             message = f"{name} cannot be started: {error.strerror}"
-            raise TaskError("command_failed", message, retryable=retryable) from error
+            details = {"notStarted": True} if host_fault else None
+            raise TaskError("command_failed", message, retryable=in_session and host_fault, details=details) from error
         raise
     guard.watch(process.pid, keep_daemons)
     program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard)
