@@ -146,7 +146,7 @@ export class MediaSession extends TransferSession {
       publish: (path, place, contentType) => this.publish(posix.join(folder, path), place, { contentType }),
       remove: (place) =>
         typeof place === 'string' ? rm(place, { force: true }) : this.places.store.remove([place.key]),
-      jobId: () => this.placement.open?.jobId,
+      jobId: () => this.log.inheritedFrom ?? this.placement.open?.jobId,
     };
     return publishAll(source, to);
   }

@@ -16,6 +16,7 @@ export class Diverged extends Error {}
 
 /** A finished step. `answer` has the runner's `ok`, and `result` or `error`. */
 export interface Outcome {
+  readonly jobId: string;
   readonly digest: string;
   readonly answer: Json;
 }
@@ -44,6 +45,8 @@ const MAX_INHERITED_BYTES = 1024 ** 2;
 export class OpLog {
   /** Whether every step so far was a repetition of an earlier run. */
   isRepeating = false;
+  /** The earlier job that answered the latest step, if the current one did not. */
+  inheritedFrom: string | undefined;
   #job: JobLog = { jobId: '', isRebuilt: false, inherited: [], opIds: [] };
   #opCount = 0;
   #lastId = '';
@@ -81,6 +84,7 @@ export class OpLog {
       return this.#job.jobId === '' && (await this.#load(this.location, jobId));
     this.#job = { jobId, isRebuilt: this.isRepeating, inherited: [...this.#outcomes], opIds: [] };
     this.#expected = { inherited: [], opIds: [] };
+    this.inheritedFrom = undefined;
     this.#opCount = 0;
     this.#lastId = '';
     await (this.#outcomeBytes > MAX_INHERITED_BYTES ? this.remove() : this.#save());
@@ -91,6 +95,7 @@ export class OpLog {
   inherit(digest: string): Outcome {
     const outcome = this.#expected.inherited.shift();
     if (outcome?.digest !== digest) throw new Diverged();
+    this.inheritedFrom = outcome.jobId;
     return outcome;
   }
 
@@ -99,6 +104,7 @@ export class OpLog {
     const opId = `${this.#opCount + 1}-${hashOf([this.#lastId, digest])}`;
     const expected = this.#expected.opIds.shift();
     if (expected !== undefined && expected !== opId) throw new Diverged();
+    this.inheritedFrom = undefined;
     this.#opCount += 1;
     this.#lastId = opId;
     if (expected !== undefined) return opId;

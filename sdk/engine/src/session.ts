@@ -233,7 +233,7 @@ export abstract class Session {
       if (need !== undefined && (await this.placement.moveFor(need, op))) throw new Relocated();
       if (answer['ok'] === true) await step.done?.();
       else if (await this.#mayRetry(step, (answer['error'] ?? {}) as Json, tries)) continue;
-      return { digest, answer };
+      return { jobId: open.jobId, digest, answer };
     }
   }
 
