@@ -95,6 +95,20 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     await user.ok('cancel', lastJobId);
   });
 
+  it('keeps its next time when it is added again, but takes the new variables', async () => {
+    const add = async (key, every, word) => {
+      await sh(`KEY=${key} reelhost schedules add --name daily --overlap allow --every ${every} -- test ${word}`);
+      const { nextAt, lastJobId } = (await schedules()).find(({ id }) => id === 'daily');
+      return { nextAt, lastJobId };
+    };
+    const first = await add('old-key', '24h', 'a');
+    expect(await add('new-key', '24h', 'a')).toEqual(first);
+    expect(stored().some((name) => readFileSync(join(folder, name)).includes('new-key'))).toBe(true);
+    const runs = [first, await add('new-key', '24h', 'b'), await add('new-key', '12h', 'b')];
+    expect(new Set(runs.map(({ lastJobId }) => lastJobId)).size).toBe(3);
+    await user.ok('schedules', 'remove', 'daily');
+  });
+
   it('is still a task if the host serves that name', async () => {
     user.configure('[[task]]\nname = "cat"\ncommand = ["cat", "{file}"]');
     const added = await user.ok('schedules', 'add', '--json', '--cron', '0 0 29 2 *', '--', 'cat', 'file=a');

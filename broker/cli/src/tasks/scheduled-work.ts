@@ -5,6 +5,7 @@ import { basename } from 'node:path';
 import { readOrderedCommand } from '@reelhost/daemon/internal';
 import { isOlderThan, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import { submitter } from '../client/job-options.js';
 import { commandLine } from '../client/queued-command.js';
 import type { ScheduleEntry } from '../client/schedule-list.js';
@@ -26,7 +27,8 @@ type OpenHost = () => Promise<BrokerClient>;
 export interface ScheduledWork {
   /** The schedule's default name. */
   readonly name: string;
-  declare(declaration: Declaration): Promise<void>;
+  /** `before` is the schedule that has this name now. */
+  declare(declaration: Declaration, before: ScheduleEntry | undefined): Promise<void>;
 }
 
 /** Reads the words as `submit` does. @throws CommandError */
@@ -95,7 +97,7 @@ function scheduledCommand(
   if (hasUndecodedArgument())
     throw new CommandError(ExitCode.usage, 'an argument is not UTF-8, which all arguments of a job must be');
   const order = { ...commandOrder(argv, env, flags), stdin: undefined };
-  const declare = async (declaration: Declaration): Promise<void> => {
+  const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();
     // An earlier broker would accept the schedule, and fail each of its jobs.
     if (isOlderThan(client.terms.brokerVersion, '0.4.0'))
@@ -103,7 +105,18 @@ function scheduledCommand(
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
     await requireDemands(client, request, undefined, env.templates);
-    await withOrder(client, order, (submit) => submit(() => client.schedule(request), orderId));
+    const startAt = before && keptStart(withCommand(before, requireStateDir(client)), argv, declaration);
+    await withOrder(client, order, (submit) => submit(() => client.schedule({ ...request, startAt }), orderId));
   };
   return { name: basename(argv[0] ?? ''), declare };
+}
+
+/** For the broker each new order is a new schedule, whose interval would fire at once. A repeated command keeps its time. */
+function keptStart(
+  { command, cwd, everyMs, nextAt }: ReturnType<typeof withCommand>,
+  argv: readonly string[],
+  declaration: Declaration,
+): number | undefined {
+  const isRepeated = command === commandLine(argv) && cwd === process.cwd() && everyMs === declaration.everyMs;
+  return isRepeated && nextAt !== null ? Date.parse(nextAt) : undefined;
 }

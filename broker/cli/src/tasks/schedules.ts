@@ -83,7 +83,7 @@ export async function addSchedule(
       const advice = `--name ${name} replaces it, another --name adds a second one`;
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
-    await work.declare({
+    const declaration = {
       ...(await jobOptions(client, { ...options, name: nameIfSupported(client, options.name) })),
       declarationId: name,
       cron,
@@ -91,7 +91,8 @@ export async function addSchedule(
       timezone,
       overlap,
       catchUp,
-    });
+    };
+    await work.declare(declaration, before);
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
