@@ -4,6 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { RetentionClock } from '@reelhost/daemon/internal';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
@@ -117,6 +119,7 @@ export class Gateway {
       parts,
       () => options.address ?? reachable(this.#front.url('http')),
       () => greeter.tidy(),
+      options.ownerFolder === undefined ? undefined : new RetentionClock(join(options.ownerFolder, 'history.clock')),
     );
   }
 

@@ -17,7 +17,7 @@ export interface GatewayOptions {
   readonly database: Database;
   /** Address to listen on, default 127.0.0.1. */
   readonly host?: string;
-  /** A private folder. The gateway makes a socket there, and requests through it need no token. */
+  /** A private folder for the history's retention clock, and for a socket through which requests need no token. */
   readonly ownerFolder?: string;
   /** Default 0: any free port. */
   readonly port?: number;

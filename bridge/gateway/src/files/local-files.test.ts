@@ -282,6 +282,24 @@ it('one organisation leaves room for the others, and hears how much it may have'
   ]);
 });
 
+/** Lets a little more than this time pass. The store believes a step of the clock an hour later. */
+function passHours(hours: number): void {
+  for (const step of [hours - 1, 1]) {
+    now += step * 3_600_000 + 500;
+    files.sweep();
+  }
+}
+
+it('a clock that is a year ahead for a moment removes no file, even at a start', async () => {
+  await put('film', 'still here');
+  now += 365 * 24 * 3_600_000;
+  files.sweep();
+  files.close();
+  start();
+  now = Date.now();
+  expect(await (await get('film')).text()).toBe('still here');
+});
+
 it('a file can be moved and removed, and is removed when its time is over', async () => {
   await put('staging/1', 'film');
   await put('final', 'an older film');
@@ -293,15 +311,13 @@ it('a file can be moved and removed, and is removed when its time is over', asyn
   await put('runner-staging/job/1', 'film');
   await put('runner-staging/job/2', 'nobody wants it');
   await files.move('runner-staging/job/1', 'taken');
-  now += 4 * 3_600_000 + 1_000;
-  files.sweep();
+  passHours(4);
   expect((await files.list('')).map(({ key }) => key)).toEqual(['final', 'taken']);
   await files.remove(['taken']);
   await put('other', 'x');
   await files.remove(['other', 'missing']);
   expect(blobs()).toHaveLength(1);
-  now += 7 * 24 * 3_600_000 + 1_000;
-  files.sweep();
+  passHours(7 * 24);
   expect([await files.list(''), blobs()]).toEqual([[], []]);
 });
 

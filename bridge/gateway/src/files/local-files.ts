@@ -6,6 +6,7 @@
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { RetentionClock } from '@reelhost/daemon/internal';
 import { flushFolderSync } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { openFileIndex } from './file-index.js';
@@ -57,11 +58,13 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
   const discard = (names: readonly (string | undefined)[]): void => {
     for (const name of names) if (name !== undefined) rmSync(join(blobs, name), { force: true });
   };
+  const retention = new RetentionClock(join(options.stateDir, 'files.clock'));
   const sweep = (): void => {
-    discard(index.removeExpired(settings.now()));
+    const now = retention.now(settings.now());
+    discard(index.removeExpired(now));
     for (const name of readdirSync(blobs)) {
-      const written = statSync(join(blobs, name), { throwIfNoEntry: false })?.mtimeMs ?? settings.now();
-      if (settings.now() - written > ORPHAN_MS && !index.hasBlob(name)) discard([name]);
+      const written = statSync(join(blobs, name), { throwIfNoEntry: false })?.mtimeMs ?? now;
+      if (now - written > ORPHAN_MS && !index.hasBlob(name)) discard([name]);
     }
   };
   sweep();

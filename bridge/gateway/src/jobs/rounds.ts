@@ -3,6 +3,7 @@
  * that came back. Every ten seconds it ends lost leases and checks its runners; one gateway at a time does that for the
  * jobs of all. After an outage of the database nobody ends a lease for a while.
  */
+import type { RetentionClock } from '@reelhost/daemon/internal';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
@@ -49,6 +50,7 @@ export class Rounds {
     /** Where other gateways reach this one. */
     private readonly address: () => string,
     private readonly tidy: () => void,
+    private readonly retention?: RetentionClock,
   ) {}
 
   /** Does both kinds of rounds once, then regularly. */
@@ -143,7 +145,8 @@ export class Rounds {
     await this.#unlessAway(async () => {
       for (;;) {
         const begun = performance.now();
-        if (!(await store.duties.removeEnded(clock.now() - limits.keepJobsMs))) return;
+        const now = this.retention?.now(clock.now()) ?? clock.now();
+        if (!(await store.duties.removeEnded(now - limits.keepJobsMs))) return;
         const restMs = Math.max(SHORTEST_REST_MS, REST * (performance.now() - begun));
         await new Promise<void>((resolve) => clock.at(clock.now() + restMs, resolve));
       }
