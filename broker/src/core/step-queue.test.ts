@@ -55,11 +55,11 @@ it("lets a step pass a job that waits for its script's slot", () => {
   expect(h.finish(first)).toEqual([later]);
 });
 
-it("gives a slot of its parent's executor to a step before the next parent", () => {
-  const h = new SharedHost();
+it.each([{}, GPU])("gives a slot of its parent's executor to a step before the next parent: %j", (options) => {
+  const h = new SharedHost({}, { resources: { gpu: 1 } });
   h.executor('script', { max_concurrency: 2 });
   const [parent, other] = [1, 2, 3].map(() => h.submit('script'));
-  const step = h.submit('script', { parent, step: 'a' });
+  const step = h.submit('script', { parent, step: 'a', ...options });
   expect([h.started(), h.finish(other)]).toEqual([[parent, other], [step]]);
 });
 

@@ -1,5 +1,7 @@
 /** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
+
 import { createHash } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -12,6 +14,9 @@ export interface Step {
   /** Undefined outside a job. */
   readonly parent: string | undefined;
 }
+
+/** Shorter than an executor's grace period, so that the script's trap still gets its turn. */
+const STOP_WITHIN_MS = 2_000;
 
 export const START_AFRESH = 'to run all steps afresh: reelhost rerun JOB';
 
@@ -62,6 +67,26 @@ export async function asStepError(
   const advice = ADVICE[error.details.reason ?? ''];
   if (advice !== undefined) message += `; ${advice}`;
   return new CommandError(ExitCode.usage, message, { cause: error });
+}
+
+/**
+ * Awaits the step of a job. A signal ends the step before it ends this process, as it would end the bare command.
+ * Otherwise the step could succeed with files that its script's trap has removed.
+ */
+export async function endingWithSignal<T>(client: BrokerClient, jobId: string, work: Promise<T>): Promise<T> {
+  let stopped: Promise<void> | undefined;
+  const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
+  const stop = async (signal: NodeJS.Signals): Promise<void> => {
+    // The broker refuses for a step that has ended, and may be away.
+    await Promise.race([client.cancel(jobId, { waitMs: STOP_WITHIN_MS }).catch(() => undefined), wait(STOP_WITHIN_MS)]);
+    release();
+    process.kill(process.pid, signal);
+  };
+  const onSignal = (signal: NodeJS.Signals): void => {
+    stopped ??= stop(signal);
+  };
+  process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
+  return await work.finally(() => stopped ?? release());
 }
 
 /** The last line of a step that has not succeeded. It becomes the error of a script that ends with it. */

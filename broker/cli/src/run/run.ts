@@ -17,7 +17,15 @@ import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { keepHost, openHost, untilLost } from '../client/local-host.js';
-import { asStepError, openJobHost, START_AFRESH, stepFailure, stepOf, stepTerms } from '../client/step-request.js';
+import {
+  asStepError,
+  endingWithSignal,
+  openJobHost,
+  START_AFRESH,
+  stepFailure,
+  stepOf,
+  stepTerms,
+} from '../client/step-request.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -148,8 +156,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     let ended: Ended | undefined;
     for (;;) {
-      // A signal ends only this process. The broker ends the step with the attempt of its parent.
-      if (isNested) ended = { outcome: await job.outcome, isCancelled: false };
+      if (isNested) ended = { outcome: await endingWithSignal(client, id, job.outcome), isCancelled: false };
       else ended = await follow(client, job, showsProgress ? line : undefined);
       if (ended !== undefined) break;
       line.clear();

@@ -7,7 +7,7 @@ import { requireStateDir } from '../client/connection.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
-import { asStepError, type Step, stepFailure, stepTerms } from '../client/step-request.js';
+import { asStepError, endingWithSignal, type Step, stepFailure, stepTerms } from '../client/step-request.js';
 import { ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { endOf, printResult } from './job-end.js';
@@ -66,7 +66,6 @@ export async function awaitStep(
   const isCommand = isCommandTask(task);
   const output = isCommand && !json ? new StepOutput(requireStateDir(client), step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
-  // Within a job a signal ends only this process. The broker ends the step with the attempt of its parent.
   if (step.parent === undefined) {
     const interrupt = interruptSignal(ended);
     await awaitJobs(client, {
@@ -78,7 +77,7 @@ export async function awaitStep(
       show: () => undefined,
     });
     if (interrupt.aborted) return INTERRUPTED;
-  }
+  } else await endingWithSignal(client, handle.jobId, ended);
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
   if (output === undefined) printResult(end, json);

@@ -1,6 +1,6 @@
 /** The `cancel` request. The job's end is durable before the executor is asked to stop. */
 
-import { abort } from '../dispatch/settlement.js';
+import { abort, abortSteps, stepInterruption } from '../dispatch/settlement.js';
 import { hasEnded, runsNow } from '../jobs/executions.js';
 import { jobText } from '../jobs/job-view.js';
 import { markForeign } from '../jobs/ownership.js';
@@ -28,7 +28,9 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (!isFinal(job.state)) {
     // The moment of a cancel decides where the output ends.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    abort(core, job);
+    // A step's own client passes on the signal that ends its script, whose next attempt may continue the work.
+    if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
+    else abort(core, job);
   }
   // Plain Tay does not know `stopped`.
   const answer = (): void => {

@@ -42,7 +42,7 @@ export function peerClosed(core: Core, peer: Peer): void {
   excusePrefetched(core, peer);
   if (peer.name !== null && peer.inFlight > 0 && !peer.hasExited) core.jobsAtExit.set(peer.name, peer.inFlight);
   for (const hold of core.holds.values()) if (hold.connection === peer) awaitEnd(core, hold);
-  for (const execution of [...core.executions.values()]) {
+  for (const execution of core.executions.values()) {
     if (execution.connection !== peer) continue;
     execution.connection = null;
     const { extension, phase, terms, cause } = execution;
@@ -87,7 +87,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   core.jobsAtExit.delete(name);
   // A stop for standby is not reported, so this executor has failed or is being replaced.
   endStandby(core, name);
-  for (const execution of [...core.executions.values()]) {
+  for (const execution of core.executions.values()) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
     execution.cause = reason;
     if (execution.connection !== null) {
@@ -131,7 +131,7 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
  * execution. Otherwise it has lost it.
  */
 export function endForgotten(core: Core, peer: Peer): void {
-  for (const execution of [...core.executions.values()]) {
+  for (const execution of core.executions.values()) {
     if (execution.connection !== null || !isExecutorOf(peer, execution)) continue;
     // Anybody can claim a name and a pid.
     if (!mayServe(core, peer, execution.job)) continue;
@@ -153,7 +153,7 @@ export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
     peerPid: peer.pid,
     silentMs,
   });
-  for (const execution of [...core.executions.values()]) {
+  for (const execution of core.executions.values()) {
     if (execution.connection !== peer || execution.phase === 'detached') continue;
     execution.cause = `was silent for ${Math.round(silentMs / 1000)} s; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK`;
     conclude(core, execution.job, interruptedFate(core, execution));

@@ -8,6 +8,7 @@ import type { Execution } from '../model/execution.js';
 import type { ExecutionTerms, Job } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { Budget, type Counts, EVERYTHING } from '../sharing/budget.js';
+import { freeSlots } from '../sharing/coordinators.js';
 import { needsOn } from '../sharing/policy.js';
 import { lenderOf, pickUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
@@ -39,7 +40,7 @@ export function lendersAmong(ancestors: Ancestors): Ancestors {
 
 /**
  * The job whose place in the queue this one takes. A part takes that of its whole. A step gets a place of its own, unless
- * it borrows, or needs only a slot of an executor where an ancestor has one: the jobs ahead wait for that ancestor.
+ * it borrows, or waits for a slot of an executor where an ancestor has one: the jobs ahead wait for that ancestor.
  */
 export function placeGiver(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
@@ -47,7 +48,8 @@ export function placeGiver(core: Core, job: Job): Job | undefined {
   const ancestors = ancestorsOf(core, job);
   // An executor that is away may serve the task.
   const sharesSlots = ({ connection }: Execution): boolean =>
-    connection?.tasks.has(job.definition.task) !== false && needsOn(core, job, connection) === null;
+    connection?.tasks.has(job.definition.task) !== false &&
+    (needsOn(core, job, connection) === null || (connection !== null && freeSlots(core, connection) <= 0));
   return lendersAmong(ancestors).length > 0 || ancestors.some(sharesSlots) ? whole : undefined;
 }
 
