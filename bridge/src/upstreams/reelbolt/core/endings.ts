@@ -206,7 +206,7 @@ export function endOverdue(turn: Turn): void {
     if (job.ending !== null || turn.now < overdueAt(job)) continue;
     const idle = turn.now < tooOldAt(job);
     const failsRun = isReplayed(job) === false;
-    if (!idle && failsRun && job.wasSuspended === true) {
+    if (!idle && job.wasSuspended === true) {
       const terminal = failure(
         'shutting_down',
         "the host's owner paused the host for longer than the job can wait",
@@ -228,7 +228,7 @@ function overdueAt(job: Assignment): number {
 }
 
 function tooOldAt(job: Assignment): number {
-  return job.wasSuspended === true ? tokenLimitOf(job) : ageLimitOf(job);
+  return job.wasSuspended === true || job.suspendedMs !== undefined ? tokenLimitOf(job) : ageLimitOf(job);
 }
 
 /** Repeats the requests to close a session whose reply is overdue. `all`: the broker is back. */

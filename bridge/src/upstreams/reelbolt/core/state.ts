@@ -134,7 +134,7 @@ export type Assignment = {
   /** Whose gateway assigned it. Absent in rows up to 0.4.0. */
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
-  /** A job that was suspended may outlast its timeout. */
+  /** It was held through `pause --now`. Such a job, like one with `suspendedMs`, may outlast its timeout. */
   wasSuspended?: boolean;
   /** The sum of its suspensions up to `suspendedAt`, which is set during one. */
   suspendedMs?: number;

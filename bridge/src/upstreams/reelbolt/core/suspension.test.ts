@@ -120,3 +120,17 @@ it('an idle limit that the owner has given also ends such a compile', () => {
   const rig = new Rig({ unreplayedIdleMs: 3_000 }).atReelBolt().answered().held();
   expect(ends(rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(3_000))[0]).toBe('fail');
 });
+
+it.each([
+  ['between two ops', (rig: Rig) => rig.running('op-1').settled('op-1')],
+  ['during a transfer', (rig: Rig) => rig.running('op-1', 'stage').input(pauseNow).settled('op-1')],
+])('the time that a pause %s states stays true, although it suspended no op', (_, play) => {
+  const rig = play(compile(100)).input(pauseNow);
+  expect(limits(rig)).toEqual([385, 385]);
+  expect(rig.input(plainPause).advance(384_000).did('closeSession')).toEqual([]);
+});
+
+it('a job that outlasts its whole timeout after a guest rule has timed out, and no pause is blamed', () => {
+  const rig = compile(100).running('op-1').input(guestRule).advance(1_000).input(plainPause).settled('op-1');
+  expect(rig.advance(384_000).did('closeSession')).toMatchObject([{ reason: 'timed_out' }]);
+});

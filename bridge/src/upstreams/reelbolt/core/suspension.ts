@@ -49,11 +49,16 @@ export function trackSuspensions(turn: Turn): void {
     const { op, suspendedAt } = job;
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
     job.suspendedAt = undefined;
+    // The owner is told the token's end even if no op is suspended.
+    if (state.isPausedNow && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
+      job.wasSuspended = true;
+      keepJob(turn, job);
+    }
     if (!state.holdsRunning || op === null || runsOn(state, job, now)) continue;
     job.suspendedAt = now;
     op.backstopAt = now + op.timeoutMs + TIMEOUT_BACKSTOP_MS;
     if (suspendedAt !== undefined) continue;
-    job.wasSuspended = true;
+    job.suspendedMs ??= 0;
     keepJob(turn, job);
     log(turn, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
   }
