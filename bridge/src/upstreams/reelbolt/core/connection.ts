@@ -7,6 +7,7 @@
  */
 import {
   type Auth,
+  CLOSE_CODES,
   compareVersions,
   MAX_PAYLOAD_BYTES,
   type Malformed,
@@ -129,7 +130,8 @@ export function closed(turn: Turn, code: number, given: string): void {
   }
   if (code === 1009 && link.phase === 'open') blameOversized(turn);
   const attempt = isProven(link) ? 0 : state.attempt;
-  const verdict = verdictOf(code, { ...factsOf(turn, attempt), reason });
+  const isByOurHello = code === CLOSE_CODES.superseded && link.phase === 'open' && link.hasUnansweredHello;
+  const verdict = verdictOf(isByOurHello ? 1006 : code, { ...factsOf(turn, attempt), reason });
   trouble(turn, verdict.trouble.code, verdict.trouble.message);
   log(turn, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });
   if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(turn, job, verdict.trouble.code);

@@ -59,6 +59,7 @@ export function handOverWhenDue(turn: Turn): void {
   const failure = sayHello(turn, auth, generation);
   if (failure !== null) return successorFailed(turn, link, failure);
   link.successor.declared = declaredOf(state);
+  link.hasUnansweredHello = true;
   link.successor.giveUpAt = now + WELCOME_MS;
   if (!isBoundToReplica(state)) retire(turn, link);
 }
@@ -73,6 +74,7 @@ export function chooseConnection(turn: Turn, input: UpstreamInput): void {
   const inbound = readInbound(input.data, 'gatewayToRunner');
   if (inbound.kind !== 'message' || inbound.message.type !== 'welcome') return;
   if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(turn, link);
+  link.hasUnansweredHello = false;
   if ([...state.jobs.values()].some(({ ending, op }) => ending === null && op?.deferred === undefined)) {
     if (isCloseDeferred(state)) return dropSuccessor(turn, link, MIN_RETRY_MS);
     return successorFailed(turn, link, 'the new connection reached another replica than the running job');

@@ -62,6 +62,8 @@ export class OpenLink {
   /** Until then the gateway may still repeat the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;
+  /** A successor's `hello` got no `welcome`. The gateway may still close this connection for it, with 4409. */
+  hasUnansweredHello = false;
   failedHandovers = 0;
   renewAfter = 0;
   /** Since when a due renewal has waited for relayed requests. */

@@ -62,3 +62,12 @@ it('close waits no longer than 10 s, and not during a pause', () => {
   expect(answers(closing().advance(10_000), 'c')).toEqual([1]);
   expect(answers(closing().input({ kind: 'pauseChanged', paused: true }).advance(0), 'c')).toEqual([1]);
 });
+
+it.each([
+  ['got no welcome', (rig: Rig) => rig.advance(10_000)],
+  ['broke', (rig: Rig) => rig.input({ kind: 'linkClosed', generation: 2, code: 1006, reason: '' })],
+])('the late 4409 for a new connection that %s is not taken for another host', (_, lose) => {
+  const rig = lose(idle().input(upgraded)).closed(4409);
+  expect([rig.state.supersededAt, rig.did('closeSession'), rig.redialIn <= 5_000]).toEqual([[], [], true]);
+  expect(answers(rig.advance(rig.redialIn).welcome(HELD).running('op-2').settled('op-2'), 'op-2')).toEqual([3]);
+});
