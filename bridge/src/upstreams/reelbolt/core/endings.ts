@@ -188,7 +188,9 @@ export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, nu
       log(turn, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
       job.atOwnGateway ??= isOwnGateway(turn.state);
       link.resendsUntil = turn.now + REPLAY_MS;
-      if (job.ending?.closeOpId != null) job.ending.sendBy = link.resendsUntil;
+      // Another of ReelBolt's replicas may still be ending the job for the answer to `close`.
+      if (job.ending?.closeOpId != null)
+        job.ending.sendBy = Math.max(link.resendsUntil, job.atOwnGateway ? 0 : job.ending.sendBy);
     } else {
       if (job.ending === null)
         log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });

@@ -71,3 +71,9 @@ it.each([
   expect([rig.state.supersededAt, rig.did('closeSession'), rig.redialIn <= 5_000]).toEqual([[], [], true]);
   expect(answers(rig.advance(rig.redialIn).welcome(HELD).running('op-2').settled('op-2'), 'op-2')).toEqual([3]);
 });
+
+it('the replica that got the answer to close has its 5 s to end the job, before another gets complete', () => {
+  const rig = closing().welcome(HELD, OTHER).sessionGone();
+  expect(rig.advance(5_000).of('complete')).toEqual([]);
+  expect(rig.advance(1_000).of('complete')).toHaveLength(1);
+});
