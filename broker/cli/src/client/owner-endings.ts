@@ -12,6 +12,7 @@ export const FAILED_RUNS: ReadonlyMap<string, string> = new Map([
   [OWNER_STOPPED_REASON, 'its workflow run failed'],
   [PAUSE_TOO_LONG_REASON, 'paused too long, so its workflow run failed'],
   ['lease_expired', 'its lease expired, so its workflow run failed'],
+  ['unserved', 'its executor or the broker was away, so its workflow run failed'],
   ['timed_out', 'it timed out, so its workflow run failed'],
 ]);
 

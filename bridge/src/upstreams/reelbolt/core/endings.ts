@@ -60,7 +60,7 @@ export function endJob(
     readonly answerMs: number;
     readonly killMs: number;
     readonly closeOpId?: string;
-    readonly closeReason?: string;
+    readonly closeReason?: string | undefined;
   },
 ): void {
   const { answerMs, closeOpId = null } = limits;
@@ -128,7 +128,9 @@ export function cancelled(turn: Turn, jobId: string, cancel: Cancel): void {
   note(turn, 'info', 'cancel.received', { jobId, reason: cancel.reason, held: job !== undefined });
   turn.state.offers.delete(jobId);
   if (job === undefined || isRepeated || phaseOf(turn.state, job) === 'sent') return;
-  endJob(turn, job, { type: 'complete', outcome: 'cancelled' }, { answerMs, killMs });
+  const isLoss = cancel.reason === 'lease_lost' || cancel.reason === 'revoked';
+  const closeReason = isLoss ? lossReasonOf(job, cancel.reason) : undefined;
+  endJob(turn, job, { type: 'complete', outcome: 'cancelled' }, { answerMs, killMs, closeReason });
 }
 
 export function deliverEndings(turn: Turn): void {

@@ -155,6 +155,21 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.did('closeSession')).toMatchObject([{ reason }]);
   });
 
+  it.each([
+    ['lease_lost', 'lease_lost'],
+    ['revoked', 'lease_lost'],
+    ['user', undefined],
+  ] as const)('a cancel for %s between two ops closes the session with the reason %s', (reason, recorded) => {
+    const rig = desktop().held().running('op-1').settled('op-1');
+    rig.gateway({ type: 'cancel', jobId: JOB, payload: { reason, graceSec: 10 } });
+    expect(rig.did('closeSession').map((order) => order.reason)).toEqual([recorded]);
+  });
+
+  it('the history learns that a compile was given up for want of an executor', () => {
+    const rig = desktop().held().running('op-1').settled('op-1').input({ kind: 'runtimesChanged', runtimes: [] });
+    expect(rig.advance(30_000).did('closeSession')).toMatchObject([{ reason: 'unserved' }]);
+  });
+
   it('a refused lease may be that of a cancelled run, so the history does not call it failed', () => {
     const rig = desktop()
       .held()

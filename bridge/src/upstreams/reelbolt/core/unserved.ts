@@ -2,6 +2,7 @@
 import { problem } from './answers.js';
 import { endJob, failure } from './endings.js';
 import { opSettled } from './ops.js';
+import { isReplayed } from './phase.js';
 import type { Assignment } from './state.js';
 import type { Turn } from './turn.js';
 
@@ -40,5 +41,8 @@ function giveUp(turn: Turn, job: Assignment, hasBroker: boolean): void {
       problem('executor_lost', message, true),
       false,
     );
-  } else endJob(turn, job, failure(code, message, true), { answerMs: ANSWER_MS, killMs: 0 });
+  } else {
+    const closeReason = isReplayed(job) === false ? 'unserved' : undefined;
+    endJob(turn, job, failure(code, message, true), { answerMs: ANSWER_MS, killMs: 0, closeReason });
+  }
 }
