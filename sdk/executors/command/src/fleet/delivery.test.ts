@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from './delivery.js';
 
 const session = {
@@ -20,7 +20,7 @@ async function prepared() {
   mkdirSync(join(dir, 'done/a.d'), { recursive: true });
   for (const name of ['a.png', 'a.txt', 'a.d/kept']) writeFileSync(join(dir, 'done', name), 'old');
   symlinkSync('../target', join(dir, 'done/a.link'));
-  const delivery = new Delivery(join(dir, 'done/a'), join(dir, 'done/a.png'), { jobId: 'job' });
+  const delivery = new Delivery(join(dir, 'done/a'), join(dir, 'done/a.png'), { jobId: 'job', task: 'ocr' });
   await delivery.prepare();
   const contents = () =>
     readdirSync(dir, { recursive: true, withFileTypes: true })
@@ -35,7 +35,7 @@ async function prepared() {
       .fetch(session, outputs)
       .then(() => delivery.commit())
       .finally(() => delivery.discard());
-  return { delivery, deliver, contents };
+  return { dir, delivery, deliver, contents };
 }
 
 test.each([
@@ -59,4 +59,16 @@ test('files are replaced and folders merged, and nothing of a lost run stays', a
   await delivery.fetch(session, files(['.lost']));
   await deliver(files(['.txt', '.d/b']));
   expect(contents()).toEqual(['/done/a.d/b: new', '/done/a.d/kept: old', '/done/a.png: old', '/done/a.txt: new']);
+});
+
+test('another job removes what a dead process has left, but not the files of a job that runs', async () => {
+  const { dir, delivery, contents } = await prepared();
+  const before = contents();
+  await delivery.fetch(session, files(['.txt']));
+  const prepareNext = (Kind) => new Kind(join(dir, 'done/a'), '', { jobId: 'next', task: 'ocr' }).prepare();
+  await prepareNext(Delivery);
+  expect(contents()).toHaveLength(before.length + 1);
+  vi.resetModules();
+  await prepareNext((await import('./delivery.js')).Delivery);
+  expect(readdirSync(join(dir, 'done')).sort()).toEqual(['a.d', 'a.link', 'a.png', 'a.txt']);
 });

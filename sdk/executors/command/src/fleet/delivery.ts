@@ -2,8 +2,9 @@
  * Brings the outputs of a task to their place beside `out`. They wait in a hidden folder there until all are whole and
  * flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
  */
-import type { Stats } from 'node:fs';
-import { access, chmod, constants, lstat, mkdir, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import { createHash, randomUUID } from 'node:crypto';
+import { mkdirSync, rmdirSync, type Stats } from 'node:fs';
+import { access, chmod, constants, lstat, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
@@ -12,6 +13,8 @@ import type { Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
+/** One process serves a task, so the task's folders with another id are left from a crash. */
+const PROCESS_ID = randomUUID();
 
 export class Delivery {
   #folder: string;
@@ -20,15 +23,20 @@ export class Delivery {
   constructor(
     out: string,
     private readonly input: string,
-    private readonly job: Pick<TaskContext, 'jobId' | 'umask'>,
+    private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
   ) {
     this.#folder = dirname(out);
     this.#name = basename(out);
   }
 
-  /** Named after the job, so that its next run removes what a crash has left. */
+  /** Named after the work and not the job, because a step comes back from a crash as a new job. */
+  get #hidden(): string {
+    const digest = createHash('sha256').update(`${this.job.task}/${this.#name}`).digest('hex');
+    return `${this.#folder}/.reelhost-${digest.slice(0, 16)}.partial`;
+  }
+
   get #partial(): string {
-    return `${this.#folder}/.reelhost-${this.job.jobId}.partial`;
+    return `${this.#hidden}/${PROCESS_ID}-${this.job.jobId}`;
   }
 
   /** Fails before any work is done, if the outputs could not be written. */
@@ -36,6 +44,9 @@ export class Delivery {
     if ((await entryAt(this.#folder)) === undefined) makeFolder(this.#folder);
     this.#folder = await realpath(this.#folder);
     await access(`${this.#folder}/.`, constants.W_OK);
+    const left = (await entryAt(this.#hidden))?.isDirectory() ? await readdir(this.#hidden).catch(() => []) : [];
+    for (const name of left)
+      if (!name.startsWith(PROCESS_ID)) await rm(`${this.#hidden}/${name}`, { recursive: true, force: true });
     await this.discard();
   }
 
@@ -43,7 +54,8 @@ export class Delivery {
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     await this.discard();
-    await mkdir(this.#partial, { mode: 0o700 });
+    // Synchronous, so that another job with the same `out` cannot remove the parent in between.
+    mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
     const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
       if (file === undefined) makeFolder(to);
       else if ((await session.publish(file.path, to)).bytes !== file.bytes)
@@ -68,8 +80,13 @@ export class Delivery {
     for (const folder of new Set(names.map((name) => dirname(this.#folder + name)))) await flushFolder(folder);
   }
 
-  discard(): Promise<void> {
-    return rm(this.#partial, { recursive: true, force: true });
+  async discard(): Promise<void> {
+    await rm(this.#partial, { recursive: true, force: true });
+    try {
+      rmdirSync(this.#hidden);
+    } catch {
+      // It was never made, or another job uses it.
+    }
   }
 
   #checked(suffix: string): string {
