@@ -16,6 +16,7 @@ test.each([
   ['no sender could fill {lang}', offered.replace('{out}', '{lang}')],
   ['has no dependency', offered.replace('{out}', '{after.stdout}')],
   ['must not have out', `${offered}offer_args = { out = ["/a"] }`],
+  ['defaults: must not have out', `${offered}defaults = { out = "/home/me/latest" }`],
   ['the command has no {lang}', `${offered}offer_args = { lang = ["eng"] }`],
   ['offer_args.lang: must be a list', `${offered}offer_args = { lang = "eng" }`],
   ['name: on a fleet', offered.replace('ocr', 'read text')],

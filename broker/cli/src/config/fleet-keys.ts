@@ -58,6 +58,8 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   yield* nameProblems('name', task.name);
   yield* argsProblems(allowed);
   if (task.idempotent !== true) yield ['offer', 'needs idempotent = true: a job runs again if its host is lost'];
+  if (Object.hasOwn(defaults, 'out'))
+    yield ['defaults', 'must not have out with offer: a sender that gives no out would write to that path'];
   const placeholders = placeholdersOf(command);
   if (!placeholders.includes('file')) yield ['command', 'must have {file} to be offered'];
   for (const name of Object.keys(allowed))
