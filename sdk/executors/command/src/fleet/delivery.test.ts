@@ -54,6 +54,14 @@ test.each([
   expect(contents()).toEqual(before);
 });
 
+test('the folders within names count against the limit of outputs', async () => {
+  const { deliver, contents } = await prepared();
+  const before = contents();
+  const deep = Array.from({ length: 101 }, (_, at) => `-${at}${'/d'.repeat(99)}`);
+  await expect(deliver(files(deep))).rejects.toThrow('more than 10000 files and folders');
+  expect(contents()).toEqual(before);
+});
+
 test('files are replaced and folders merged, and nothing of a lost run stays', async () => {
   const { delivery, deliver, contents } = await prepared();
   await delivery.fetch(session, files(['.lost']));

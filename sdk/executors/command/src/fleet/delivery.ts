@@ -9,7 +9,7 @@ import { basename, dirname } from 'node:path';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import type { Output } from './task-op.js';
+import { MAX_OUTPUTS, type Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
@@ -53,6 +53,7 @@ export class Delivery {
   /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, and what `publish` throws */
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
+    if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
     await this.discard();
     // Synchronous, so that another job with the same `out` cannot remove the parent in between.
     mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
@@ -109,6 +110,15 @@ export class Delivery {
     }
     return names;
   }
+}
+
+/** The folders within a name take disk space too, whether or not the runner lists them. */
+function hasTooManyEntries(outputs: readonly Output[]): boolean {
+  const entries = new Set<string>();
+  for (const { suffix } of outputs)
+    for (let name = `out${suffix}`; name !== '.' && !entries.has(name); name = dirname(name))
+      if (entries.add(name).size > MAX_OUTPUTS) return true;
+  return false;
 }
 
 function obstacleOf(there: Stats, isFolder: boolean, input: Stats | undefined): string | undefined {
