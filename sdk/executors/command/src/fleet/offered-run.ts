@@ -64,6 +64,8 @@ export async function runOffered(
       cwd: place.cwd,
       parent: job.jobId,
       step: offer.task,
+      // A retry here would find the failed attempt's files. The sender's retry gets an empty folder.
+      retries: 0,
       timeoutMs: Number.POSITIVE_INFINITY,
     });
     const outcome = await awaitStep(client, step, job, place.cwd, bounds);
