@@ -1,6 +1,6 @@
 /** Prepares what an offered task has written for `publish`. It follows no link, so nothing else of this host is sent. */
 import { isUtf8 } from 'node:buffer';
-import { open, rename } from 'node:fs/promises';
+import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
 import { flushTree, MAX_DEPTH, outputDirOf, readOutput, stateDirOf } from '@reelhost/daemon/internal';
@@ -16,17 +16,19 @@ export interface RunPlace {
   /** The folder of this run, relative to the session. */
   readonly home: string;
   /** The folder of `out`. */
+  readonly outDir: string;
+  /** Not `outDir`: the sender names `out`, and programs load code and settings from their working directory. */
   readonly cwd: string;
 }
 
 /** Each file moves to a number, because a session refuses many names that a program may choose. @throws TaskError */
 export async function collectOutputs(
-  { sessionDir, home, cwd }: RunPlace,
+  { sessionDir, home, outDir, cwd }: RunPlace,
   out: string | undefined,
 ): Promise<Pick<TaskReply, 'outputs' | 'ignored'>> {
   const entries: TreeEntry[] = [];
   const bounds = { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH };
-  await walkTree(cwd, bounds, (entry) => void entries.push(entry));
+  await walkTree(outDir, bounds, (entry) => void entries.push(entry));
   const outputs: Output[] = [];
   const ignored: string[] = [];
   for (const { path, stats } of entries.sort((a, b) => (a.path < b.path ? -1 : 1))) {
@@ -45,10 +47,12 @@ export async function collectOutputs(
           `the task has more than ${MAX_OUTPUTS} outputs; let it write an archive`,
         );
       const file = stats.isFile() && { path: `${home}/${outputs.length}`, bytes: stats.size };
-      if (file) await rename(join(cwd, name), join(sessionDir, file.path));
+      if (file) await rename(join(outDir, name), join(sessionDir, file.path));
       outputs.push({ suffix: name.slice(out.length), ...(file && { file }) });
     }
   }
+  // A program may have removed its working directory.
+  for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
   const more = ignored.splice(MAX_IGNORED).length;
   return { outputs, ignored: more === 0 ? ignored : [...ignored, `and ${more} more`] };
 }

@@ -55,12 +55,14 @@ export async function runOffered(
   try {
     // New for each run, so that a sender never fetches the files of two runs as one.
     const home = `task-${crypto.randomUUID()}`;
-    const place = { sessionDir, home, cwd: join(sessionDir, home, 'out') };
+    const written = join(sessionDir, home, 'run');
+    const place = { sessionDir, home, cwd: join(written, 'work'), outDir: join(written, 'out') };
     const file = await isolate(sessionDir, input.absolute, join(sessionDir, home, 'in', request.file));
     makePrivateFolder(place.cwd);
+    makePrivateFolder(place.outDir);
     const step = await client.enqueue({
       task: offer.task,
-      args: { ...values, file, ...(request.out !== undefined && { out: join(place.cwd, request.out) }) },
+      args: { ...values, file, ...(request.out !== undefined && { out: join(place.outDir, request.out) }) },
       cwd: place.cwd,
       parent: job.jobId,
       step: offer.task,
@@ -68,10 +70,10 @@ export async function runOffered(
       retries: 0,
       timeoutMs: Number.POSITIVE_INFINITY,
     });
-    const outcome = await awaitStep(client, step, job, place.cwd, bounds);
+    const outcome = await awaitStep(client, step, job, written, bounds);
     const end = endOf(outcome);
     if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
-    const breach = await findBreach(place.cwd, bounds, new Map());
+    const breach = await findBreach(written, bounds, new Map());
     if (breach !== undefined) throw breach;
     const files = end.exitCode === 0 && (await collectOutputs(place, request.out));
     const streams = await collectStreams(place, step.jobId, outcome, job.terms);

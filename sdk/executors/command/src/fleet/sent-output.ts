@@ -65,7 +65,7 @@ export class SentOutput {
     // The short view of a job shows only the end of its log.
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
     if (ignored.length === 0) return;
-    const warning = `not sent back: ${ignored.join(', ')}; only files and folders whose names begin with that of out are`;
+    const warning = `not sent back: ${ignored.join(', ')}; only files and folders whose paths begin with out are`;
     this.job.log.warn(warning);
     this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));
   }
