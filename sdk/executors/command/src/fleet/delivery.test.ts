@@ -80,3 +80,15 @@ test('another job removes what a dead process has left, but not the files of a j
   await prepareNext((await import('./delivery.js')).Delivery);
   expect(readdirSync(join(dir, 'done')).sort()).toEqual(['a.d', 'a.link', 'a.png', 'a.txt']);
 });
+
+test('a link in place of the hidden folder is not followed', async () => {
+  const { dir, delivery, contents } = await prepared();
+  const before = contents();
+  await delivery.fetch(session, []);
+  const [hidden] = readdirSync(join(dir, 'done')).filter((name) => name.endsWith('.partial'));
+  await delivery.discard();
+  symlinkSync('a.d', join(dir, 'done', hidden));
+  await expect(delivery.fetch(session, files(['.txt']))).rejects.toThrow('it is a link');
+  rmSync(join(dir, 'done', hidden), { recursive: true });
+  expect(contents()).toEqual(before);
+});

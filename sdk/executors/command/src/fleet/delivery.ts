@@ -55,6 +55,8 @@ export class Delivery {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
     await this.discard();
+    if ((await entryAt(this.#hidden))?.isSymbolicLink())
+      throw new TaskError('output_blocked', `the outputs cannot wait in ${this.#hidden}: it is a link`);
     // Synchronous, so that another job with the same `out` cannot remove the parent in between.
     mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
     const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
