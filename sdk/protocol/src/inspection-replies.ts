@@ -55,11 +55,16 @@ function orNull<T>(read: Reader<T>): Reader<T | null> {
   };
 }
 
+/** This type has a name so that the declaration file keeps the members' comments, which the JSON reference shows. */
+type OptionalMembers<B extends Record<string, Reader<unknown>>> = {
+  readonly [K in keyof B]?: Members<B>[K] | undefined;
+};
+
 /** `optional` has the members that are left out at times, or that older brokers lack. */
 function object<
   A extends Record<string, Reader<unknown>>,
   B extends Record<string, Reader<unknown>> = Record<never, never>,
->(required: A, optional?: B): Reader<Members<A> & { readonly [K in keyof B]?: Members<B>[K] | undefined }> {
+>(required: A, optional?: B): Reader<Members<A> & OptionalMembers<B>> {
   return (value) => {
     const found: Record<string, unknown> = fields(value);
     for (const name in required) found[name] = required[name]?.(found[name]);
