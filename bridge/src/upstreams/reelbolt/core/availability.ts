@@ -10,7 +10,7 @@ import { isOwnGateway } from './gateway-kind.js';
 import { beginHandover } from './handover.js';
 import { beat } from './leases.js';
 import { modelsChangedAt } from './relay/model-offer.js';
-import { waitsForOps } from './replica.js';
+import { isBoundToReplica, waitsForOps } from './replica.js';
 import type { BridgeState, Obstacle, OpenLink } from './state.js';
 import { freeSlots, hasCalls, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
 
@@ -89,6 +89,7 @@ function sendDrain(turn: Turn, link: OpenLink, payload: { reason: string; deadli
 /** Replaces a connection whose `drain` or `hello` is no longer true. */
 export function renewWhenDue(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
+  if (link.hasMissedReplica && !isBoundToReplica(state)) link.renewAfter = 0;
   if (link.successor !== null || now < link.renewAfter) return;
   const isRecovered = now >= recoveredAt(state, link);
   const isNeeded = isRecovered || now >= outdatedAt(state, link);

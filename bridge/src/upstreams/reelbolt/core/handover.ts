@@ -29,6 +29,7 @@ const QUIET_MS = 2_000;
 export function beginHandover(turn: Turn, link: OpenLink, isOptional: boolean): void {
   const { state, now, orders } = turn;
   state.dials += 1;
+  link.hasMissedReplica = false;
   link.successor = { generation: state.dials, isOptional, giveUpAt: now + DIAL_MS };
   orders.push({ kind: 'dial', generation: state.dials, keep: state.generation });
 }
@@ -76,6 +77,7 @@ export function chooseConnection(turn: Turn, input: UpstreamInput): void {
   if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(turn, link);
   link.hasUnansweredHello = false;
   if ([...state.jobs.values()].some(({ ending, op }) => ending === null && op?.deferred === undefined)) {
+    link.hasMissedReplica = true;
     if (isCloseDeferred(state)) return dropSuccessor(turn, link, MIN_RETRY_MS);
     return successorFailed(turn, link, 'the new connection reached another replica than the running job');
   }

@@ -64,6 +64,8 @@ export class OpenLink {
   successor: Successor | null = null;
   /** A successor's `hello` got no `welcome`. The gateway may still close this connection for it, with 4409. */
   hasUnansweredHello = false;
+  /** The last successor reached another replica, so `renewAfter` holds only while a job needs this one. */
+  hasMissedReplica = false;
   failedHandovers = 0;
   renewAfter = 0;
   /** Since when a due renewal has waited for relayed requests. */

@@ -77,3 +77,11 @@ it('the replica that got the answer to close has its 5 s to end the job, before 
   expect(rig.advance(5_000).of('complete')).toEqual([]);
   expect(rig.advance(1_000).of('complete')).toHaveLength(1);
 });
+
+it('the back-off after another replica ends with the job, and that after a failed dial does not', () => {
+  const rig = idle().welcome(HELD, OTHER).mark();
+  rig.gateway({ type: 'cancel', jobId: JOB, payload: { reason: 'user', graceSec: 10 } });
+  expect(rig.did('dial')).toHaveLength(1);
+  rig.input({ kind: 'linkFailed', generation: 3, message: 'refused', rateLimitedSec: 30 });
+  expect(rig.advance(5_000).did('dial')).toHaveLength(1);
+});
