@@ -79,8 +79,10 @@ export class Delivery {
   async commit(): Promise<void> {
     const input = await stat(this.input).catch(() => undefined);
     const names = await this.#moves('', input);
+    const folders = new Set(names.map((name) => dirname(this.#folder + name)));
+    for (const folder of folders) await this.#requireReachable(folder);
     for (const name of names) await rename(this.#partial + name, this.#folder + name);
-    for (const folder of new Set(names.map((name) => dirname(this.#folder + name)))) await flushFolder(folder);
+    for (const folder of folders) await flushFolder(folder);
   }
 
   async discard(): Promise<void> {
@@ -90,6 +92,15 @@ export class Delivery {
     } catch {
       // It was never made, or another job uses it.
     }
+  }
+
+  /** A rename that fails after others have succeeded would leave the outputs of two runs side by side. */
+  async #requireReachable(folder: string): Promise<void> {
+    const problem = await access(folder, constants.W_OK).then(
+      async () => (await stat(folder)).dev !== (await stat(this.#partial)).dev && 'on another file system',
+      () => 'not writable',
+    );
+    if (problem) throw new TaskError('output_blocked', `an output cannot move into ${folder}: it is ${problem}`);
   }
 
   #checked(suffix: string): string {
