@@ -120,12 +120,10 @@ func failureReport(err error, terms core.Terms, directory string) core.Report {
 		}
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		found.Type, found.Retryable = "disk_full", terms.Extension
-	case directory != "" && cannotStart(err):
-		found.Type, found.Retryable = "command_failed", terms.Extension
 	case directory != "" && errors.As(err, &path):
 		found.Type = "invalid_path"
 	}
-	// An offered task runs outside a session. This mark moves its work to another host.
+	// This mark moves an op or an offered task to another host.
 	if terms.Extension && task == nil && cannotStart(err) {
 		found.Details = json.RawMessage(`{"notStarted":true}`)
 	}

@@ -18,7 +18,14 @@ export type OpRef = SessionRef & { readonly opId: string };
 /** How an op ended. `resultText` is the executor's result, byte for byte. */
 export type OpOutcome =
   | { readonly ok: true; readonly resultText: string }
-  | { readonly ok: false; readonly code: string; readonly message: string; readonly retryable: boolean };
+  | {
+      readonly ok: false;
+      readonly code: string;
+      readonly message: string;
+      readonly retryable: boolean;
+      /** This host could not start the op's program. */
+      readonly notStarted?: true;
+    };
 
 export type Progress = { readonly stage: string; readonly percent?: number; readonly detail?: string };
 

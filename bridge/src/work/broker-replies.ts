@@ -35,11 +35,18 @@ export function earlierSubmissionIdOf({ localId, opId }: OpRef): string {
 
 export function outcomeOf(outcome: JobOutcome): OpOutcome {
   if (outcome.state === 'completed') return { ok: true, resultText: outcome.resultJson };
-  return failureOf(outcome.error);
+  return failureOf(outcome.error, outcome.error.details);
 }
 
-function failureOf({ type, message, retryable }: Omit<JobError, 'details'>): OpOutcome {
-  return { ok: false, code: type, message: redactLine(message), retryable: retryable === true };
+function failureOf({ type, message, retryable }: Omit<JobError, 'details'>, details: unknown): OpOutcome {
+  const notStarted = (details as { notStarted?: unknown } | null | undefined)?.notStarted === true;
+  return {
+    ok: false,
+    code: type,
+    message: redactLine(message),
+    retryable: retryable === true,
+    ...(notStarted && { notStarted }),
+  };
 }
 
 export function codeOf(error: unknown): string {
@@ -68,7 +75,7 @@ export async function recalledOutcome(client: BrokerClient | null, jobId: string
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
     const { jobError } = error.details;
-    if (jobError !== undefined) return failureOf(jobError);
+    if (jobError !== undefined) return failureOf(jobError, jobError.details?.value());
     if (error.code === 'job_expired') return { ok: false, code: error.code, message: error.message, retryable: false };
     if (error.code === 'not_found' || error.code === 'result_not_ready') return null;
     throw error;

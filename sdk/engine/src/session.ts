@@ -241,7 +241,7 @@ export abstract class Session {
   async #mayRetry({ op, label }: Step, error: Json, tries: number): Promise<boolean> {
     const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
     if (code === 'op_expired') throw new JobLost(message);
-    const fault = faultOf({ code, retryable });
+    const fault = faultOf({ code, retryable, notStarted: error['notStarted'] === true });
     const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.has(code));
     // A move repeats all earlier steps, so a fault that may pass gets its retries first.
     const isLasting = isLast || fault === 'host' || code === 'disk_full';

@@ -197,10 +197,6 @@ class Programs(unittest.TestCase):
         outcome = self.run_program("sh", "-c", "cat; echo oops >&2; exit 3", input=b"hello", check=False)
         self.assertEqual(outcome.result, [3, "hello", "oops\n"])
 
-    def test_a_program_that_cannot_start_is_marked(self) -> None:
-        errors = [self.run_program(program).error for program in ("./no-such-program", "false")]
-        self.assertEqual([error and error.details for error in errors], [{"notStarted": True}, None])
-
     def test_a_bad_exit_has_the_last_line_of_standard_error(self) -> None:
         for argv, options, message in (
             (
@@ -216,20 +212,21 @@ class Programs(unittest.TestCase):
             assert error is not None
             self.assertEqual((error.type, error.message), ("command_failed", message))
 
-    def test_only_a_sessions_program_that_cannot_start_is_the_hosts_fault(self) -> None:
+    def test_only_a_program_that_cannot_start_is_the_hosts_fault(self) -> None:
         def handler(args: dict[str, Any], job: Job) -> None:
             job.run([args["program"]], cwd=args["cwd"])
 
         with tempfile.TemporaryDirectory() as folder:
-            for program, cwd, workspace, retryable in (
+            for program, cwd, workspace, marked in (
                 ("no-such-program", None, folder, True),
-                ("no-such-program", None, None, False),
+                ("no-such-program", None, None, True),
                 ("false", None, folder, False),
                 ("true", "/no/such/folder", folder, False),
             ):
                 error = testing.run(handler, {"program": program, "cwd": cwd}, workspace=workspace).error
                 assert error is not None
-                self.assertEqual((error.type, error.retryable), ("command_failed", retryable))
+                self.assertEqual((error.type, error.retryable), ("command_failed", False))
+                self.assertEqual(error.details, {"notStarted": True} if marked else None)
 
     def test_what_a_program_leaves_behind_ends_with_it(self) -> None:
         with mock.patch("reelhost.command.LEFTOVER_GRACE", 0.2), self.assertLogs("reelhost.job", "WARNING") as logs:

@@ -63,7 +63,7 @@ const MAX_LINE_CHARACTERS = 500;
  */
 export async function runCommand(
   argv: readonly string[],
-  options: CommandOptions & { readonly isInSession?: boolean },
+  options: CommandOptions,
   signal: AbortSignal,
   isStopping: () => boolean,
   warn: (message: string) => void,
@@ -91,7 +91,6 @@ export async function runCommand(
     // Another host may have the program. A missing `cwd` gives the same code, but would be missing there too.
     const isHostFault = cwd === undefined || existsSync(cwd);
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, {
-      retryable: isHostFault && options.isInSession === true,
       ...(isHostFault && { details: { notStarted: true } }),
     });
   }

@@ -123,12 +123,7 @@ export function taskContext(source: ContextSource): TaskContext {
     run: (argv, { cwd = sessionDir, env, ...options } = {}) =>
       runCommand(
         argv,
-        {
-          ...options,
-          cwd,
-          isInSession: sessionId !== undefined,
-          env: sessionId === undefined ? withJobId(env, order.job_id) : env,
-        },
+        { ...options, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
         signal(),
         () => reason() === 'stopping',
         (text) => log('warn', text),

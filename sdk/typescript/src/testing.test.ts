@@ -130,11 +130,7 @@ describe('a program of a job', () => {
     expect(await runTask(running(argv, { maxOutputBytes: 1000 }))).toMatchObject({ state: 'discarded', error });
   });
 
-  it('marks a program that cannot start, so that an offered task moves', async () => {
-    expect(await runTask(running(['/no/such/program']))).toMatchObject({ error: { details: { notStarted: true } } });
-  });
-
-  it("blames the host only for a session's program that cannot start", async () => {
+  it('blames the host only for a program that cannot start', async () => {
     const session = { workspace: folder() };
     const outcomes = [
       await runTask(running(['/no/such/program']), {}, session),
@@ -142,7 +138,8 @@ describe('a program of a job', () => {
       await runTask(running(['false']), {}, session),
       await runTask(running(['true'], { cwd: '/no/such/folder' }), {}, session),
     ];
-    expect(outcomes.map(({ error }) => error.retryable === true)).toEqual([true, false, false, false]);
+    expect(outcomes.map(({ error }) => error.details?.notStarted === true)).toEqual([true, true, false, false]);
+    expect(outcomes.filter(({ error }) => error.retryable)).toEqual([]);
   });
 
   it('returns a bad exit code when asked', async () => {

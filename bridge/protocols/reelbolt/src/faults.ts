@@ -26,8 +26,19 @@ const FAULTS: ReadonlyMap<string, Fault> = new Map([
   ['cancelled', 'input'],
 ]);
 
-/** Classifies the error of an op or a job. Codes are an open set: an unknown one is the input's unless it is retryable. */
-export function faultOf({ code, retryable }: { readonly code: string; readonly retryable?: boolean }): Fault {
+/**
+ * Classifies the error of an op or a job. Codes are an open set: an unknown one is the input's, unless it is retryable or
+ * its program could not start.
+ */
+export function faultOf({
+  code,
+  retryable,
+  notStarted,
+}: {
+  readonly code: string;
+  readonly retryable?: boolean;
+  readonly notStarted?: boolean | undefined;
+}): Fault {
   if (code.endsWith('_unavailable')) return 'host';
-  return FAULTS.get(code) ?? (retryable === true ? 'suspect' : 'input');
+  return FAULTS.get(code) ?? (retryable === true || notStarted === true ? 'suspect' : 'input');
 }

@@ -94,7 +94,13 @@ const fence = { leaseEpoch: count, jobToken: jobTokenText };
 export type Fence = { readonly leaseEpoch: number; readonly jobToken: string };
 
 const percent = z.number().min(0).max(100);
-const opError = z.object({ code: name, message: prose, retryable: z.boolean() });
+const opError = z.object({
+  code: name,
+  message: prose,
+  retryable: z.boolean(),
+  /** Our extension: the host could not start the op's program. */
+  notStarted: z.boolean().optional(),
+});
 /** The error of an op. `code` is an open set. */
 export type OpError = z.infer<typeof opError>;
 const okFields = { ...fence, opId: echoedOpId, ok: z.literal(true), result: jsonObject };

@@ -133,7 +133,6 @@ def run(
     max_output: int,
     keep_daemons: bool = False,
     output: Sink | None = None,
-    in_session: bool = False,
 ) -> Completed:
     """See `Job.run`."""
     job.check()
@@ -158,7 +157,7 @@ def run(
             host_fault = error.errno != errno.E2BIG and (cwd is None or os.path.isdir(cwd))
             message = f"{name} cannot be started: {error.strerror}"
             details = {"notStarted": True} if host_fault else None
-            raise TaskError("command_failed", message, retryable=in_session and host_fault, details=details) from error
+            raise TaskError("command_failed", message, details=details) from error
         raise
     guard.watch(process.pid, keep_daemons)
     program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard)

@@ -154,7 +154,6 @@ class Job:
             max_output=max_output,
             keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
             output=self._output,
-            in_session=self._folder is not None,
         )
 
     @contextlib.contextmanager

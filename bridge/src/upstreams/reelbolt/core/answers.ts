@@ -63,13 +63,18 @@ function bodyOf(op: string, outcome: OpOutcome): Body {
   return bodyOf(op, problem('invalid_result', 'the result is not an object', false));
 }
 
-function errorOf(op: string, { code, message, retryable }: Failure): OpError {
+function errorOf(op: string, { code, message, retryable, notStarted }: Failure): OpError {
   if (code === 'job_expired' || code === 'session_closed' || code === 'session_not_found') {
     return { code: 'op_expired', message: 'the result of this op is not kept any more', retryable: false };
   }
   if (code === 'session_busy') return { code: 'op_in_flight', message: 'another op still runs', retryable: true };
   if (code === 'result_too_large') return errorOf(op, tooLarge(op));
-  return { code: code.slice(0, CODE_LENGTH) || 'internal', message: message.slice(0, TEXT_LENGTH), retryable };
+  return {
+    code: code.slice(0, CODE_LENGTH) || 'internal',
+    message: message.slice(0, TEXT_LENGTH),
+    retryable,
+    ...(notStarted && { notStarted }),
+  };
 }
 
 /** The gateway refused a message as too large. The largest answer that may have been it is never sent again. */
