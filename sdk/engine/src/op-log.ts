@@ -45,6 +45,8 @@ const MAX_INHERITED_BYTES = 1024 ** 2;
 export class OpLog {
   /** Whether every step so far was a repetition of an earlier run. */
   isRepeating = false;
+  /** Whether the gateway took the previous job from this run, which was silent but alive. */
+  wasEvicted = false;
   /** The earlier job that answered the latest step, if the current one did not. */
   inheritedFrom: string | undefined;
   #job: JobLog = { jobId: '', isRebuilt: false, inherited: [], opIds: [] };
@@ -73,7 +75,7 @@ export class OpLog {
     return this.#expected.inherited.length > 0;
   }
 
-  /** Whether the current job replaces the session of an earlier run. */
+  /** Whether the current job replaces the session of an earlier run, or an evicted one. */
   get isRebuilt(): boolean {
     return this.#job.isRebuilt;
   }
@@ -82,7 +84,7 @@ export class OpLog {
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
     if (!isNew && this.location !== undefined)
       return this.#job.jobId === '' && (await this.#load(this.location, jobId));
-    this.#job = { jobId, isRebuilt: this.isRepeating, inherited: [...this.#outcomes], opIds: [] };
+    this.#job = { jobId, isRebuilt: this.isRepeating || this.wasEvicted, inherited: [...this.#outcomes], opIds: [] };
     this.#expected = { inherited: [], opIds: [] };
     this.inheritedFrom = undefined;
     this.#opCount = 0;

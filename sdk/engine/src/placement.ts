@@ -12,6 +12,7 @@ import {
   createJob,
   type Failure,
   failJob,
+  JobAbandoned,
   JobHandedBack,
   type JobOrder,
   type OpenJob,
@@ -27,7 +28,7 @@ import { expectsRunners, findRoute, runnersOf } from './routing.js';
 
 /** Runners that one piece of work may lose. */
 const MAX_LOST = 4;
-/** Hand-backs say nothing about the work, so they have a limit of their own. Further ones count as lost runners. */
+/** Hand-backs and evictions say nothing about the work, so they have a limit of their own. Further ones count as lost runners. */
 const MAX_HANDED_BACK = 32;
 /** The likelier it is that the input causes a fault, the fewer runners it is tried on. */
 const MAX_MOVES: Readonly<Record<Fault, number>> = { host: 32, suspect: 8, unsuited: 3, input: 0 };
@@ -137,7 +138,9 @@ export class Placement {
 
   /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */
   async lose(why: string, cause?: Error): Promise<void> {
-    if (cause instanceof JobHandedBack && this.#handedBack < MAX_HANDED_BACK) this.#handedBack += 1;
+    this.#log.wasEvicted = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
+    const isBlameless = cause instanceof JobHandedBack || this.#log.wasEvicted;
+    if (isBlameless && this.#handedBack < MAX_HANDED_BACK) this.#handedBack += 1;
     else await this.#countLoss();
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });

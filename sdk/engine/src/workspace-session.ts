@@ -4,6 +4,7 @@
  * runs again. What commands have made is not in the journal: run them again.
  *
  * A restarted program that departs from its earlier run gets a new workspace, in which its commands are repeated too.
+ * So does a program whose session was evicted while it was silent.
  */
 
 import { extname } from 'node:path';
@@ -55,7 +56,7 @@ const FORMATS = new Set([
 /** A session of the type `remotion.workspace-session`. */
 export class WorkspaceSession extends TransferSession {
   readonly #journal: Journal;
-  /** The changes whose results came from an earlier run. */
+  /** The changes that a rebuilt workspace repeats. */
   readonly #repeated: { readonly step: Step; readonly result: Json }[] = [];
 
   constructor(context: SessionContext, log: OpLog, places: Places, journal: Journal) {
@@ -141,7 +142,7 @@ export class WorkspaceSession extends TransferSession {
       if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;
       throw new OpFailed(error.op, 'invalid_path', error.message.slice(`${error.op}: ${error.reason}: `.length));
     });
-    if (this.log.isRepeating && !isReadOnly(step) && step.isUnlogged !== true) this.#repeated.push({ step, result });
+    if (this.log.isResumable && !isReadOnly(step) && step.isUnlogged !== true) this.#repeated.push({ step, result });
     return result;
   }
 
