@@ -16,31 +16,27 @@ afterEach(() => user.leave());
 
 const run = (program, ...args) => execFileSync(program, args, { cwd: user.dir, encoding: 'utf8' }).trim();
 
-async function runBlock(name, prelude = '') {
+async function runBlock(name: string): Promise<string> {
   const block = readFileSync(join(repositoryRoot(), 'README.md'), 'utf8')
     .split(`\`\`\`sh ${name}\n`)[1]
     .split('```')[0];
-  const { code, out, err } = await user.spawn('sh', '-euc', `umask 022\n${prelude}\n${block}`).ended;
+  const { code, out, err } = await user.spawn('sh', '-euc', `umask 002\n${block}`).ended;
   expect(code, err).toBe(0);
+  expect(err).not.toMatch(/warn|^! /im);
   return out;
 }
 
-it.runIf(requires('system-ffmpeg', 'program:gzip'))('the script continues at its unfinished step', async () => {
-  run('ffmpeg', '-v', 'error', '-f', 'lavfi', '-i', 'testsrc2=s=160x90:r=25:d=1', 'phone.mov');
-  // It fails the first time. The encode cannot run twice, because its output then exists.
-  user.write(
-    'bin/gzip',
-    `#!/bin/sh\ntest -e web.mp4 && ! mkdir failed-once && exec '${run('sh', '-c', 'command -v gzip')}' "$@"\n`,
-    0o700,
-  );
-  await runBlock('desktop');
-  const frames = '-v error -count_packets -show_entries stream=codec_name,nb_read_packets -of csv=p=0 web.mp4';
+function expectPublished(): void {
+  const frames = '-v error -count_packets -show_entries stream=codec_name,nb_read_packets -of csv=p=0 test-pattern.mp4';
   expect(run('ffprobe', ...frames.split(' '))).toMatch(/^h264,25/);
-  const read = (file) => readFileSync(join(user.dir, file));
-  expect(gunzipSync(read('phone.mov.gz')).equals(read('phone.mov'))).toBe(true);
-});
+  const read = (file: string) => readFileSync(join(user.dir, file));
+  expect(gunzipSync(read('test-pattern.mov.gz')).equals(read('test-pattern.mov'))).toBe(true);
+}
 
-it.runIf(requires('python'))('the executor serves a job', async () => {
+// Without a sandbox, `run` rightly warns.
+const canEncode = requires('system-ffmpeg', 'program:gzip', 'bubblewrap');
+
+it.runIf(canEncode && requires('python'))('each block works twice, in their order, without a warning', async () => {
   // Stands for `pip install`.
   const python = run('python3', '-c', 'import sys; print(sys.executable)');
   user.write(
@@ -48,6 +44,21 @@ it.runIf(requires('python'))('the executor serves a job', async () => {
     `#!/bin/sh\nPYTHONPATH='${repositoryRoot()}/sdk/python/src' exec '${python}' -B "$@"\n`,
     0o700,
   );
-  const out = await runBlock('executor', "trap 'kill $!; wait' EXIT");
-  expect(JSON.parse(out)).toEqual({ text: 'HELLO' });
+  const twice = async (name: string) => [await runBlock(name), await runBlock(name)];
+  for (const out of await twice('command')) expect(out).toMatch(/^hello$/m);
+  for (const out of await twice('executor')) expect(JSON.parse(out)).toEqual({ text: 'HELLO' });
+  await twice('script');
+  expectPublished();
+});
+
+it.runIf(canEncode)('the script continues at its unfinished step', async () => {
+  // This gzip fails the first time. Later it fails if a second encode has replaced the file that it saw then.
+  const gzip = run('sh', '-c', 'command -v gzip');
+  user.write(
+    'bin/gzip',
+    `#!/bin/sh\n! ln test-pattern.mp4 first && test first -ef test-pattern.mp4 && exec '${gzip}' "$@"\n`,
+    0o700,
+  );
+  await runBlock('script');
+  expectPublished();
 });
