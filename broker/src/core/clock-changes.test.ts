@@ -215,3 +215,27 @@ test('a clock that goes forward and back again does not shorten an interval', ()
   }
   expect(view().next_at).toBe(next);
 });
+
+test.each([
+  ['is off', true],
+  ['is off', false],
+  ['sleeps', false],
+])(
+  'after a wrong year an interval fires daily on a host that %s at night (corrected at a start: %s)',
+  (night, isDown) => {
+    const { bench, runs, jump } = host({ every: { hours: 24 } });
+    runs();
+    jump(365 * DAY);
+    runs();
+    if (isDown) bench.crash(0, -365 * DAY);
+    else jump(-365 * DAY);
+    for (let day = 0; day < 4; day++) {
+      bench.pass(8 * HOUR);
+      expect(runs()).toBe(0);
+      if (night === 'sleeps') jump(16 * HOUR);
+      else bench.crash(16 * HOUR);
+      bench.pass(20);
+      expect(runs()).toBe(1);
+    }
+  },
+);

@@ -202,9 +202,10 @@ export class Journal implements Archive {
 
   #writeSchedule(schedule: Schedule): void {
     const { id, definition, nextAt, lastAt, cancelledAt, lastJobId, revision, earlierJobIds } = schedule;
+    const stored = { ...definition, revision, earlierJobIds, interimAt: schedule.interimAt ?? undefined };
     this.#sql(
       `INSERT OR REPLACE INTO schedules (id, definition, next_at, last_at, cancelled_at, last_job_id) VALUES (?, ?, ?, ?, ?, ?)`,
-    ).run(id, JSON.stringify({ ...definition, revision, earlierJobIds }), nextAt, lastAt, cancelledAt, lastJobId);
+    ).run(id, JSON.stringify(stored), nextAt, lastAt, cancelledAt, lastJobId);
   }
 
   #writeTombstone(id: string, buried: Counted[]): void {

@@ -219,9 +219,10 @@ export function sessionOf(row: unknown): Session {
 export function scheduleOf(row: unknown): Schedule {
   const { id, definition, ...state } = renamed(row) as Schedule & { readonly definition: string };
   // Journals up to 0.2.0 have only the definition in this column.
-  const stored = JSON.parse(definition) as ScheduleDefinition & Partial<Pick<Schedule, 'revision' | 'earlierJobIds'>>;
-  const { revision = 1, earlierJobIds = [], ...declared } = stored;
-  return Object.assign(new Schedule(id, declared), state, { revision, earlierJobIds });
+  const stored = JSON.parse(definition) as ScheduleDefinition &
+    Partial<Pick<Schedule, 'revision' | 'earlierJobIds' | 'interimAt'>>;
+  const { revision = 1, earlierJobIds = [], interimAt = null, ...declared } = stored;
+  return Object.assign(new Schedule(id, declared), state, { revision, earlierJobIds, interimAt });
 }
 
 export function holdOf(row: unknown): Hold {

@@ -32,7 +32,7 @@ export interface ScheduleDefinition {
 export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
-  /** A cron time before `nextAt` that fires if the wall clock stays behind until then. It is never recorded. */
+  /** A time before `nextAt` that fires if the wall clock stays behind until then. An interval's outlasts a restart. */
   interimAt: number | null = null;
   lastAt: number | null = null;
   cancelledAt: number | null = null;

@@ -20,6 +20,7 @@ import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule } from '../model/schedule.js';
+import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
@@ -29,6 +30,8 @@ import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 /** A firing that cannot be enqueued now is tried again after this. */
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
+/** No wrong time zone, as after a dual boot, puts a clock this far behind. */
+const FAR_BEHIND_MS = 86_400_000;
 /** Unfinished jobs that a schedule with overlap `allow` remembers, in case it is declared again with a stricter one. */
 const MAX_EARLIER_JOBS = 100;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
@@ -149,11 +152,18 @@ function planSchedule(core: Core, schedule: Schedule): void {
   const due = (): void => scheduleDue(core, schedule);
   if (definition.kind === 'every') {
     const longestMs = awaitsChosenStart(schedule) ? Number.POSITIVE_INFINITY : definition.everyMs;
-    schedule.timer = core.timers.afterWait(core.now, nextAt, longestMs, due);
+    const end = Math.min(schedule.interimAt ?? nextAt, core.now.wall + longestMs);
+    recordInterim(core, schedule, isBehind(schedule, Math.max(end, core.now.wall)) ? end : null);
+    schedule.timer = core.timers.afterWait(core.now, schedule.interimAt ?? nextAt, longestMs, due);
   } else {
     schedule.interimAt = interimSlot(core, schedule);
     schedule.timer = core.timers.atUtc(schedule.interimAt ?? nextAt, due);
   }
+}
+
+function recordInterim(core: Core, schedule: Schedule, at: number | null): void {
+  if (at !== schedule.interimAt) core.records.schedules.add(schedule);
+  schedule.interimAt = at;
 }
 
 function awaitsChosenStart({ lastAt, definition }: Schedule): boolean {
@@ -167,9 +177,11 @@ function interimSlot(core: Core, schedule: Schedule): number | null {
   return slot !== null && isBehind(schedule, slot) ? slot : null;
 }
 
-/** Whether another cron time lies between `wall` and the recorded one. */
+/** Whether another cron time, or an interval and {@link FAR_BEHIND_MS}, lies between `wall` and `nextAt`. */
 function isBehind({ definition, nextAt }: Schedule, wall: number): boolean {
-  return nextAt !== null && (nextCron(definition, wall + 1) ?? nextAt) < nextAt;
+  if (nextAt === null) return false;
+  if (definition.kind === 'every') return nextAt - wall > definition.everyMs + FAR_BEHIND_MS;
+  return (nextCron(definition, wall + 1) ?? nextAt) < nextAt;
 }
 
 function fireIn(core: Core, schedule: Schedule, ms: number): void {
@@ -181,10 +193,16 @@ export function restoreSchedule(core: Core, schedule: Schedule): void {
   planSchedule(core, schedule);
 }
 
-/** The wall clock was set back. No cron schedule waits until it has caught up. */
+/** The wall clock was set back. No schedule waits until it has caught up. */
 export function clockSetBack(core: Core): void {
   for (const schedule of core.schedules.values()) {
-    if (schedule.definition.kind === 'every' || interimSlot(core, schedule) === schedule.interimAt) continue;
+    const { definition, nextAt, cancelledAt, timer } = schedule;
+    if (nextAt === null || cancelledAt !== null || awaitsChosenStart(schedule)) continue;
+    if (definition.kind === 'every') {
+      const end = expectedEnd(core.now, schedule.interimAt ?? nextAt, timer);
+      if (!isBehind(schedule, end)) continue;
+      recordInterim(core, schedule, end);
+    } else if (interimSlot(core, schedule) === schedule.interimAt) continue;
     cancelFiring(core, schedule);
     planSchedule(core, schedule);
   }
@@ -208,7 +226,8 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   if (nextAt === null) return;
   // The clock has been corrected, so the recorded time holds again.
   if (interimAt !== null && !isBehind(schedule, core.now.wall)) return planSchedule(core, schedule);
-  const dueAt = interimAt ?? nextAt;
+  // An interval's interim time may have had a job before, and would then get none.
+  const dueAt = definition.kind === 'every' ? nextAt : (interimAt ?? nextAt);
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
   const busy = activeJobIds(core, schedule).at(-1);
   if (busy !== undefined && definition.overlap === 'queue') {
@@ -275,6 +294,8 @@ function moveOn(core: Core, schedule: Schedule): void {
     const from = definition.catchUp === 'all' ? due : Math.max(due, wall);
     if (schedule.interimAt === null) schedule.nextAt = nextCron(definition, from + 1);
   } else {
+    if (schedule.interimAt !== null)
+      schedule.interimAt = latestSlot(definition, schedule.interimAt, wall) + definition.everyMs;
     const next = due + definition.everyMs;
     if (next > wall || definition.catchUp === 'all') schedule.nextAt = next;
     else schedule.nextAt = next + Math.ceil((wall - next + 1) / definition.everyMs) * definition.everyMs;
