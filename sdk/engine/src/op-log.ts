@@ -126,6 +126,16 @@ export class OpLog {
     this.#outcomes.push(structuredClone(outcome));
   }
 
+  /** Work that ends removes its log, so one that is there before the first `claim` is that of an interrupted run. */
+  async isInStore(): Promise<boolean> {
+    const found = await this.location?.store.list(this.location.key).catch(throwIfFinal);
+    return found !== undefined && found.length > 0;
+  }
+
+  warnOfFreshStart(why: string): void {
+    this.location?.warn(`the work starts over without its earlier run's files: ${why}`);
+  }
+
   /** From now on a restarted program does not use the current job. */
   async remove(store?: FileStore): Promise<void> {
     if (this.location === undefined || !this.#mayBeStored) return;

@@ -144,6 +144,7 @@ export class Placement {
     else await this.#countLoss();
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
+    if (this.#log.isAhead) this.#log.warnOfFreshStart(why);
     if (this.#lostOn.length <= MAX_LOST) return;
     throw new SessionLost(`${this.#lostOn.length} runners were lost during this work, the last because ${why}`, {
       cause,
@@ -157,6 +158,7 @@ export class Placement {
     // Only then may the same execution open another session.
     if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
     this.#context.onEvent?.({ type: 'lost', why });
+    this.#log.warnOfFreshStart(why);
   }
 
   /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */
@@ -234,7 +236,7 @@ export class Placement {
   async #create(patience: Patience): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
-    for (;;) {
+    for (let isFirst = this.#jobCount === 0; ; ) {
       this.#jobCount += 1;
       this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
       const job = await createJob(api, this.#order, this.#asked, patience);
@@ -242,6 +244,9 @@ export class Placement {
       if (job === undefined) continue;
       const { id, isNew } = job;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
+      if (isFirst && isNew && this.#jobCount > 1 && (await this.#log.isInStore()))
+        this.#log.warnOfFreshStart('its session has ended');
+      isFirst = false;
       if (await this.#log.claim(id, isNew)) return id;
       await this.startOver('the earlier job of this execution has other options, or no log of its ops', patience);
     }
