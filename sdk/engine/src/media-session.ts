@@ -22,6 +22,7 @@ import type { Source } from './places.js';
 import { type PresetOptions, type PresetResult, type PresetRunner, runPreset } from './preset.js';
 import { type Probe, type ProbeStream, readProbe, sameMedia } from './probe.js';
 import type { Step } from './session.js';
+import { withoutSignatures } from './signed-urls.js';
 import { type StageOptions, TransferSession } from './transfer-session.js';
 
 export type { Probe, ProbeStream };
@@ -160,7 +161,8 @@ export class MediaSession extends TransferSession {
     const { label = name, timeoutSec, replay = true } = options;
     // A replay must not see what the caller changes later.
     const copy = JSON.parse(JSON.stringify(args)) as Json;
-    const step = { op: name, label, args: () => copy, timeoutSec };
+    const identity = (): unknown => (this.log.isResumable ? withoutSignatures(this.places, copy) : copy);
+    const step = { op: name, label, args: () => copy, identity, timeoutSec };
     return await this.run(replay ? this.#replayed(step) : step);
   }
 
