@@ -38,8 +38,8 @@ interface JobLog {
   readonly opIds: string[];
 }
 
-/** A runner keeps this many results, so a longer session cannot be repeated from its start. */
-const MAX_LOGGED_OPS = 256;
+/** The whole log is uploaded for each op. A runner that keeps fewer results answers `op_expired`. */
+const MAX_LOGGED_OPS = 10_000;
 const MAX_INHERITED_BYTES = 1024 ** 2;
 
 export class OpLog {
