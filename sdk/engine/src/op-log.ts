@@ -6,7 +6,7 @@
  * session's files are those of the last op that ran, whichever results the runner still remembers.
  */
 import { createHash } from 'node:crypto';
-import { Cancelled, GatewayAway } from './errors.js';
+import { Cancelled, GatewayAway, StoreFailed } from './errors.js';
 import type { FileStore } from './file-store.js';
 import type { Json } from './gateway-api.js';
 import { readSmall, writeSmall } from './transfer.js';
@@ -168,6 +168,8 @@ export class OpLog {
       await writeSmall(url, content, signal);
     } catch (error) {
       throwIfFinal(error);
+      // A store that has refused a job's first log holds none, and may refuse the removal too.
+      if (this.#opCount === 0 && error instanceof StoreFailed && (error.status ?? 500) < 500) this.#mayBeStored = false;
       // The work can go on without a log, but not with one that lacks an op.
       await this.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);
