@@ -138,15 +138,19 @@ export abstract class TransferSession extends Session {
   async #uploadAgain(upload: Upload, first: Uploaded): Promise<Uploaded> {
     const { op, path, label } = upload;
     const publish = op === 'publish' ? upload : this.#publishing(path, label, ANY_CONTENT);
-    const copy = await this.#upload(publish).catch((error: unknown) => {
-      if (error instanceof OpFailed) return undefined;
-      throw error;
-    });
+    const uploadCopy = (): Promise<Uploaded | undefined> =>
+      this.#upload(publish).catch((error: unknown) => {
+        if (error instanceof OpFailed) return undefined;
+        throw error;
+      });
+    const copy = await uploadCopy();
     if (copy !== undefined && copy.result['sha256'] === first.result['sha256']) return copy;
     if (copy !== undefined) await this.places.store.remove([copy.key]);
     if (this.changeCount !== first.changeCount) throw new ResultsDiffer(label, first.result, copy?.result ?? null);
-    if (this.log.isAhead) await this.placement.startOver(`the earlier run's session no longer has this ${path}`);
-    return await this.#upload(upload);
+    if (!this.log.isAhead) return await this.#upload(upload);
+    await this.placement.startOver(`the earlier run's session no longer has this ${path}`);
+    // The rebuilt session has repeated a render already.
+    return (await uploadCopy()) ?? (await this.#upload(upload));
   }
 
   async #deliver(
