@@ -15,12 +15,16 @@ export function namesJob(event: LoggedEvent, id: string): boolean {
 }
 
 /** What the job itself logged, in all attempts; oldest first. */
-export async function readJobLog(stateDir: string, id: string): Promise<LoggedEvent[]> {
+export async function readJobLog(
+  stateDir: string,
+  id: string,
+  names: readonly string[] = ['job.log', 'output'],
+): Promise<LoggedEvent[]> {
   const events: LoggedEvent[] = [];
   for await (const line of readHostLog(stateDir)) {
     if (!line?.includes(id)) continue;
     const event = readLine(line);
-    if (['job.log', 'output'].includes(event.event) && namesJob(event, id)) events.push(event);
+    if (names.includes(event.event) && namesJob(event, id)) events.push(event);
   }
   return events;
 }

@@ -188,6 +188,16 @@ describe('a step', { timeout: 240_000 }, () => {
     expect(await watch('--retry', '--timeout', '2h')).not.toBe(first);
   });
 
+  it('runs in a new job when watch --retry finds that a corrected script has changed it', async () => {
+    user.write('corrected/a', `${PRELUDE}. ./pipeline`);
+    const watch = async (...flags) =>
+      (await user.run('watch', 'corrected', '--task', 'script', '--once', '--settle', '100ms', ...flags)).code;
+    user.write('pipeline', 'step first -- echo wrong > word; exit 1');
+    expect(await watch()).toBe(1);
+    user.write('pipeline', 'step first -- echo right > word');
+    expect([await watch('--retry'), read('word')]).toEqual([0, 'right\n']);
+  });
+
   it('outlasts a restart of the broker', async () => {
     const id = await queue(`step slow -- sh -c 'echo one; echo >> begun; ${gate('go')}; echo two'`);
     await appears('begun');

@@ -94,6 +94,12 @@ export class Backlog {
     this.#memory.add({ ...memo, state: 'again' });
   }
 
+  /** The file's job cannot be continued, so the next look submits a new one. */
+  startAfresh(memo: Attempt, job: string): void {
+    this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
+    setAwaited(this.#stateDir, job, false);
+  }
+
   /** Call it before the job is submitted. */
   expect(job: string): void {
     setAwaited(this.#stateDir, job, true);

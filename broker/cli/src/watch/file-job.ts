@@ -1,9 +1,11 @@
 /** Finds or submits the job of a watched file, so that the file's work is not done twice. */
+import { isOlderThan } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
+import { inspect, requireStateDir } from '../client/connection.js';
 import { findEntries } from '../client/history.js';
 import { timeoutOf } from '../client/job-options.js';
 import { readSteps } from '../client/steps.js';
+import { readJobLog } from '../logs/job-log.js';
 import { retryAsOwner } from '../tasks/retry-orders.js';
 import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
@@ -30,7 +32,8 @@ export async function continueSteps(
   memo: Attempt,
   timeout: number | undefined,
 ): Promise<Attempt | undefined> {
-  if (memo.attempt === 0) return undefined;
+  // An earlier broker does not record a changed step, at which every retry would fail.
+  if (memo.attempt === 0 || isOlderThan(client.terms.brokerVersion, '0.6.0')) return undefined;
   for (let attempt = memo.attempt; attempt >= 0; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
@@ -39,10 +42,16 @@ export async function continueSteps(
     const { data } = await inspect(client, 'job', { id: job.id });
     const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
     if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
+    if (await hasChangedStep(client, job.id)) break;
     await retryAsOwner(client, job.id);
     return { ...memo, attempt };
   }
   return undefined;
+}
+
+/** Whether the job's script has asked for a finished step with other arguments, which only a new job can run. */
+export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
+  return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
 }
 
 export async function submitOnce(client: BrokerClient, feed: Feed, arrival: Arrival): Promise<JobHandle> {

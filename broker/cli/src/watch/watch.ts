@@ -23,7 +23,7 @@ import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog } from './backlog.js';
 import { feedOf } from './feed.js';
-import { continueSteps, findRetried, submitOnce } from './file-job.js';
+import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
 import { jobIdOf } from './identity.js';
 import { stemOf } from './out-names.js';
@@ -156,7 +156,7 @@ class Watcher {
         ...(outName !== stemOf(name) && { outName }),
         ...confinement,
       });
-      const followed = this.#follow(client, job, memo).finally(() => {
+      const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => {
         this.#running.delete(name);
         voice.forget(name);
         this.#wake();
@@ -179,7 +179,7 @@ class Watcher {
     }
   }
 
-  async #follow(client: BrokerClient, job: JobHandle, memo: Attempt): Promise<void> {
+  async #follow(client: BrokerClient, job: JobHandle, memo: Attempt, isContinued: boolean): Promise<void> {
     const { voice } = this.setup;
     const shown = followProgress(job, ({ stage, percent, detail }) => {
       if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
@@ -197,6 +197,8 @@ class Watcher {
     endless?.stop();
     await shown;
     if (outcome === undefined) return;
+    if (isContinued && outcome.state === 'discarded' && (await hasChangedStep(client, job.jobId).catch(() => false)))
+      return this.#backlog.startAfresh(memo, job.jobId);
     this.#backlog.record(memo, job.jobId, outcome);
     // A paused host may have started its executor only after the job was submitted.
     await this.#tellConfinement(client);

@@ -54,7 +54,11 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     old.definition.task === request.task &&
     old.step?.fingerprint === fingerprint &&
     sameArgs(core, old, request.args.text);
-  if (!isSame) return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
+  if (!isSame) {
+    // `watch --retry` reads this event.
+    log(core, 'info', 'step.changed', { jobId: root, step: record.path });
+    return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
+  }
   recordStep(core, { ...record, job: old.id });
   log(core, 'info', 'job.log', {
     jobId: root,
