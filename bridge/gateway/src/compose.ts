@@ -39,7 +39,7 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const { poolCredential = '' } = options;
   const pool = new PoolCredentials(typeof poolCredential === 'string' ? () => poolCredential : poolCredential);
   const addressOf = addressReader(options.trustedProxies ?? []);
-  const authority = { fingerprint: privateAuthorityIn(options.tls?.cert ?? '') ?? '' };
+  const fingerprint = privateAuthorityIn(options.tls?.cert ?? '') ?? '';
   const tokens = new JobTokens(store.tokenKey);
   const peers = new Peers(store, options.internalToken);
   const runners = new Runners();
@@ -60,7 +60,7 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const renewals = new Renewals({ ...context, runners, availability, jobsInHand });
   const fleet = new FleetWatch({ ...context, runners, ops, peers, health });
 
-  const access = { publicUrl, addressOf, authority, pool, tokens, peers };
+  const access = { publicUrl, addressOf, fingerprint, pool, tokens, peers };
   const jobs = { assigner, ops, jobsInHand, renewals, watch };
   return { ...context, ...access, ...jobs, runners, availability, fleet, tally, failedOps, health };
 }

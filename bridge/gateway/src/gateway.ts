@@ -167,7 +167,7 @@ export class Gateway {
   useCertificate(pair: NonNullable<GatewayOptions['tls']>): void {
     const fingerprint = privateAuthorityIn(pair.cert) ?? '';
     this.#front.useCertificate(pair);
-    this.parts.authority.fingerprint = fingerprint;
+    Object.assign(this.parts, { fingerprint });
   }
 
   /** Pairs a device. @throws {Error} if the key is invalid */

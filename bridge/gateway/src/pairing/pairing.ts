@@ -28,12 +28,12 @@ export interface Self {
 export interface InviteParts extends Context {
   readonly publicUrl: () => string;
   /** Of the private CA that signed the gateway's certificate, or empty. */
-  readonly authority: { readonly fingerprint: string };
+  readonly fingerprint: string;
 }
 
 /** `POST /invitations` of the internal API. */
 export async function invite(
-  { store, clock, limits, publicUrl, authority }: InviteParts,
+  { store, clock, limits, publicUrl, fingerprint }: InviteParts,
   { body = {} }: HttpRequest,
 ): Promise<HttpAnswer> {
   const orgId = body['orgId'] === undefined ? ONLY_ORG : textOf(body, 'orgId');
@@ -41,7 +41,7 @@ export async function invite(
   const expiresAt = clock.now() + limits.invitationMs;
   await store.devices.invite(hashOfCode(code) ?? '', orgId, expiresAt);
   const gateway = publicUrl();
-  const joinCode = inGroups(code + authority.fingerprint);
+  const joinCode = inGroups(code + fingerprint);
   const command = `reelhost join ${gateway} ${joinCode}`;
   return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command });
 }
