@@ -7,8 +7,7 @@ import { Agent, type RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
-import { proxyFor } from '@reelhost/daemon/proxy-choice';
-import { openTunnel } from '@reelhost/daemon/tunnel';
+import { openTunnel, proxyFor } from '@reelhost/daemon/proxy-choice';
 import { USER_AGENT } from './user-agent.js';
 
 /** For the tunnel and its TLS handshake together. */

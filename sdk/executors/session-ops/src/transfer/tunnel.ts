@@ -2,7 +2,7 @@
 import type { RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { USER_AGENT } from '@reelhost/daemon/internal';
-import { openTunnel as connect, TunnelRefused } from '@reelhost/daemon/tunnel';
+import { openTunnel as connect, TunnelRefused } from '@reelhost/daemon/proxy-choice';
 import { TransferError } from './transfer-error.js';
 
 /** Asks `proxy` for a connection to `host`:`port`. @throws TransferError with the detail `proxy` when it refuses. */
