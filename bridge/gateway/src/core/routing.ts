@@ -7,7 +7,7 @@
  * A lane fits a runner as a whole or not at all, so a claim never reads past jobs that nobody here can do.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
-import { type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
+import { isKeptForTasks, type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
 
 /** Where a job may run. Only the engine moves a job to another target, and only while it is queued. */
 export type Target = 'CloudPool' | 'OrgRunner';
@@ -59,9 +59,13 @@ interface Demand {
 
 type Offer = Pick<Capabilities, 'jobTypes' | 'runtimeImageDigest' | 'fontsetVersion' | 'maxOutputBytes'>;
 
+export function servesJobType({ jobType, requires }: Omit<Demand, 'maxOutputBytes'>, capabilities: Offer): boolean {
+  return capabilities.jobTypes.includes(jobType) && !isKeptForTasks(jobType, requires, capabilities);
+}
+
 /** All that these capabilities lack for a job, each as `name: value`. A null or absent pin requires nothing. */
 export function allUnmet({ jobType, requires, maxOutputBytes }: Demand, capabilities: Offer): string[] {
-  if (!capabilities.jobTypes.includes(jobType)) return [`jobType: ${jobType}`];
+  if (!servesJobType({ jobType, requires }, capabilities)) return [`jobType: ${jobType}`];
   const lacks = unmetRequirements(requires, capabilities);
   return capabilities.maxOutputBytes < maxOutputBytes ? [...lacks, `maxOutputBytes: ${maxOutputBytes}`] : lacks;
 }

@@ -1,6 +1,15 @@
 /** Why a job waits. It applies the rules of routing one after the other, and names the first that leaves no runner. */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
-import { allUnmet, isAvoided, isOfTarget, type Lane, type RunnerIdentity, requiresOf } from './routing.js';
+import { isKeptForTasks } from '@reelhost/reelbolt-protocol/requirements';
+import {
+  allUnmet,
+  isAvoided,
+  isOfTarget,
+  type Lane,
+  type RunnerIdentity,
+  requiresOf,
+  servesJobType,
+} from './routing.js';
 
 /** A runner that is connected to any replica. */
 export interface Candidate {
@@ -31,12 +40,12 @@ const HAS_FREE_SLOT =
 
 export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: readonly Candidate[]): Waiting {
   const { jobType } = lane;
+  const job = { jobType, requires: requiresOf(lane), maxOutputBytes };
   const offering = candidates.filter(
-    ({ identity, capabilities }) => isOfTarget(lane, identity) && capabilities.jobTypes.includes(jobType),
+    ({ identity, capabilities }) => isOfTarget(lane, identity) && servesJobType(job, capabilities),
   );
   if (offering.length === 0) return blocked('no_runner', whyNoRunner(lane, candidates));
 
-  const job = { jobType, requires: requiresOf(lane), maxOutputBytes };
   const lacks = offering.map(({ capabilities }) => allUnmet(job, capabilities));
   const matching = offering.filter((_one, at) => lacks[at]?.length === 0);
   if (matching.length === 0) return unmetBy(lacks);
@@ -69,8 +78,12 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
 function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
   const { jobType, target, orgId } = lane;
   const isPool = target === 'CloudPool';
-  if (candidates.some(({ identity }) => isOfTarget(lane, identity))) {
-    return `no connected runner of ${isPool ? 'the pool' : `organisation ${orgId}`} offers ${jobType}`;
+  const connected = candidates.filter(({ identity }) => isOfTarget(lane, identity));
+  if (connected.length > 0) {
+    const none = `no connected runner of ${isPool ? 'the pool' : `organisation ${orgId}`}`;
+    return connected.some(({ capabilities }) => isKeptForTasks(jobType, requiresOf(lane), capabilities))
+      ? `${none} has a working ffmpeg executor; a host without one runs only the tasks that it offers`
+      : `${none} offers ${jobType}`;
   }
   const has = (kind: RunnerIdentity['kind']): boolean => candidates.some(({ identity }) => identity.kind === kind);
   if (isPool) {

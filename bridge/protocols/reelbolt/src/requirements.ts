@@ -83,6 +83,15 @@ export function unmetRequirements(requires: Fields, capabilities: Fields): strin
   return unmet;
 }
 
+/** In a runner's `ops`: it announces `video.compile` only for the sake of its offered tasks. */
+export const ONLY_TASKS = 'only:tasks';
+
+/** Whether the job is video work, and the runner takes only jobs that require an op `task.NAME`. */
+export function isKeptForTasks(jobType: string, { ops }: Fields, capabilities: Fields): boolean {
+  if (jobType !== 'video.compile' || !meets('ops', ONLY_TASKS, capabilities.ops)) return false;
+  return !(Array.isArray(ops) && ops.some((op) => typeof op === 'string' && op.startsWith('task.')));
+}
+
 function meets(name: Name, wanted: string, offered: unknown): boolean {
   switch (KINDS[name]) {
     case 'equal':

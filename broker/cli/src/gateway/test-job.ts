@@ -18,7 +18,12 @@ const MAX_FILE_BYTES = 1024 ** 2;
 const ABANDON_AFTER_SEC = 60;
 const ARGV = ['-f', 'lavfi', '-i', 'testsrc2=size=320x180:rate=25:duration=1', '-c:v', 'mpeg4', 'test.mp4'];
 
-type Runner = { readonly kind: string; readonly orgId: string | null; readonly state: string };
+type Runner = {
+  readonly kind: string;
+  readonly orgId: string | null;
+  readonly state: string;
+  readonly ffmpegVersion: string | null;
+};
 type Route = { readonly target: string; readonly orgId: string };
 type OpAnswer = {
   readonly error?: { readonly code: string; readonly message: string };
@@ -69,11 +74,13 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   }
 }
 
-/** Without `--org`: an online runner's target, else that of any connected one, so that the job names its obstacle. */
+/** Without `--org`: the target of the runner that is closest to encoding, so that the job runs or names its obstacle. */
 async function routeOf(options: GatewayPlace & { org?: string }): Promise<Route> {
   if (options.org !== undefined) return { target: 'OrgRunner', orgId: options.org };
   const { list } = (await askGateway<{ machines: { list: Runner[] } }>(options, 'GET', '/fleet?most=1000')).machines;
-  const runner = list.find(({ state }) => state === 'online') ?? list.find(({ state }) => state !== 'away');
+  const connected = list.filter(({ state }) => state !== 'away');
+  const withFfmpeg = connected.filter(({ ffmpegVersion }) => ffmpegVersion !== 'none');
+  const runner = withFfmpeg.find(({ state }) => state === 'online') ?? withFfmpeg[0] ?? connected[0];
   return { target: runner?.kind === 'CloudPool' ? 'CloudPool' : 'OrgRunner', orgId: runner?.orgId ?? 'default' };
 }
 

@@ -3,7 +3,6 @@
  * serves it is connected to the broker (Capabilities). The operator must name job types that are not in the document.
  */
 import { jobTypeOfTask, sessionTaskKey } from '@reelhost/protocol';
-import { TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import {
   type Assign,
   CONTAINER_JOB_TYPE,
@@ -13,6 +12,7 @@ import {
   type RejectReason,
   type RunnerDraft,
 } from '@reelhost/reelbolt-protocol';
+import { isKeptForTasks, ONLY_TASKS } from '@reelhost/reelbolt-protocol/requirements';
 import type { RegisteredRuntime } from '../../../core/work.js';
 
 type HelloCapabilities = Extract<RunnerDraft, { type: 'hello' }>['payload']['capabilities'];
@@ -78,6 +78,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     );
     return [...own, ...runtimes.flatMap(({ tasks }) => tasks[sessionTaskKey(jobType)]?.ops ?? [])];
   });
+  const onlyTasks = offered.some(({ attributes }) => attributes['onlyOfferedTasks'] === true) ? [ONLY_TASKS] : [];
   const mode = CONTAINER_MODES.find((known) => known === workspace?.attributes['containerMode']);
   return {
     jobTypes,
@@ -91,7 +92,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     ...listField('hardwareEncoders', commonNames(withFfmpeg, 'hardwareEncoders').slice(0, MAX_HARDWARE_ENCODERS)),
     ...listField('encoders', commonNames(withFfmpeg, 'encoders')),
     ...listField('filters', commonNames(withFfmpeg, 'filters')),
-    ...listField('ops', ops.sort()),
+    ...listField('ops', [...onlyTasks, ...ops.sort()]),
   };
 }
 
@@ -140,17 +141,6 @@ export function unofferedOf(
   return [...found].map(([task, reason]) => ({ task, reason }));
 }
 
-/** The job types of an executor that has no ffmpeg, and only moves the files of offered tasks. */
-export function taskOnlyTypesOf(runtimes: readonly RegisteredRuntime[]): string[] {
-  return runtimes
-    .flatMap(({ tasks }) => Object.entries(tasks))
-    .flatMap(([key, { attributes }]) => (attributes?.['onlyOfferedTasks'] === true ? (jobTypeOfTask(key) ?? []) : []));
-}
-
-export function requiresTask({ requires: { ops } }: Assign): boolean {
-  return Array.isArray(ops) && ops.some((op) => typeof op === 'string' && op.startsWith(TASK_OP_PREFIX));
-}
-
 /** Whether both lead to the same `hello`. {@link capabilitiesOf} makes all of them, in one order. */
 export function sameCapabilities(a: Capabilities, b: Capabilities): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
@@ -165,6 +155,9 @@ export function misfitOf(
     return jobType === CONTAINER_JOB_TYPE && capabilities.container === 'none'
       ? { reason: 'no_container_runtime', message: 'no container runtime serves workspace sessions here' }
       : { reason: 'capability_mismatch', message: `no executor here serves ${jobType.slice(0, 80)}` };
+  }
+  if (isKeptForTasks(jobType, requires, capabilities)) {
+    return { reason: 'capability_mismatch', message: 'this host has no ffmpeg executor, and runs only offered tasks' };
   }
   const { runtimeImageDigest = capabilities.runtimeImageDigest, fontsetVersion = capabilities.fontsetVersion } =
     requires;

@@ -10,7 +10,7 @@ import {
   type GatewayMessage,
 } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
-import { misfitOf, requiresTask } from './capabilities.js';
+import { misfitOf } from './capabilities.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { LEASE_MS, loseJob } from './leases.js';
 import { noise } from './noise.js';
@@ -118,8 +118,6 @@ function refusalOf(turn: Turn, payload: Assign, replaces: boolean): Refusal | nu
   if (stop !== null) return stop;
   const misfit = misfitOf(turn.state.capabilities, payload);
   if (misfit !== null) return misfit;
-  if (turn.state.taskOnlyTypes.includes(payload.jobType) && !requiresTask(payload))
-    return { reason: 'capability_mismatch', message: 'this host has no ffmpeg executor, and runs only offered tasks' };
   const isTaken = heldSlots(turn.state) + turn.state.offers.size >= turn.state.settings.slots;
   return isTaken && !replaces ? { reason: 'busy', message: 'no free slot' } : null;
 }

@@ -269,8 +269,6 @@ export class BridgeState {
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
   notOffered: StatusView['notOffered'] = [];
-  /** The job types that this host announces only for the sake of its offered tasks. */
-  taskOnlyTypes: readonly string[] = [];
   drain: Drain | null = null;
   ended = false;
   readonly jobs = new Map<string, Assignment>();

@@ -9,7 +9,7 @@ import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import type { RegisteredRuntime } from '../../../core/work.js';
 import { announceSlots } from './availability.js';
-import { capabilitiesOf, sameCapabilities, taskOnlyTypesOf, unofferedOf } from './capabilities.js';
+import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
@@ -132,7 +132,6 @@ function apply(turn: Turn, input: Input): void {
 
 function runtimesChanged({ state, now }: Turn, runtimes: readonly RegisteredRuntime[]): void {
   const capabilities = capabilitiesOf(runtimes, state.settings.jobTypes);
-  state.taskOnlyTypes = taskOnlyTypesOf(runtimes);
   state.notOffered = unofferedOf(runtimes, capabilities);
   if (!sameCapabilities(state.capabilities, capabilities)) {
     state.capabilities = capabilities;
