@@ -12,6 +12,7 @@ test.each([
   ['offer: needs idempotent = true', offered.replace('idempotent = true\n', '')],
   ['task[0].offer: needs a reelhost gateway', paired + offered],
   ['executor[0].offer: needs a reelhost gateway', `${paired}${executor}offer = ["a"]`],
+  ['ignore_pause: must not be true with offer', `${offered}ignore_pause = true`],
   ['must have {file}', offered.replace('{file}', 'a')],
   ['no sender could fill {lang}', offered.replace('{out}', '{lang}')],
   ['has no dependency', offered.replace('{out}', '{after.stdout}')],

@@ -45,6 +45,7 @@ interface ExecutorKeys extends OfferKeys {
 
 type TaskKeys = OfferKeys & { readonly [Key in (typeof PROGRAM_KEYS | typeof GATEWAY_KEYS)[number]]?: unknown } & {
   readonly gateway?: string | undefined;
+  readonly ignore_pause?: boolean | undefined;
   readonly defaults?: Table | undefined;
   readonly env: Readonly<Record<string, string>>;
 };
@@ -58,6 +59,11 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   yield* nameProblems('name', task.name);
   yield* argsProblems(allowed);
   if (task.idempotent !== true) yield ['offer', 'needs idempotent = true: a job runs again if its host is lost'];
+  if (task.ignore_pause === true)
+    yield [
+      'ignore_pause',
+      "must not be true with offer: a gateway's jobs obey pauses; use a second task for local jobs",
+    ];
   if (Object.hasOwn(defaults, 'out'))
     yield ['defaults', 'must not have out with offer: a sender that gives no out would write to that path'];
   const placeholders = placeholdersOf(command);
