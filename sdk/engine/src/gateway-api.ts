@@ -45,7 +45,7 @@ const NO_ROUTE = new Set([404, 405]);
 const SPECIFIED = /^(?:POST \/jobs$|(?:GET|DELETE) \/jobs\/|POST \/sessions\/|GET \/runners)/;
 const UNKNOWN_CA = /self.signed certificate|issuer certificate|verify the first certificate/;
 const TRUST_ADVICE =
-  'name a private CA, such as authority.pem, with --ca-file, or for a program in NODE_EXTRA_CA_CERTS';
+  'name a private CA, such as authority.pem, with --ca-file, as ca_file in the configuration, or for a program in NODE_EXTRA_CA_CERTS';
 
 /** One gateway. */
 export class GatewayApi {

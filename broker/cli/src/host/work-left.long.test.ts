@@ -72,9 +72,9 @@ describe.concurrent('what runs on a host', () => {
     await eventually(() => expect(owner.runs()).toEqual(['began', 'began']));
     expect(await owner.ok('pause')).toMatch(/2 jobs still running \(.+ and 1 more\)/);
     const pause = owner.start('pause', '--wait');
-    await pause.says('2 jobs  still running');
+    await pause.says('2 jobs: still running');
     await owner.ok('cancel', id);
-    await pause.says('1 job  still running');
+    await pause.says('1 job: still running');
     owner.write('end');
     expect((await pause.ended).code).toBe(0);
   });

@@ -89,7 +89,8 @@ export async function untilNothingRuns(host: RunningHost): Promise<void> {
       const { jobs, first } = await workLeft(host);
       requirePaused(host);
       if (jobs === 0 || first === null) return;
-      if (line === undefined || jobs !== shownJobs) line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait');
+      if (line === undefined || jobs !== shownJobs)
+        line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait', ': ');
       shownJobs = jobs;
       line.show(first.percent ?? undefined, first.detail ?? 'still running');
       await wait(LOOK_EVERY_MS);

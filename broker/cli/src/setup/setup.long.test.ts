@@ -23,6 +23,15 @@ describe('setup', () => {
     expect(reelhost('up', '--check').code).toBe(0);
   });
 
+  it('does not warn of a missing ffmpeg executor on a host that offers tasks', () => {
+    mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
+    const task = '[[task]]\nname = "ocr"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';
+    writeFileSync(fileOf('config.toml'), task);
+    const { out, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
+    expect(out).toContain('This host offers ocr, and takes no ffmpeg jobs.');
+    expect(err).not.toContain('no ffmpeg executor');
+  });
+
   it('says what to add to a configuration that has no ffmpeg executor', () => {
     mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
     writeFileSync(fileOf('config.toml'), 'log_level = "info"\n');

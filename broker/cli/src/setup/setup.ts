@@ -15,6 +15,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
+import { offersOf } from '../up/executor-plan.js';
 import { type GatewayEntry, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
 
@@ -115,8 +116,10 @@ export async function tellComputer(
 ): Promise<void> {
   // A kept file gets no executor added: its owner decides what a gateway may run here.
   const isKept = replace !== true && existsSync(places.config);
-  const runsFfmpeg = !isKept || (await readConfig(places)).executor.some(({ name }) => name === 'ffmpeg');
-  if (!runsFfmpeg) {
+  const kept = isKept ? await readConfig(places) : undefined;
+  const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
+  const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
+  if (!runsFfmpeg && offered.length === 0) {
     remark(`warning: ${places.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
     remark('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
     for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) remark(`  ${line}`);
@@ -126,6 +129,7 @@ export async function tellComputer(
   if (faults.length > 0) return printResults(faults, color);
   const [program] = results.filter(({ code }) => code === 'ffmpeg');
   if (runsFfmpeg) print(`This host is ready, with ${program?.message}.`);
+  else if (offered.length > 0) print(`This host offers ${offered.join(', ')}, and takes no ffmpeg jobs.`);
 }
 
 /** Reads the key of this computer, or makes it. */

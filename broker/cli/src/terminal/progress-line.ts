@@ -21,6 +21,7 @@ export class ProgressLine {
   constructor(
     private readonly name: string,
     private readonly hint: string,
+    private readonly afterName = '  ',
   ) {}
 
   /** Draws it again. In the stages `paused` and `waiting`, `detail` is the reason. */
@@ -34,16 +35,17 @@ export class ProgressLine {
       if (this.#isHidden || !isDue) return;
       this.#toldAt = Date.now();
       this.#toldPaused = isPaused;
-      return remark(`${this.name}  ${facts}`);
+      return remark(`${this.name}${this.afterName}${facts}`);
     }
-    const text = `${this.name}  ${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);
+    const text =
+      `${this.name}${this.afterName}${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);
     this.#draw(text);
   }
 
   /** Shows a sentence in place of the bar. Without a terminal, one of the same `kind` as the last is left out. */
   note(sentence: string, kind: string): void {
-    if (this.#redraws) this.#draw(`${this.name}  ${sentence}`);
-    else if (kind !== this.#noted) remark(`${this.name}  ${sentence}`);
+    if (this.#redraws) this.#draw(`${this.name}${this.afterName}${sentence}`);
+    else if (kind !== this.#noted) remark(`${this.name}${this.afterName}${sentence}`);
     this.#noted = kind;
   }
 

@@ -48,6 +48,7 @@ export async function runOffered(
   const totalBytes = Number(SESSION_OPTIONS['session-quota-bytes'].initial);
   const bounds: SessionBounds = {
     totalBytes,
+    isTotalFixed: true,
     fileBytes: order.session.maxOutputBytes ?? totalBytes,
     entries: Number(SESSION_OPTIONS['session-max-files'].initial),
     hostReserveBytes: job.terms.hostReserveBytes,

@@ -6,7 +6,7 @@ import { access, constants, stat } from 'node:fs/promises';
 import { basename, isAbsolute } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
-import { type Engine, EngineError, type MediaSession, OpFailed } from '@reelhost/engine';
+import { type Engine, EngineError, type MediaSession, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from './delivery.js';
 import { SentOutput } from './sent-output.js';
@@ -20,6 +20,8 @@ const ASK_AGAIN_MS = 5_000;
 
 export interface SentTask {
   readonly name: string;
+  readonly gateway: string;
+  readonly tokenFile: string;
   readonly defaults: JsonObject;
   readonly maxOutputBytes: number;
   /** @throws TaskError `token_missing` */
@@ -49,7 +51,7 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   const output = new SentOutput(task.name, job);
   const { resultJson, error } = await sendAndDeliver(task, args, job, output).catch((cause: unknown) => {
     job.signal.throwIfAborted();
-    const { code, message, final } = taskErrorOf(cause, output.host);
+    const { code, message, final } = taskErrorOf(cause, task, output.host);
     // A dependent job must not take the missing output for an empty one.
     throw new TaskError(code, message, { final, cause, details: { stdoutUnknown: true } });
   });
@@ -164,12 +166,16 @@ function isJson(text: string): boolean {
   }
 }
 
-function taskErrorOf(cause: unknown, host: string): TaskError {
+function taskErrorOf(cause: unknown, { gateway, tokenFile }: SentTask, host: string): TaskError {
   if (cause instanceof TaskError) return cause;
   if (cause instanceof OpFailed) {
     const { op, reason, message } = cause;
     const limit = reason === 'output_too_large' ? ' (see max_output_bytes)' : '';
     return new TaskError(reason, `on ${host}: ${message.slice(`${op}: ${reason}: `.length)}${limit}`, { cause });
+  }
+  if (cause instanceof Refused && cause.cause === 401) {
+    const advice = "copy internal-token from the gateway's state directory";
+    return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}; ${advice}`, { cause });
   }
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
   const { code, syscall, message } = cause as NodeJS.ErrnoException;

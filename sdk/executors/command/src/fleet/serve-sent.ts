@@ -68,6 +68,8 @@ function serve(options: Options, log: Logger): Promise<void> {
   let current: { readonly token: string; readonly engine: Engine } | undefined;
   const task: SentTask = {
     name,
+    gateway,
+    tokenFile: options['token-file'],
     defaults,
     maxOutputBytes: options['max-output-bytes'],
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.

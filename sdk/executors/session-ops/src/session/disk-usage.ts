@@ -17,6 +17,8 @@ import { RESERVED_PREFIX } from './session-path.js';
 /** The bounds of one session. `fileBytes` is that of a single file. */
 export interface SessionBounds {
   readonly totalBytes: number;
+  /** No option raises `totalBytes`. */
+  readonly isTotalFixed?: boolean;
   readonly fileBytes: number;
   readonly entries: number;
   /** Free space on the disk that belongs to the host. */
@@ -138,10 +140,11 @@ function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<s
     const name = JSON.stringify(Buffer.from(path, 'latin1').toString('utf8').slice(0, 200));
     return new TaskError('output_too_large', `${name} has ${bytes} bytes, but the limit is ${bounds.fileBytes}`);
   }
+  const advice = bounds.isTotalFixed === true ? '' : '; raise --session-quota-bytes';
   if (usage.bytes > bounds.totalBytes)
     return new TaskError(
       'disk_full',
-      `the session uses ${usage.bytes} bytes of disk space, but its quota is ${bounds.totalBytes}; raise --session-quota-bytes`,
+      `the session uses ${usage.bytes} bytes of disk space, but its quota is ${bounds.totalBytes}${advice}`,
     );
   return undefined;
 }
