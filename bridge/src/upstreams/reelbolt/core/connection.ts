@@ -130,7 +130,7 @@ export function closed(turn: Turn, code: number, given: string): void {
   }
   if (code === 1009 && link.phase === 'open') blameOversized(turn);
   const attempt = isProven(link) ? 0 : state.attempt;
-  const isByOurHello = code === CLOSE_CODES.superseded && link.phase === 'open' && link.hasUnansweredHello;
+  const isByOurHello = code === CLOSE_CODES.superseded && link.phase === 'open' && link.unansweredHellos > 0;
   const verdict = verdictOf(isByOurHello ? 1006 : code, { ...factsOf(turn, attempt), reason });
   trouble(turn, verdict.trouble.code, verdict.trouble.message);
   log(turn, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });

@@ -60,7 +60,7 @@ export function handOverWhenDue(turn: Turn): void {
   const failure = sayHello(turn, auth, generation);
   if (failure !== null) return successorFailed(turn, link, failure);
   link.successor.declared = declaredOf(state);
-  link.hasUnansweredHello = true;
+  link.unansweredHellos += 1;
   link.successor.giveUpAt = now + WELCOME_MS;
   if (!isBoundToReplica(state)) retire(turn, link);
 }
@@ -75,7 +75,7 @@ export function chooseConnection(turn: Turn, input: UpstreamInput): void {
   const inbound = readInbound(input.data, 'gatewayToRunner');
   if (inbound.kind !== 'message' || inbound.message.type !== 'welcome') return;
   if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(turn, link);
-  link.hasUnansweredHello = false;
+  link.unansweredHellos -= 1;
   if ([...state.jobs.values()].some(({ ending, op }) => ending === null && op?.deferred === undefined)) {
     link.hasMissedReplica = true;
     if (isCloseDeferred(state)) return dropSuccessor(turn, link, MIN_RETRY_MS);

@@ -62,8 +62,8 @@ export class OpenLink {
   /** Until then the gateway may still repeat the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;
-  /** A successor's `hello` got no `welcome`. The gateway may still close this connection for it, with 4409. */
-  hasUnansweredHello = false;
+  /** Successors whose `hello` got no `welcome`. The gateway may still close this connection for one, with 4409. */
+  unansweredHellos = 0;
   /** The last successor reached another replica, so `renewAfter` holds only while a job needs this one. */
   hasMissedReplica = false;
   failedHandovers = 0;

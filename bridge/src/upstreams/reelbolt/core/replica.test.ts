@@ -85,3 +85,13 @@ it('the back-off after another replica ends with the job, and that after a faile
   rig.input({ kind: 'linkFailed', generation: 3, message: 'refused', rateLimitedSec: 30 });
   expect(rig.advance(5_000).did('dial')).toHaveLength(1);
 });
+
+it('the welcome of another replica does not answer an earlier hello, whose 4409 may still come', () => {
+  const rig = idle().input(upgraded).input({ kind: 'linkClosed', generation: 2, code: 1006, reason: '' });
+  rig.advance(5_000).welcome(HELD, OTHER).closed(4409);
+  expect([rig.state.supersededAt, rig.did('closeSession')]).toEqual([[], []]);
+});
+
+it('a 4409 means another host once every hello has its welcome', () => {
+  expect(idle().welcome(HELD, OTHER).closed(4409).state.supersededAt).toHaveLength(1);
+});
