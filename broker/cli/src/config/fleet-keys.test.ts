@@ -35,3 +35,11 @@ test.each([
 ])('refuses with "%s"', (message, text) => {
   expect(() => checkConfig(text, places)).toThrow(message);
 });
+
+test('refuses a generated token in place of its file, and does not repeat it', () => {
+  const token = Buffer.alloc(32, 0xfb).toString('base64url');
+  const check = (value: string) => () => checkConfig(sent.replace('"token"', `"${value}"`), places);
+  expect(check(token)).toThrow('token_file: looks like a token');
+  expect(check(token)).not.toThrow(token);
+  expect(check(`./${token}`)).not.toThrow();
+});
