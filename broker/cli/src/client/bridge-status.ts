@@ -3,13 +3,16 @@
  * every 5 s. If the process lives and the file is old, the bridge is stuck. If the process is gone, no bridge runs.
  */
 
-import { type BridgeJob, type BridgeStatusFile, type ModelRelayView, readHostFile } from '@reelhost/daemon/host-files';
+import {
+  BRIDGE_STALE_MS,
+  type BridgeJob,
+  type BridgeStatusFile,
+  type ModelRelayView,
+  readHostFile,
+} from '@reelhost/daemon/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/internal';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { isFields, listOf, numberOf, textOf } from './json-fields.js';
-
-/** An older file means a stuck bridge; three of its write intervals, in milliseconds. */
-export const STALE_AFTER_MS = 15_000;
 
 export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
 
@@ -93,7 +96,7 @@ export async function readBridgeStatus(
   const alive = pid !== null && state !== 'stopped' && isProcessAlive(pid) && !isEarlierBoot(file.boot);
   const updatedAt = Date.parse(textOf(file.updatedAt) ?? '');
   const ageMs = Number.isNaN(updatedAt) ? null : Math.max(0, now - updatedAt);
-  const stuck = alive && (ageMs ?? Number.POSITIVE_INFINITY) > STALE_AFTER_MS;
+  const stuck = alive && (ageMs ?? Number.POSITIVE_INFINITY) > BRIDGE_STALE_MS;
   return {
     alive,
     stuck,

@@ -16,6 +16,9 @@ export interface BrokerAddressFile {
   readonly socket: string;
 }
 
+/** An older status file means a stuck bridge; three of its write intervals, in milliseconds. */
+export const BRIDGE_STALE_MS = 15_000;
+
 /** `bridge.status.json` and `bencher.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';

@@ -136,6 +136,28 @@ describe('a program of an op', () => {
     expect(written()).toEqual(['40', '40']);
   });
 
+  it.each([
+    ['a guest rule', 'j', 60_000, false],
+    ['a guest rule', 'j', 0, true],
+    ['a guest rule', 'another', 60_000, true],
+    ['pause --now', 'j', 60_000, true],
+  ])('under %s, if the bridge listed job %s %i ms ago, is held: %s', async (cause, listed, ageMs, isHeld) => {
+    const updatedAt = new Date(Date.now() - ageMs).toISOString();
+    writeHostFile(base, 'bridgeStatus', { jobs: [{ jobId: listed }], updatedAt });
+    const hold = new WorkHold();
+    onTestFinished(hold.follow(base));
+    const code = cause === 'pause --now' ? 'owner' : 'in_use';
+    const gate = { isOpen: false, code, note: null, until: null, holdsRunning: true } as const;
+    hold.apply(gate);
+    const stages: string[] = [];
+    const progress = ({ stage }: { stage: string }): void => {
+      stages.push(stage);
+      if (stage === 'paused') setImmediate(() => hold.apply({ ...gate, holdsRunning: false }));
+    };
+    expect(await outcomeOf('', { hold }, { progress, jobId: 'j' })).toBe(0);
+    expect(stages.includes('paused')).toBe(isHeld);
+  });
+
   describe('after pause --now', () => {
     const NOW = { isOpen: false, code: 'owner', note: null, until: null, holdsRunning: true } as const;
 

@@ -2,9 +2,10 @@
  * Suspends programs while this host may not work, and continues them afterwards. They keep their memory and open files.
  *
  * A job loses no time: its timeouts on this host stop too. A gateway's clocks run on, and only the bridge knows them. So
- * the op of a gateway's job is not suspended while the bridge's status file says `runsOn`.
+ * the op of a gateway's job is not suspended while the bridge's status file says `runsOn`. If that file is stale, as on
+ * a full disk, nothing would continue the op in time, so only `pause --now` suspends it.
  */
-import { type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
+import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
 import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
@@ -100,15 +101,16 @@ export class WorkHold {
   }
 
   #mustHold({ tree, run }: HeldProgram): boolean {
-    return this.#gate.holdsRunning && tree.isTerminating !== true && !runsOn(this.#stateDir, run.jobId);
+    return this.#gate.holdsRunning && tree.isTerminating !== true && !runsOn(this.#stateDir, run.jobId, this.#gate);
   }
 }
 
-function runsOn(stateDir: string | undefined, jobId: string | undefined): boolean {
+function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: WorkGate): boolean {
   if (stateDir === undefined || jobId === undefined) return false;
   try {
-    const { jobs }: BridgeStatusFile = JSON.parse(readHostFile(stateDir, 'bridgeStatus'));
-    return jobs.some((job) => job.jobId === jobId && job.runsOn === true);
+    const { jobs, updatedAt }: BridgeStatusFile = JSON.parse(readHostFile(stateDir, 'bridgeStatus'));
+    const isStale = Date.now() - Date.parse(updatedAt) > BRIDGE_STALE_MS;
+    return jobs.some((job) => job.jobId === jobId && (job.runsOn === true || (isStale && !isPausedNow(gate))));
   } catch {
     // A session of a local client has no bridge.
     return false;
