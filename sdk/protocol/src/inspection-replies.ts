@@ -77,7 +77,7 @@ const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
 const claim = {
   job_id: text,
   task: text,
-  /** How many units it holds. */
+  /** How many units it holds or waits for. */
   count: number,
 };
 const holder = object(
@@ -133,7 +133,7 @@ const stats = object(
       runtimes: number,
     },
     ...{
-      /** The number of executions in progress. */
+      /** The number of slots in use, over all connected executors. */
       in_flight: number,
       sessions_open: number,
       /** Events since this broker process started. */

@@ -32,7 +32,7 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly causes?: readonly Cause[];
   /** Null if it has never connected. */
   readonly lastSeenAt: string | null;
-  /** When two hosts were last seen with this key. Otherwise null. */
+  /** When two hosts were last seen with this key. Null unless that was within a day. */
   readonly sharedKeyAt?: string | null;
   /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;

@@ -11,9 +11,9 @@ export interface JobDetails {
   /** Its `--outputs`; empty for `--no-outputs`. */
   readonly outputs?: readonly string[] | undefined;
   readonly queue: string;
-  /** The number of its latest attempt, from 1. */
+  /** The number of its latest attempt, or 0 before the first. */
   readonly attempt: number;
-  /** Its retries plus one. */
+  /** The number of its last allowed attempt. It grows with `reelhost retry`. */
   readonly maxAttempts: number;
   /** The interruptions that count against `max_interruptions`. */
   readonly interruptions: number;
