@@ -8,7 +8,7 @@ test.each([
   ['handed_back', 36],
   ['shutting_down', 36],
 ])('work survives %s %i times', async (code, times) => {
-  const placement = new Placement({ order: {} });
+  const placement = new Placement({ order: {} }, {});
   const lose = () => placement.lose('why', whyOver({ state: 'Failed', error: { class: 'runner', code } }));
   for (let lost = 0; lost < times; lost += 1) await lose();
   await expect(lose()).rejects.toThrow(SessionLost);

@@ -145,7 +145,7 @@ export class ClientConnection implements LinkOwner {
     this.requireExtension(what);
     const { brokerVersion = '' } = this.terms;
     // The scripted broker of the conformance suite is no release, and reports 0.0.0.
-    if (!this.isUp || brokerVersion === '0.0.0' || !isOlderThan(brokerVersion, '0.5.0')) return;
+    if (!this.isUp || brokerVersion === '0.0.0' || !isOlderThan(brokerVersion, '0.5')) return;
     throw new BrokerError(
       'not_supported',
       `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}; restart the host after an upgrade`,

@@ -17,12 +17,12 @@ export function codeOf(error: unknown): string | undefined {
 
 /** A broker before 0.3.0 may still run after an upgrade. */
 export function isEarlierRelease({ terms }: BrokerClient): boolean {
-  return isOlderThan(terms.brokerVersion, '0.3.0');
+  return isOlderThan(terms.brokerVersion, '0.3');
 }
 
 /** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
 export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
-  if (!isOlderThan(terms.brokerVersion, '0.4.0')) return;
+  if (!isOlderThan(terms.brokerVersion, '0.4')) return;
   const advice = 'run "reelhost stop --wait" and try again';
   throw new CommandError(
     ExitCode.unhealthy,

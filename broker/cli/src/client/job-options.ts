@@ -58,7 +58,7 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
 
 /** The name that a watch or a schedule gives its jobs. Both must work with a broker before 0.5.0, which takes none. */
 export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
-  return isOlderThan(terms.brokerVersion, '0.5.0') ? undefined : name;
+  return isOlderThan(terms.brokerVersion, '0.5') ? undefined : name;
 }
 
 /** A name only helps people, so its characters must not cost the job. */

@@ -100,7 +100,7 @@ function scheduledCommand(
   const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();
     // An earlier broker would accept the schedule, and fail each of its jobs.
-    if (isOlderThan(client.terms.brokerVersion, '0.4.0'))
+    if (isOlderThan(client.terms.brokerVersion, '0.4'))
       throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };

@@ -33,7 +33,7 @@ export async function continueSteps(
   timeout: number | undefined,
 ): Promise<Attempt | undefined> {
   // An earlier broker does not record a changed step, at which every retry would fail.
-  if (memo.attempt === 0 || isOlderThan(client.terms.brokerVersion, '0.6.0')) return undefined;
+  if (memo.attempt === 0 || isOlderThan(client.terms.brokerVersion, '0.6')) return undefined;
   for (let attempt = memo.attempt; attempt >= 0; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
