@@ -55,8 +55,8 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     old.step?.fingerprint === fingerprint &&
     sameArgs(core, old, request.args.text);
   if (!isSame) {
-    // `watch --retry` reads this event.
-    log(core, 'info', 'step.changed', { jobId: root, step: record.path });
+    // `watch --retry` reads this event, so it must pass every `log_level`.
+    log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   }
   recordStep(core, { ...record, job: old.id });
