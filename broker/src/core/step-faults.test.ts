@@ -166,6 +166,23 @@ describe('the end of an attempt', () => {
     expect(h.started()).toEqual([script]);
   });
 
+  it('is awaited by a retry that comes while the script is still stopping', () => {
+    const { h, script } = running();
+    h.executor('script', { runtime_id: 'second', pid: 3 });
+    const inner = step(h, script, 'a');
+    h.started();
+    h.finish(inner);
+    h.ask('cancel', { job_id: script });
+    expect(h.ask('retry', { job_id: script }).type).toBe('retried');
+    h.pass(1_000);
+    expect(h.started()).toEqual([]);
+    const started = h.finish(script, 'failed', FAILURE);
+    h.pass(200);
+    expect([...started, ...h.started()]).toEqual([script]);
+    h.finish(script);
+    expect(h.job(script).state).toBe('completed');
+  });
+
   it('is made up for in a journal of 0.5.0, where a step could outlive its attempt', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a', {}, 'unserved');
@@ -173,6 +190,18 @@ describe('the end of an attempt', () => {
     h.crash();
     expect([h.job(script).state, h.job(inner).state]).toEqual(['executing', 'cancelled']);
   });
+});
+
+it('records a step in a stopping broker, and runs it in the next', () => {
+  const { h, script } = running();
+  const resume = [{ ...h.runs.get(script).ids, job_id: script, state: 'running' }];
+  h.drain();
+  const inner = step(h, script, 'a');
+  expect(h.started()).toEqual([]);
+  h.crash();
+  h.executor('script', { max_concurrency: 1, pid: 1, resume });
+  h.executor('work');
+  expect(h.started()).toEqual([inner]);
 });
 
 it('cleans up only when the step of a failed job has stopped', () => {

@@ -30,7 +30,7 @@ import {
 } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
-import { refuseNewWork } from '../new-work.js';
+import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
 import { addStep, askForStep } from '../steps/step-requests.js';
@@ -123,8 +123,10 @@ function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit:
 function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session | null): boolean {
   const { maxLiveJobs, maxSecretsHeld } = core.settings;
   const fault = request.session_id === undefined ? null : sessionFault(request.session_id, session, request.task);
+  // A stopping broker records a step for the next broker. A refusal would fail the running parent.
+  const refuses = request.options.parent === undefined ? refuseNewWork : refuseUnstorable;
   if (fault !== null) refuse(core, peer, request, ...fault);
-  else if (refuseNewWork(core, peer, request, session === null)) return false;
+  else if (refuses(core, peer, request, session === null)) return false;
   else if (core.jobs.size >= maxLiveJobs) {
     refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
   } else if (request.secrets !== undefined && core.secretsHeld >= maxSecretsHeld) {
