@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from './delivery.js';
+import { plainName } from './task-op.js';
 
 const session = {
   async publish(_path, to) {
@@ -60,6 +61,24 @@ test('the folders within names count against the limit of outputs', async () => 
   const deep = Array.from({ length: 101 }, (_, at) => `-${at}${'/d'.repeat(99)}`);
   await expect(deliver(files(deep))).rejects.toThrow('more than 10000 files and folders');
   expect(contents()).toEqual(before);
+});
+
+test.each([
+  ['my talk', ['.m3u8', '0.ts'], plainName('my talk'), true],
+  ['my talk', ['.txt', '.pdf'], 'my_talk', false],
+  ['my talk', ['.pdf'], plainName('my talk'), false],
+  ['Grüße', ['.m3u8', '0.ts'], plainName('Grüße'), false],
+])('out=%j with the outputs %j that contain %j is refused: %j', async (out, suffixes, name, isRefused) => {
+  const { dir } = await prepared();
+  // The name spans two reads.
+  const content = Buffer.from(' '.repeat(65_530) + name);
+  const publish = async (_path, to) => {
+    writeFileSync(to, content);
+    return { bytes: content.length, sha256: '' };
+  };
+  const delivery = new Delivery(join(dir, out), '', { jobId: 'job', task: 'hls' });
+  const fetched = delivery.fetch({ publish }, files(suffixes, content.length));
+  await (isRefused ? expect(fetched).rejects.toThrow('"my talk.m3u8" refers to') : fetched);
 });
 
 test('files are replaced and folders merged, and nothing of a lost run stays', async () => {

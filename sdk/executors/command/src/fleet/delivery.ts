@@ -3,13 +3,13 @@
  * flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync, rmdirSync, type Stats } from 'node:fs';
+import { createReadStream, mkdirSync, rmdirSync, type Stats } from 'node:fs';
 import { access, chmod, constants, lstat, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { MAX_OUTPUTS, type Output } from './task-op.js';
+import { aliasOf, MAX_OUTPUTS, type Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
@@ -50,7 +50,7 @@ export class Delivery {
     await this.discard();
   }
 
-  /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, and what `publish` throws */
+  /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws */
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
@@ -73,6 +73,7 @@ export class Delivery {
     }
     if ((await readdir(this.#partial, { recursive: true })).length < named.length)
       throw invalid('two names that are the same file on this disk');
+    await this.#refuseAliasIn(named.filter(({ file }) => file).map(({ to }) => to));
   }
 
   /** Replaces files and adds to folders. If anything is in the way, nothing moves. @throws TaskError `output_blocked` */
@@ -91,6 +92,18 @@ export class Delivery {
       rmdirSync(this.#hidden);
     } catch {
       // It was never made, or another job uses it.
+    }
+  }
+
+  /** A playlist that lists its segments under the alias would be broken here. A single file has no others to name. */
+  async #refuseAliasIn(files: readonly string[]): Promise<void> {
+    const alias = aliasOf(this.#name);
+    if (alias === undefined || files.length < 2) return;
+    for (const file of files) {
+      if (!(await contains(file, alias))) continue;
+      const problem = `${JSON.stringify(basename(file))} refers to ${alias}, the runner's name for out, so nothing is written`;
+      const advice = `end out with a name of letters, digits, _, - and ., such as ${JSON.stringify(`${this.#name}/index`)}`;
+      throw new TaskError('invalid_args', `${problem}; ${advice}`, { final: true });
     }
   }
 
@@ -123,6 +136,15 @@ export class Delivery {
     }
     return names;
   }
+}
+
+async function contains(file: string, ascii: string): Promise<boolean> {
+  let window = '';
+  for await (const chunk of createReadStream(file, 'latin1')) {
+    window = window.slice(-ascii.length) + chunk;
+    if (window.includes(ascii)) return true;
+  }
+  return false;
 }
 
 /** The folders within a name take disk space too, whether or not the runner lists them. */

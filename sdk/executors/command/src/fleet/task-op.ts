@@ -1,11 +1,12 @@
 /** The op `task.NAME`, as the sending and the offering host both read it. docs/reference/remote-protocol.md, Offered tasks. */
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 
 export const JOB_TYPE = 'video.compile';
 /** Files and folders that one job may return. */
 export const MAX_OUTPUTS = 10_000;
 
-const NOT_PLAIN = /^[.-]|[^\p{L}\p{M}\p{N}_.-]/gu;
+const NOT_PLAIN = /^[.-]|[^\p{L}\p{M}\p{N}_.-]/u;
 const EXTENSION = /(?:\.[\p{L}\p{M}\p{N}_-]{1,16}){1,2}$/u;
 /** Leaves the program room for its own endings. */
 const MAX_OUT_BYTES = 200;
@@ -53,9 +54,14 @@ export function inputName(name: string): string {
 
 /** What `out` is called on the runner. A plain name stays, because a program may write it into a playlist. */
 export function plainName(name: string): string {
-  const plain = name.replace(NOT_PLAIN, '_');
-  if (Buffer.byteLength(plain) <= MAX_OUT_BYTES) return plain;
-  return `output${extensionOf(plain)}`;
+  const alias = aliasOf(name);
+  return alias === undefined ? name : alias + extensionOf(name);
+}
+
+/** Undefined for a plain name. No file contains an alias by chance, and no format escapes it. */
+export function aliasOf(name: string): string | undefined {
+  if (!NOT_PLAIN.test(name) && Buffer.byteLength(name) <= MAX_OUT_BYTES) return undefined;
+  return `out${createHash('sha256').update(name).digest('hex').slice(0, 12)}`;
 }
 
 function extensionOf(name: string): string {
