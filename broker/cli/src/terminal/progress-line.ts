@@ -1,12 +1,14 @@
 /** Shows how far a job is. */
 
 import { progressBar, progressText } from './progress-text.js';
-import { canRedraw, printable, remark } from './terminal.js';
+import { canRedraw, printable, remark, widthOf } from './terminal.js';
 import { withoutFigures, withShortIds } from './wait-reasons.js';
 
 /** Without a terminal a line is written this often. */
 const TELL_EVERY_MS = 30_000;
 const BAR = 20;
+/** Keeps the hint in one place while the figures change. */
+const PADDED_WIDTH = 60;
 
 /** One line that is drawn again, on standard error. Without a terminal, a plain line now and then. */
 export class ProgressLine {
@@ -37,9 +39,8 @@ export class ProgressLine {
       this.#toldPaused = isPaused;
       return remark(`${this.name}${this.afterName}${facts}`);
     }
-    const text =
-      `${this.name}${this.afterName}${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`.padEnd(60);
-    this.#draw(text);
+    const text = `${this.name}${this.afterName}${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`;
+    this.#draw(text, PADDED_WIDTH);
   }
 
   /** Shows a sentence in place of the bar. Without a terminal, one of the same `kind` as the last is left out. */
@@ -49,8 +50,14 @@ export class ProgressLine {
     this.#noted = kind;
   }
 
-  #draw(text: string): void {
-    this.#drawn = `\r${printable(`${text}  ${this.hint}`, (process.stderr.columns || 80) - 1)}\u001b[K`;
+  /** The hint is shown whole or not at all. */
+  #draw(text: string, paddedWidth = 0): void {
+    const columns = (process.stderr.columns || 80) - 1;
+    const hint = `  ${this.hint}`;
+    const room = columns - hint.length;
+    const padding = ' '.repeat(Math.max(0, Math.min(paddedWidth, room) - widthOf(text)));
+    const line = widthOf(text) > room ? text : text + padding + hint;
+    this.#drawn = `\r${printable(line, columns)}\u001b[K`;
     if (!this.#isHidden) process.stderr.write(this.#drawn);
   }
 
