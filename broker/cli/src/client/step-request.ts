@@ -7,6 +7,7 @@ import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { awaitHost } from './await-host.js';
 import { enclosingJob, withJobHost } from './enclosing-job.js';
+import { shortId } from './job-ids.js';
 import type { StepWork } from './step-change.js';
 
 export interface Step {
@@ -18,15 +19,18 @@ export interface Step {
 /** Shorter than an executor's grace period, so that the script's trap still gets its turn. */
 const STOP_WITHIN_MS = 2_000;
 
-export const START_AFRESH = 'to run all steps afresh: reelhost rerun JOB';
-
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
 const ADVICE: Readonly<Record<string, string>> = {
-  changed: `restore them or rename the step; ${START_AFRESH}`,
+  changed: 'restore them or rename the step',
   parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
   limit: 'use fewer steps, or raise that limit in [broker] args',
   owner_only: 'run the script as that user, or use --wait in place of --step',
 };
+
+/** The advice for a step that cannot be replayed. */
+export function startAfresh(parent: string): string {
+  return `to run all steps afresh: reelhost rerun ${shortId({ id: parent })}`;
+}
 
 /** Undefined without `--step`. */
 export function stepOf({ step }: { readonly step?: string | undefined }): Step | undefined {
@@ -66,6 +70,7 @@ export async function asStepError(
   }
   const advice = ADVICE[error.details.reason ?? ''];
   if (advice !== undefined) message += `; ${advice}`;
+  if (error.details.reason === 'changed') message += `; ${startAfresh(step.parent)}`;
   return new CommandError(ExitCode.usage, message, { cause: error });
 }
 

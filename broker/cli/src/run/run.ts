@@ -21,7 +21,7 @@ import {
   asStepError,
   endingWithSignal,
   openJobHost,
-  START_AFRESH,
+  startAfresh,
   stepFailure,
   stepOf,
   stepTerms,
@@ -182,7 +182,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     line.clear();
     // Logs are removed by age, with their orders.
     if (isReplayed && !isLogShown && (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null))
-      remark(`reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${START_AFRESH}`);
+      remark(`reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${startAfresh(step.parent)}`);
     // A paused host may have started its executor only now.
     confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);

@@ -101,7 +101,7 @@ export async function addSchedule(
       printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
     else {
       print(name);
-      if (added) remark(`${before ? 'replaced' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);
+      if (added) remark(`${before ? 'saved' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);
     }
     return ExitCode.done;
   });

@@ -9,7 +9,7 @@ import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promi
 import { type OutputPart, OutputReader, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
 import type { JobHandle, JobOutcome } from '@reelhost/sdk';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
-import { START_AFRESH, type Step } from '../client/step-request.js';
+import { type Step, startAfresh } from '../client/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { gapText } from '../logs/job-output.js';
 import { remark } from '../terminal/terminal.js';
@@ -174,7 +174,8 @@ export class StepOutput {
 
   #notWhole(stdout: Stdout | undefined): CommandError {
     const why = stdout?.loss === undefined ? '' : `: ${stdout.loss}`;
-    const more = this.step.parent === undefined ? 'outside a job, only max_output_bytes are kept' : START_AFRESH;
+    const more =
+      this.step.parent === undefined ? 'outside a job, only max_output_bytes are kept' : startAfresh(this.step.parent);
     return this.#error(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
   }
 

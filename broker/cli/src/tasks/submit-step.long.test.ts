@@ -99,7 +99,7 @@ describe('a step', { timeout: 240_000 }, () => {
     const { error } = await again(id);
     expect(error.message).toMatch(/exited with code 2: .*already used step "same"; give each step its own name/);
     const changed =
-      /^reelhost: step "\w+" has already succeeded with other arguments: (.*); restore .*reelhost rerun/gm;
+      /^reelhost: step "\w+" has already succeeded with other arguments: (.*); restore .*reelhost rerun [0-9a-f]{8}/gm;
     expect(Array.from(read('refused').matchAll(changed), ([, what]) => what)).toEqual([
       'argument 1 was "1" and is now "2"',
       'the value of --env V has changed',

@@ -147,10 +147,9 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const served = runtimes.flatMap(({ tasks }) => Object.keys(tasks));
     const names = [...new Set([...served, ...declared])].filter((name) => !INTERNAL.test(name)).sort();
     const isNamed = own.length > 0;
-    const late = `not connected: ${absent.map(({ name }) => name).join(', ')} (see: reelhost status)`;
     const guess = isLoading && (isNamed || names.length === 0) ? [] : [adviceFor(task, names)];
     const unloaded = isNamed ? undefined : await adviceToReload(task, up);
-    const advice = unloaded ?? [...(isLoading ? [late] : []), ...guess].join('; ');
+    const advice = unloaded ?? [...(isLoading ? [describeAbsent(absent)] : []), ...guess].join('; ');
     return {
       ...{ up, isNamed, isUnknown: !isLoading, required: [] },
       warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
@@ -158,6 +157,15 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
       takesOrders: isNamed && !isEarlierRelease(client),
     };
   }
+}
+
+/** Only the log has what an executor printed before it ended, such as a traceback. */
+function describeAbsent(parts: readonly UpPartStatus[]): string {
+  const names = parts.map(({ name, lastExit }) =>
+    lastExit ? `${name}, which last ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}` : name,
+  );
+  const command = parts.some(({ lastExit }) => lastExit) ? 'logs' : 'status';
+  return `not connected: ${names.join(', ')} (see: reelhost ${command})`;
 }
 
 /** Undefined unless the host's file has an edit that may bring the task. */

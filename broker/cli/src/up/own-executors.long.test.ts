@@ -141,6 +141,14 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
     expect(owner.runs()).toEqual([...'abcd', 'good', ...'abcdabcd', 'later']);
   });
 
+  test('that dies at its start is named by submit, with the way to its traceback', async ({ owner }) => {
+    await owner.up('[[executor]]\nname = "stt"\ncommand = ["python3", "-c", "import no_such_module"]');
+    expect((await owner.run('submit', 'stt')).err).toContain(
+      'executor stt, which last ended with exit code 1 (see: reelhost logs)',
+    );
+    await eventually(async () => expect(await owner.ok('logs')).toContain('ModuleNotFoundError'));
+  });
+
   test('is named in the status while it loads, and afterwards', async ({ owner }) => {
     owner.write('stt.loading');
     await owner.up(python('stt') + python('other'));
