@@ -16,7 +16,13 @@ export const FAILED_RUNS: ReadonlyMap<string, string> = new Map([
   ['timed_out', 'it timed out, so its workflow run failed'],
 ]);
 
-/** The same for all reasons. */
+/** A text of `FAILED_RUNS` for a narrow column, which cuts the end. */
+export function failedRunText(reason: string | null): string {
+  const cause = /^(.*), so /.exec(reason ?? '')?.[1];
+  return `run failed: ${cause ?? 'stopped on this host'}`;
+}
+
+/** How the history names each early end. */
 export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
   ...FAILED_RUNS,
   [HANDED_BACK_REASON, 'handed back to the gateway'],
@@ -48,7 +54,7 @@ export function describePauseLimits({ resumeBy, finishBy }: PauseLimits): string
 
 export function continuationLines({ continuesAt }: Partial<PauseLimits>): string[] {
   if (continuesAt === undefined) return [];
-  return [`its op continues by itself at ${formatMoment(new Date(continuesAt))}, or the gateway would time it out`];
+  return [`its op continues by itself at ${formatMoment(new Date(continuesAt))}, even during the pause`];
 }
 
 /** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */

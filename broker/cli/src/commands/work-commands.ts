@@ -87,7 +87,11 @@ export function declareWorkCommands(maker: CommandMaker): void {
     });
 
   const cancel = maker
-    .hostCommand('cancel', 'Cancel running or waiting jobs.', '  $ reelhost cancel c4915e20 7feeec21')
+    .hostCommand(
+      'cancel',
+      "Cancel running or waiting jobs. A reelhost gateway gets its job back. At ReelBolt the job's workflow run fails, unless it is a Remotion session that another machine takes.",
+      '  $ reelhost cancel c4915e20 7feeec21',
+    )
     .argument('[id...]', 'job ids, or prefixes of them');
   withFilterFlags(cancel, 'every unfinished local job', ['waiting', 'running'])
     .option('--json', 'print one JSON line per job')

@@ -8,7 +8,6 @@ import { shortId, withoutDashes } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import {
-  continuationLines,
   describePauseLimits,
   HANDED_BACK_REASON,
   NEEDS_ANOTHER_MACHINE,
@@ -28,8 +27,7 @@ const POLL_MS = 100;
 const WAIT_POLL_MS = 500;
 const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
-const SOME_OPS_RUN = "A gateway job's transfers and short ops run on, and a suspended op continues before its timeout.";
-const NEXT_STEP = "If a gateway's job ends during the pause, the next step of its workflow needs another machine.";
+const SOME_OPS_RUN = 'Transfers and short ops run on, and a long op continues before it times out.';
 const REMOTION_RUNS_ON = `Remotion runs on. If you cancel it, its ${NEEDS_ANOTHER_MACHINE}`;
 const CANCEL_FAILS_RUN = 'Cancelling an analysis or a compile fails its workflow run.';
 const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
@@ -218,7 +216,6 @@ export function describeEffect(
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
     ...(first !== undefined && until !== null && until > first.resumeBy ? [ENDS_TOO_LATE] : []),
     ...(first?.staysInPause ? [SOME_OPS_RUN] : []),
-    ...([...suspended, ...notSuspended].some(({ staysInPause }) => staysInPause) ? [NEXT_STEP] : []),
     ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
   if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
@@ -241,7 +238,6 @@ function section(jobs: readonly NamedJob[], heading: (counted: string) => string
       `  ${shortId(job)}  ${cut(job.name ?? job.what, NAME_CHARS)}`,
       ...(job.reason ? [`    ${job.reason}`] : []),
       ...withPauseLimits([job]).map((limits) => `    ${describePauseLimits(limits)}`),
-      ...continuationLines(job).map((line) => `    ${line}`),
     ]);
   const more = jobs.length - MAX_JOBS_SHOWN;
   return [heading(count(jobs.length, 'job')), ...shown, ...(more > 0 ? [`  and ${more} more`] : [])];

@@ -23,6 +23,8 @@ import {
 } from './pause-now.js';
 import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
 
+const NEXT_JOB_FAILS = 'Meanwhile a ReelBolt workflow fails unless another machine takes its next job.';
+
 /** The options of `pause`. */
 export interface PauseOptions extends PathOptions {
   readonly note?: string;
@@ -71,7 +73,8 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
     return answer(options, { paused: true, heard, until, running: jobs, exempt }, '');
   }
   const code = answer(options, { paused: true, heard, until }, `no new work ${untilText(until)}`);
-  print(...droppedEndLines(earlier, until), ...holdLines(host, gate, isPausedNow(earlier)));
+  print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
+  print(...holdLines(host, gate, isPausedNow(earlier)));
   if (waits) await untilNothingRuns(host);
   const { jobs, first } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
@@ -97,7 +100,7 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   const answered = { paused: true, heard, until, running, exempt, now: true, ...effect } as const;
   const code = answer(options, answered, `paused ${untilText(until)}`);
   if (options.json === true) return code;
-  print(...droppedEndLines(earlier, until));
+  print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
   print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
   if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined)) remark(OLDER_BRIDGE);
   if (running > 0) await warnOfOlderHost(host);
@@ -139,6 +142,12 @@ function untilText(until: string | null): string {
 function droppedEndLines(earlier: WorkGate, until: string | null): string[] {
   if (earlier.code !== 'owner' || earlier.note === LEAVE_NOTE || earlier.until === null || until !== null) return [];
   return [`This replaces the pause ${untilText(earlier.until)}. To set an end, add --for.`];
+}
+
+/** Also without a job here: a workflow may be in a step that runs on the platform. */
+async function workflowLines({ stateDir }: RunningHost): Promise<string[]> {
+  const { isOtherGateway, jobs } = await readBridgeStatus(stateDir);
+  return isOtherGateway || jobs.some(({ staysInPause }) => staysInPause) ? [NEXT_JOB_FAILS] : [];
 }
 
 /** What a pause without `--now` means for suspended jobs. */

@@ -3,6 +3,7 @@
 import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
 import { ID_SHOWN } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
+import { failedRunText } from '../client/owner-endings.js';
 import { type Waiting, waitText } from '../client/waiting.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { progressText } from '../terminal/progress-text.js';
@@ -55,6 +56,7 @@ export function resultText(job: JobEntry): string {
   const { state, reason, ops, failedOps } = job;
   const step = stepText(job);
   if (step !== undefined && state !== 'waiting') return step;
+  if (job.failedRun) return failedRunText(reason);
   if (hasEndedEarly(job)) return `${state}: ${reason}`;
   const last = ops.at(-1);
   if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);

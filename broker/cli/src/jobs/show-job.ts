@@ -1,11 +1,14 @@
 /** `reelhost jobs ID`: everything about one job. */
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readRemoteJobs } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
-import { findJob, isSingleJob, shortId } from '../client/job-ids.js';
+import { findJob, isSingleJob, shortId, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
+import { continuationLines, describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
 import { describeStep, readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -83,6 +86,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   }
   const colors = colorsFor(process.stdout, options.color);
   printHead(job, place, colors);
+  print(...(await deadlineLines(job, host.stateDir)));
   for (const note of unsuccessfulStepNotes(job, steps)) print(note);
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined) print('', ...factLines(details, job, host.stateDir, isWhole, colors));
@@ -167,6 +171,14 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
   const course = step !== undefined && job.state !== 'waiting' ? '' : state.slice(job.state.length);
   print(`${paint(job.state, colors)(job.state)}${course}`);
   if (step !== undefined) print(step.replace(/\s+/g, ' '));
+}
+
+/** How long a gateway's job can wait during `pause --now`. */
+async function deadlineLines({ id, from }: JobEntry, stateDir: string): Promise<string[]> {
+  if (from !== 'gateway' || !isPausedNow(readGate(stateDir))) return [];
+  const held = withPauseLimits(await readRemoteJobs(stateDir));
+  const job = held.find(({ jobId }) => withoutDashes(jobId) === withoutDashes(id));
+  return job === undefined ? [] : [describePauseLimits(job), ...continuationLines(job)];
 }
 
 function factLines(

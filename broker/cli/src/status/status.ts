@@ -158,7 +158,8 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   if (ended > 0 && name === 'bridge')
     lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);
   if (ended > 0 && name === 'bencher') lines.push(`          delivering ${count(ended, 'result')} to the server`);
-  if (name === 'bencher' && bridge.state === 'connected' && bridge.reason !== null)
+  // The operator's pause is at the top already.
+  if (bridge.state === 'connected' && bridge.reason !== null && !bridge.pausedByGateway)
     lines.push(`          ${bridge.reason}`);
   if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
   return lines;

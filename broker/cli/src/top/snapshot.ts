@@ -216,8 +216,6 @@ function rowOf(job: JobEntry, host: HostStatus): JobRow {
 function statusOf(job: JobEntry): string {
   const { op, waiting } = job.ops.at(-1) ?? {};
   if (job.state === 'running') return op ? `running ${op}` : 'running';
-  // The column is too narrow for the state before the reason.
-  if (job.failedRun) return job.reason ?? '';
   return waiting?.reason === 'paused' ? 'waiting for the pause to end' : resultText(job);
 }
 
