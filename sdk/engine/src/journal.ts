@@ -6,9 +6,10 @@
  * A restarted program makes its changes again, perhaps other ones. So the entries of an earlier run are never restored.
  */
 import { posix } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { type FileStore, listAll, removeAll } from './file-store.js';
 import type { Json } from './gateway-api.js';
-import { type Digest, writeSmall } from './transfer.js';
+import { type Digest, download, writeSmall } from './transfer.js';
 
 /** One change of the workspace. */
 interface Entry {
@@ -26,6 +27,11 @@ interface Entry {
 export interface Written {
   readonly path: string;
   readonly sha256: string;
+  readonly blobKey: string;
+}
+
+/** The content of a written file, in the store. */
+export interface StoredContent extends Digest {
   readonly blobKey: string;
 }
 
@@ -49,20 +55,25 @@ export class Journal {
   ) {}
 
   /** Records a file whose content is in the store. */
-  staged(path: string, { sha256, bytes }: Json, blobKey: string): Promise<void> {
-    return this.#add(path, async () => ({ kind: 'write', sha256: String(sha256), bytes: Number(bytes), blobKey }));
+  async staged(path: string, { sha256, bytes }: Json, blobKey: string): Promise<void> {
+    await this.#add(path, async () => ({ kind: 'write', sha256: String(sha256), bytes: Number(bytes), blobKey }));
   }
 
   /** Records a file and keeps its content. */
-  wrote(path: string, content: Uint8Array): Promise<void> {
+  wrote(path: string, content: Uint8Array): Promise<StoredContent> {
     return this.#add(path, async (name) => {
       const blobKey = `${name}.bin`;
       return { kind: 'write', ...(await this.#put(blobKey, content)), blobKey };
     });
   }
 
-  deleted(path: string): Promise<void> {
-    return this.#add(path, async () => ({ kind: 'delete' }));
+  /** @throws StoreFailed, FileDiffers, Cancelled */
+  read(content: StoredContent): Promise<Buffer> {
+    return buffer(download(() => this.store.presign({ method: 'GET', key: content.blobKey }), content, this.signal));
+  }
+
+  async deleted(path: string): Promise<void> {
+    await this.#add(path, async () => ({ kind: 'delete' }));
   }
 
   async fold(): Promise<Folded> {
@@ -77,10 +88,10 @@ export class Journal {
   }
 
   /** One change after the other, in the order of the calls. */
-  #add(
+  #add<Change extends Omit<Entry, 'sequence' | 'path' | 'recordedAt'>>(
     path: string,
-    change: (name: string) => Promise<Omit<Entry, 'sequence' | 'path' | 'recordedAt'>>,
-  ): Promise<void> {
+    change: (name: string) => Promise<Change>,
+  ): Promise<Change> {
     const result = this.#last.then(async () => {
       this.#isUsed = true;
       this.#firstSequence ??= await this.#nextFreeSequence();
@@ -90,6 +101,7 @@ export class Journal {
       const entry = { sequence, path: posix.normalize(path), ...(await change(name)), recordedAt };
       await this.#put(`${name}.json`, Buffer.from(JSON.stringify(entry)));
       this.#entries.push(entry);
+      return entry;
     });
     this.#last = result.catch(() => undefined);
     return result;

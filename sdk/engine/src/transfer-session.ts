@@ -193,12 +193,14 @@ export abstract class TransferSession extends Session {
   protected async staging(source: Source, path: string, options: StageOptions): Promise<{ step: Step; key: string }> {
     const { label = `stage ${path}` } = options;
     if (isStored(source)) {
-      const { key } = source;
+      // A closure over `source` would also keep a `Buffer` alive, through the step of the other branch.
+      const stored = source;
+      const { key } = stored;
       const identity = async (): Promise<unknown> => [
         path,
         this.log.isResumable ? await this.places.versionOf(key) : key,
       ];
-      return { step: { ...this.#stageStep(label, path, async () => source), identity }, key };
+      return { step: { ...this.#stageStep(label, path, async () => stored), identity }, key };
     }
     const key = this.places.newKey();
     const digest = await this.places.put({ key }, await this.places.contentOf(source), this.moving(label, 'upload'));

@@ -11,7 +11,7 @@ import { extname } from 'node:path';
 import type { SessionContext } from './context.js';
 import { OpFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
-import type { Journal } from './journal.js';
+import type { Journal, StoredContent } from './journal.js';
 import type { RunOptions } from './media-session.js';
 import type { OpLog } from './op-log.js';
 import type { Destination, Places, Source } from './places.js';
@@ -65,14 +65,19 @@ export class WorkspaceSession extends TransferSession {
   }
 
   async writeFile(path: string, content: string | Uint8Array, options: { label?: string } = {}): Promise<void> {
-    const bytes = Buffer.from(content as string);
-    const text = typeof content === 'string' ? content : bytes.toString('base64');
-    const args = { path, content: text, encoding: typeof content === 'string' ? 'utf8' : 'base64' };
+    const encoding = typeof content === 'string' ? 'utf8' : 'base64';
+    // Resumable work keeps this step until it ends, so the journal's copy replaces the one in memory.
+    let kept: string | StoredContent = typeof content === 'string' ? content : Buffer.from(content).toString(encoding);
     await this.run({
       op: 'writeFile',
       label: options.label ?? `write ${path}`,
-      args: () => args,
-      record: () => this.#journal.wrote(path, bytes),
+      args: async () => {
+        const text = typeof kept === 'string' ? kept : (await this.#journal.read(kept)).toString(encoding);
+        return { path, content: text, encoding };
+      },
+      record: async () => {
+        if (typeof kept === 'string') kept = await this.#journal.wrote(path, Buffer.from(kept, encoding));
+      },
     });
   }
 
