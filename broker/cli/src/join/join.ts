@@ -9,7 +9,7 @@ import { patienceOf } from '../client/patience.js';
 import { askUp } from '../client/requests.js';
 import { readConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
+import { expandHome, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runningUp } from '../host/running-up.js';
 import { installService } from '../service/service.js';
@@ -17,7 +17,6 @@ import { writeConfig } from '../setup/config-file.js';
 import { checkComputer, tellComputer } from '../setup/setup.js';
 import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
-import { hasFfmpeg, offersOf } from '../up/executor-plan.js';
 import { up } from '../up/up.js';
 import { joinByApproval } from './by-approval.js';
 import { joinByInvitation } from './by-invitation.js';
@@ -55,11 +54,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   const { config } = places;
   const joined = isInvited ? await joinByInvitation(request, words) : await joinByApproval(request);
   const { deviceId, orgId, gateway, platform } = joined;
-  const results = await checkComputer(
-    places,
-    /^(?:https|wss):$/.test(gateway.protocol),
-    replace || !(await offersOnlyTasks(places)),
-  );
+  const results = await checkComputer(places, /^(?:https|wss):$/.test(gateway.protocol), replace);
   const faults = results.filter(({ state }) => state === 'fail');
   await tellComputer(places, results, options);
   const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
@@ -97,11 +92,6 @@ export async function joinGateway(address: string, words: readonly string[], opt
     return ExitCode.done;
   }
   return await start(request, joined, isChanged);
-}
-
-async function offersOnlyTasks(places: HostPaths): Promise<boolean> {
-  const config = await readConfig(places).catch(() => undefined);
-  return config !== undefined && offersOf(config).length > 0 && !hasFfmpeg(config);
 }
 
 /** @throws CommandError for an address that is none, or that would show the work to others */

@@ -1,7 +1,7 @@
 /** `setup` and `device show` without a terminal. The questions on a terminal are in terminal.test.ts. */
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { dir, reelhost } from '../../tests/host.js';
 
 const GATEWAY = 'wss://runner.example.com/v1/connect';
@@ -23,12 +23,15 @@ describe('setup', () => {
     expect(reelhost('up', '--check').code).toBe(0);
   });
 
-  it('does not warn of a missing ffmpeg executor on a host that offers tasks', () => {
+  it('asks for neither ffmpeg nor its executor on a host that offers tasks', () => {
+    vi.stubEnv('REELHOST_FFMPEG', join(dir, 'absent'));
+    onTestFinished(() => void vi.unstubAllEnvs());
     mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
     const task = '[[task]]\nname = "ocr"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';
     writeFileSync(fileOf('config.toml'), task);
-    const { out, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
+    const { code, out, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
     expect(out).toContain('This host offers ocr, and takes no ffmpeg jobs.');
+    expect(code).toBe(0);
     expect(err).not.toContain('no ffmpeg executor');
   });
 

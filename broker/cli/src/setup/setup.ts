@@ -15,7 +15,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
-import { offersOf } from '../up/executor-plan.js';
+import { hasFfmpeg, offersOf } from '../up/executor-plan.js';
 import { type GatewayEntry, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
 
@@ -44,7 +44,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   }
   const say = options.json === true ? remark : print;
   await refuseUsedConfig(places, gateway !== undefined, replace);
-  const results = await checkComputer(places, gateway !== undefined);
+  const results = await checkComputer(places, gateway !== undefined, replace);
   const faults = results.filter(({ state }) => state === 'fail');
   await tellComputer(places, results, options);
   let entry: GatewayEntry | undefined;
@@ -98,14 +98,16 @@ export function gatewayEntry(
 }
 
 /** A gateway sends the work of strangers, so it needs a sandbox. */
-export async function checkComputer(
-  places: HostPaths,
-  forGateway: boolean,
-  needsFfmpeg = true,
-): Promise<CheckResult[]> {
+export async function checkComputer(places: HostPaths, forGateway: boolean, replace: boolean): Promise<CheckResult[]> {
+  const needsFfmpeg = replace || !(await offersOnlyTasks(places));
   const env = { REELHOST_SANDBOX: forGateway ? 'required' : 'auto', ...process.env };
   const results = await Promise.all([checkBroker(places), needsFfmpeg ? checkExecutors(env) : []]);
   return [checkPlatform(), ...results.flat()];
+}
+
+async function offersOnlyTasks(places: HostPaths): Promise<boolean> {
+  const config = await readConfig(places).catch(() => undefined);
+  return config !== undefined && offersOf(config).length > 0 && !hasFfmpeg(config);
 }
 
 /** Says what is missing, on the computer or in a configuration that is kept, or that nothing is. */
