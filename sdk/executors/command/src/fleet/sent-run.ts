@@ -174,7 +174,7 @@ function taskErrorOf(cause: unknown, { gateway, tokenFile }: SentTask, host: str
     return new TaskError(reason, `on ${host}: ${message.slice(`${op}: ${reason}: `.length)}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
-    const advice = "copy internal-token from the gateway's state directory";
+    const advice = "copy internal-token from the gateway's state directory, or its --internal-token-file";
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}; ${advice}`, { cause });
   }
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
