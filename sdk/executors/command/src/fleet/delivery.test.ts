@@ -81,6 +81,18 @@ test.each([
   await (isRefused ? expect(fetched).rejects.toThrow('"my talk.m3u8" refers to') : fetched);
 });
 
+test('the advised out keeps the extension, from which a program may take its format', async () => {
+  const { dir } = await prepared();
+  const content = plainName('my talk.m3u8');
+  const publish = async (_path, to) => {
+    writeFileSync(to, content);
+    return { bytes: content.length, sha256: '' };
+  };
+  const delivery = new Delivery(join(dir, 'my talk.m3u8'), '', { jobId: 'job', task: 'hls' });
+  const fetched = delivery.fetch({ publish }, files(['', '-0.ts'], content.length));
+  await expect(fetched).rejects.toThrow('such as "my talk/index.m3u8"');
+});
+
 test('files are replaced and folders merged, and nothing of a lost run stays', async () => {
   const { delivery, deliver, contents } = await prepared();
   await delivery.fetch(session, files(['.lost']));

@@ -9,7 +9,7 @@ import { basename, dirname } from 'node:path';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { aliasOf, MAX_OUTPUTS, type Output } from './task-op.js';
+import { aliasOf, extensionOf, MAX_OUTPUTS, type Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
@@ -102,7 +102,9 @@ export class Delivery {
     for (const file of files) {
       if (!(await contains(file, alias))) continue;
       const problem = `${JSON.stringify(basename(file))} refers to ${alias}, the runner's name for out, so nothing is written`;
-      const advice = `end out with a name of letters, digits, _, - and ., such as ${JSON.stringify(`${this.#name}/index`)}`;
+      const extension = extensionOf(this.#name);
+      const example = `${basename(this.#name, extension) || this.#name}/index${extension}`;
+      const advice = `end out with a name of letters, digits, _, - and ., such as ${JSON.stringify(example)}`;
       throw new TaskError('invalid_args', `${problem}; ${advice}`, { final: true });
     }
   }

@@ -64,7 +64,7 @@ export function aliasOf(name: string): string | undefined {
   return `out${createHash('sha256').update(name).digest('hex').slice(0, 12)}`;
 }
 
-function extensionOf(name: string): string {
+export function extensionOf(name: string): string {
   return EXTENSION.exec(name)?.[0] ?? '';
 }
 
