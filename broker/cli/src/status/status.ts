@@ -145,7 +145,10 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   const lines = ['', `${colors.bold(name.padEnd(10))}${bridge.state}${since}${nextAttempt(bridge)}`];
   if (bridge.gateway !== null)
     lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
-  if (name === 'bridge') lines.push(`          offers ${bridge.jobTypes.join(', ') || 'no job type'}`);
+  // Offered tasks travel as `video.compile`, so a host announces that type even without the ffmpeg executor.
+  const hasOnlyTasks = host.broker.executors.some((executor) => executor.name === OFFER_PARTS.transfers);
+  const jobTypes = bridge.jobTypes.map((type) => (hasOnlyTasks && type === 'video.compile' ? 'no ffmpeg work' : type));
+  if (name === 'bridge') lines.push(`          offers ${jobTypes.join(', ') || 'no job type'}`);
   for (const offer of name === 'bridge' ? host.offers : [])
     if (offer.problem === null) lines.push(`          offers ${describeOffer(offer)}`);
   for (const { task, reason } of bridge.notOffered) {
