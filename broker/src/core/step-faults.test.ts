@@ -183,6 +183,23 @@ describe('the end of an attempt', () => {
     expect(h.job(script).state).toBe('completed');
   });
 
+  it('is awaited through a restart of the broker, as long as its executor lists it', () => {
+    const { h, script } = running();
+    const inner = step(h, script, 'a');
+    h.started();
+    h.finish(inner);
+    const { ids } = h.runs.get(script);
+    h.ask('cancel', { job_id: script });
+    h.ask('retry', { job_id: script });
+    h.crash();
+    const back = h.executor('script', { pid: 1, resume: [{ ...ids, job_id: script, state: 'running' }] });
+    for (let second = 0; second < 60; second++) h.pass(1_000);
+    expect(h.started()).toEqual([]);
+    h.request(back, 'failed', { ...ids, ...FAILURE });
+    h.pass(200);
+    expect(h.started()).toEqual([script]);
+  });
+
   it('is made up for in a journal of 0.5.0, where a step could outlive its attempt', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a', {}, 'unserved');

@@ -107,8 +107,8 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 }
 
 /**
- * An executor is back. It owes a report for each step, or holder of resources or of a session, that it still runs,
- * because it would not report the end of unwanted work. Other leftovers that still run expire by themselves.
+ * An executor is back. It owes a report for each step, job with steps, or holder of resources or of a session, that it
+ * still runs, because it would not report the end of unwanted work. Other leftovers that still run expire by themselves.
  */
 export function reviewLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {
@@ -117,7 +117,7 @@ export function reviewLeftovers(core: Core, peer: Peer, entries: readonly Resume
     if (entry === undefined && !isExecutorOf(peer, hold.run)) continue;
     if (entry?.state !== 'running') {
       if (entry !== undefined || hold.connection === null) releaseHold(core, id);
-    } else if (isAwaited(hold.run.terms) || hold.sessionId !== null) {
+    } else if (isAwaited(hold.run.terms) || hold.sessionId !== null || core.archive.countSteps(hold.jobId) > 0) {
       hold.timer?.cancel();
       if (hold.connection !== null) hold.connection.inFlight--;
       hold.connection = peer;
