@@ -20,7 +20,7 @@ const answers = ({ sent }: Rig, opId: string): number[] =>
 
 it('a resume dials only when the session is idle, and the status says so', () => {
   const rig = resumed().advance(5_000);
-  expect(statusOf(rig.state, rig.now).reason).toContain('takes new jobs again when');
+  expect(statusOf(rig.state, rig.now).reason).toContain('sees it as paused until');
   expect(rig.settled('op-1').advance(1_900).did('dial')).toEqual([]);
   expect(answers(rig, 'op-1')).toEqual([1]);
   expect(rig.advance(100).did('dial')).toHaveLength(1);
