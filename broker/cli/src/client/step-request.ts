@@ -16,8 +16,10 @@ export interface Step {
   readonly parent: string | undefined;
 }
 
-/** Shorter than an executor's grace period, so that the script's trap still gets its turn. */
+/** For the broker's reply to a cancel, because the broker may be away. */
 const STOP_WITHIN_MS = 2_000;
+/** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
+const EXIT_WITHIN_MS = 250;
 
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -83,7 +85,7 @@ export async function endingWithSignal<T>(client: BrokerClient, jobId: string, w
   const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
   const stop = async (signal: NodeJS.Signals): Promise<void> => {
     // The broker refuses for a step that has ended, and may be away.
-    await Promise.race([client.cancel(jobId, { waitMs: STOP_WITHIN_MS }).catch(() => undefined), wait(STOP_WITHIN_MS)]);
+    await Promise.race([client.cancel(jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined), wait(STOP_WITHIN_MS)]);
     release();
     process.kill(process.pid, signal);
   };
