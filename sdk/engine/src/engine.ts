@@ -19,7 +19,7 @@ import { ABANDON_AFTER_SEC, Keepalive } from './keepalive.js';
 import { Lookahead } from './lookahead.js';
 import { MediaSession } from './media-session.js';
 import { hashOf, OpLog } from './op-log.js';
-import { Places } from './places.js';
+import { OP_LOGS, Places } from './places.js';
 import { findRoute } from './routing.js';
 import { CANCEL_WITHIN_MS, type Session } from './session.js';
 import type { WorkOptions } from './work-options.js';
@@ -139,7 +139,7 @@ export class Engine {
   #storedLog(options: WorkOptions, { order, signal, onEvent, warn }: SessionContext): OpLog {
     return new OpLog({
       store: this.#filesFor(options),
-      key: `${folderOf(options, 'op-logs', order.executionId)}${hashOf(order.stepId)}.json`,
+      key: `${folderOf(options, 'sources', order.executionId)}${OP_LOGS}${hashOf(order.stepId)}.json`,
       request: hashOf([order.jobType, order.spec, order.orgId, order.requires, order.maxOutputBytes]),
       signal,
       warn: (why) => {

@@ -72,9 +72,9 @@ export async function listAll(store: FileStore, prefix: string): Promise<string[
   }
 }
 
-/** Removes all files below a prefix, if the store allows it. */
-export async function removeAll(store: FileStore, prefix: string): Promise<void> {
+/** Removes all files below a prefix but not below `except`, if the store allows it. */
+export async function removeAll(store: FileStore, prefix: string, except?: string): Promise<void> {
   await listAll(store, prefix)
-    .then((keys) => store.remove(keys))
+    .then((keys) => store.remove(keys.filter((key) => except === undefined || !key.startsWith(except))))
     .catch(() => undefined);
 }

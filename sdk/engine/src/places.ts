@@ -25,6 +25,9 @@ export interface Brought extends Partial<Digest> {
   readonly key: string;
 }
 
+/** Below an execution's folder, which a bucket's policy must allow anyway. Each `stepId` removes its own log. */
+export const OP_LOGS = 'op-logs/';
+
 /** The files of one execution. `folder` is its place in the store, with a slash at the end. */
 export class Places {
   #isUsed = false;
@@ -122,7 +125,7 @@ export class Places {
    */
   async clean(store: FileStore): Promise<void> {
     for (const dir of this.#spools) await rm(dir, { recursive: true, force: true });
-    if (this.#isUsed) await removeAll(store, this.folder);
+    if (this.#isUsed) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
   }
 
   /** A store wants to know the size first, so a stream goes through a temporary file. */
