@@ -137,10 +137,15 @@ export class Engine {
   }
 
   #storedLog(options: WorkOptions, { order, signal, onEvent, warn }: SessionContext): OpLog {
+    const { onRestart } = options;
+    if (![undefined, 'repeat', 'continue'].includes(onRestart))
+      throw new TypeError("onRestart is 'repeat' or 'continue'");
     return new OpLog({
       store: this.#filesFor(options),
       key: `${folderOf(options, 'sources', order.executionId)}${OP_LOGS}${hashOf(order.stepId)}.json`,
       request: hashOf([order.jobType, order.spec, order.orgId, order.requires, order.maxOutputBytes]),
+      onRestart,
+      hasJournal: order.jobType === 'remotion.workspace-session',
       signal,
       warn: (why) => {
         onEvent?.({ type: 'warning', why });
@@ -151,7 +156,7 @@ export class Engine {
 
   async #clean(log: OpLog, places: Places): Promise<void> {
     // A log that stays behind expires with the store's other files.
-    await log.remove(this.#filesForCleanup).catch(() => undefined);
+    await log.end(this.#filesForCleanup).catch(() => undefined);
     await places.clean(this.#filesForCleanup);
   }
 

@@ -3,13 +3,13 @@
  * workspace journal). Each change has an entry `{seq}.json` and each written file its content `{seq}.bin`. The width of
  * the number is fixed, so a listing has the order of the changes.
  *
- * A restarted program makes its changes again, perhaps other ones. So the entries of an earlier run are never restored.
+ * The entries of earlier runs count only for a program that continues. Any other makes its changes again, perhaps other ones.
  */
 import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { type FileStore, listAll, removeAll } from './file-store.js';
 import type { Json } from './gateway-api.js';
-import { type Digest, download, writeSmall } from './transfer.js';
+import { type Digest, download, readSmall, writeSmall } from './transfer.js';
 
 /** One change of the workspace. */
 interface Entry {
@@ -21,6 +21,8 @@ interface Entry {
   /** Where the content is. A staged file stays where it was uploaded. */
   readonly blobKey?: string;
   readonly recordedAt: string;
+  /** The first change of a run that did not continue. The entries before it are void. */
+  readonly isFirst?: boolean;
 }
 
 /** A file that must be there again. */
@@ -44,7 +46,8 @@ export interface Folded {
 /** The journal of one execution. `prefix` ends with a slash. */
 export class Journal {
   readonly #entries: Entry[] = [];
-  #firstSequence: number | undefined;
+  #earlierKeys: string[] | undefined;
+  #continues = false;
   #isUsed = false;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -53,6 +56,12 @@ export class Journal {
     private readonly prefix: string,
     private readonly signal: AbortSignal | undefined,
   ) {}
+
+  /** The work has a session, so the journal ends with it. */
+  open(continues: boolean): void {
+    this.#isUsed = true;
+    this.#continues = continues;
+  }
 
   /** Records a file whose content is in the store. */
   async staged(path: string, { sha256, bytes }: Json, blobKey: string): Promise<void> {
@@ -78,8 +87,12 @@ export class Journal {
 
   async fold(): Promise<Folded> {
     await this.#last;
-    this.#isUsed = true;
-    return fold(this.#entries);
+    return fold([...(await this.#earlierEntries()), ...this.#entries]);
+  }
+
+  /** The workspace as this run found it. */
+  async foldEarlier(): Promise<Folded> {
+    return fold(await this.#earlierEntries());
   }
 
   /** The workspace does not outlive its execution, and neither does its journal. */
@@ -94,11 +107,17 @@ export class Journal {
   ): Promise<Change> {
     const result = this.#last.then(async () => {
       this.#isUsed = true;
-      this.#firstSequence ??= await this.#nextFreeSequence();
-      const sequence = this.#firstSequence + this.#entries.length;
+      const sequence = (await this.#firstFreeSequence()) + this.#entries.length;
+      const isFirst = this.#entries.length === 0 && !this.#continues;
       const name = `${this.prefix}${String(sequence).padStart(8, '0')}`;
       const recordedAt = new Date().toISOString();
-      const entry = { sequence, path: posix.normalize(path), ...(await change(name)), recordedAt };
+      const entry = {
+        sequence,
+        path: posix.normalize(path),
+        ...(await change(name)),
+        recordedAt,
+        ...(isFirst && { isFirst }),
+      };
       await this.#put(`${name}.json`, Buffer.from(JSON.stringify(entry)));
       this.#entries.push(entry);
       return entry;
@@ -108,9 +127,25 @@ export class Journal {
   }
 
   /** A `hydrate` of the earlier run may still read that run's files, so they are not overwritten. */
-  async #nextFreeSequence(): Promise<number> {
-    const last = (await listAll(this.store, this.prefix)).at(-1);
+  async #firstFreeSequence(): Promise<number> {
+    const last = (await this.#listEarlier()).at(-1);
     return last === undefined ? 0 : Number.parseInt(last.slice(this.prefix.length), 10) + 1;
+  }
+
+  async #listEarlier(): Promise<string[]> {
+    this.#earlierKeys ??= await listAll(this.store, this.prefix);
+    return this.#earlierKeys;
+  }
+
+  async #earlierEntries(): Promise<Entry[]> {
+    if (!this.#continues) return [];
+    const entries: Entry[] = [];
+    for (const key of (await this.#listEarlier()).filter((each) => each.endsWith('.json')).reverse()) {
+      const entry = JSON.parse(await readSmall(() => this.store.presign({ method: 'GET', key }), this.signal)) as Entry;
+      entries.push(entry);
+      if (entry.isFirst === true) break;
+    }
+    return entries.reverse();
   }
 
   #put(key: string, content: Uint8Array): Promise<Digest> {

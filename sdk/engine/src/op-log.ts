@@ -2,14 +2,17 @@
  * Gives each op its id, a hash of the op and of all before it in the job. Work with an `executionId` also writes the ids to
  * the store, each before its op is sent.
  *
- * A restarted program may use the session of its earlier run only while it repeats that log. Ids alone are not enough: the
- * session's files are those of the last op that ran, whichever results the runner still remembers.
+ * A restarted program gets either remembered results or the files as they are, never both. One that repeats its calls may
+ * use the earlier session only while it follows the log: that session's files are those of the last op that ran, whichever
+ * results the runner still remembers. One that continues (first-calls.ts) takes those files, and all its ops run.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { Cancelled, GatewayAway, StoreFailed } from './errors.js';
 import type { FileStore } from './file-store.js';
+import { FirstCalls } from './first-calls.js';
 import type { Json } from './gateway-api.js';
 import { readSmall, writeSmall } from './transfer.js';
+import type { WorkOptions } from './work-options.js';
 
 /** The program does not repeat its earlier run, so it cannot use that run's session. */
 export class Diverged extends Error {}
@@ -26,6 +29,9 @@ export interface LogLocation {
   readonly key: string;
   /** The digest of the options that decide what a new session is, such as its template. */
   readonly request: string;
+  readonly onRestart: WorkOptions['onRestart'];
+  /** Whether a new session can get the files that an earlier run wrote. */
+  readonly hasJournal: boolean;
   readonly signal: AbortSignal | undefined;
   readonly warn: (text: string) => void;
 }
@@ -36,6 +42,15 @@ interface JobLog {
   /** The steps that finished in earlier jobs. This job's runner does not know their answers. */
   readonly inherited: readonly Outcome[];
   readonly opIds: string[];
+  /** Whether the two lists are whole. */
+  readonly isRepeatable: boolean;
+  /** Whether the session has been brought to where the program is. */
+  readonly isRestored: boolean;
+}
+
+interface StoredLog extends JobLog {
+  readonly request: string;
+  readonly firstCalls: readonly string[] | undefined;
 }
 
 /** The whole log is uploaded for each op. A runner that keeps fewer results answers `op_expired`. */
@@ -49,7 +64,13 @@ export class OpLog {
   wasEvicted = false;
   /** The earlier job that answered the latest step, if the current one did not. */
   inheritedFrom: string | undefined;
-  #job: JobLog = { jobId: '', isRebuilt: false, inherited: [], opIds: [] };
+  readonly firstCalls = new FirstCalls();
+  #job: JobLog = { jobId: '', isRebuilt: false, inherited: [], opIds: [], isRepeatable: true, isRestored: false };
+  /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
+  #earlier: StoredLog | undefined;
+  #isLoaded = false;
+  #hasOpened = false;
+  #hasTakenFiles = false;
   #opCount = 0;
   #lastId = '';
   #hasNewOps = false;
@@ -80,17 +101,58 @@ export class OpLog {
     return this.#job.isRebuilt;
   }
 
+  /** Whether this run goes on with the files of an earlier one, instead of repeating its calls. */
+  get continues(): boolean {
+    const onRestart = this.location?.onRestart;
+    return onRestart === undefined ? this.firstCalls.differ : onRestart === 'continue';
+  }
+
+  /** Whether it does so in the earlier run's own session. */
+  get continuesInPlace(): boolean {
+    return this.#hasTakenFiles && this.#job.jobId === this.#earlier?.jobId;
+  }
+
   /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
-    if (!isNew && this.location !== undefined)
-      return this.#job.jobId === '' && (await this.#load(this.location, jobId));
-    this.#job = { jobId, isRebuilt: this.isRepeating || this.wasEvicted, inherited: [...this.#outcomes], opIds: [] };
+    const isFirst = !this.#isLoaded;
+    if (isFirst) await this.#load(isNew);
+    if (!isNew && this.isResumable) return this.#job.jobId === '' && this.#resume(jobId);
+    if (this.#earlier !== undefined && (isFirst || this.continuesInPlace))
+      this.warnOfFreshStart('its session has ended');
+    const isRebuilt = this.isRepeating || this.wasEvicted;
+    this.#job = { jobId, isRebuilt, inherited: [...this.#outcomes], opIds: [], isRepeatable: true, isRestored: false };
     this.#expected = { inherited: [], opIds: [] };
     this.inheritedFrom = undefined;
     this.#opCount = 0;
     this.#lastId = '';
-    await (this.#outcomeBytes > MAX_INHERITED_BYTES ? this.remove() : this.#save());
+    await (this.continues || this.#outcomeBytes > MAX_INHERITED_BYTES ? this.#stopLogging() : this.#save());
     return true;
+  }
+
+  /** Call it before each step in an open session. @returns true at the step with which the run `continues` @throws Diverged */
+  async takeEarlierFiles(): Promise<boolean> {
+    this.#hasOpened = true;
+    if (!this.continues || this.#hasTakenFiles) return false;
+    if (this.#job.jobId === this.#earlier?.jobId && !this.#job.isRestored) throw new Diverged();
+    this.#hasTakenFiles = true;
+    this.isRepeating = false;
+    this.inheritedFrom = undefined;
+    this.#expected = { inherited: [], opIds: [] };
+    await this.#stopLogging();
+    if (this.location?.onRestart === undefined && (this.continuesInPlace || this.location?.hasJournal === true))
+      this.location?.warn(
+        "the work keeps its earlier run's files, because it begins with another call. " +
+          "Set onRestart to 'continue' if it needs them, or to 'repeat' if it must not see them",
+      );
+    return true;
+  }
+
+  /** From now on a later run may continue in this session. */
+  async markRestored(): Promise<void> {
+    if (this.#job.isRestored || !(this.continues || this.firstCalls.isComplete)) return;
+    this.#job = { ...this.#job, isRestored: true };
+    // Otherwise the next op saves it.
+    if (!this.#job.isRepeatable && this.#mayBeStored) await this.#save();
   }
 
   /** The outcome of the next step, while `hasInherited`. @throws Diverged */
@@ -103,6 +165,7 @@ export class OpLog {
 
   /** The id of the next op, which may then be sent. @throws Diverged */
   async next(digest: string): Promise<string> {
+    if (this.continues) return randomUUID();
     const opId = `${this.#opCount + 1}-${hashOf([this.#lastId, digest])}`;
     const expected = this.#expected.opIds.shift();
     if (expected !== undefined && expected !== opId) throw new Diverged();
@@ -111,9 +174,9 @@ export class OpLog {
     this.#lastId = opId;
     if (expected !== undefined) return opId;
     this.#hasNewOps = true;
-    if (!this.#mayBeStored) return opId;
+    if (!this.#mayBeStored || !this.#job.isRepeatable) return opId;
     this.#job.opIds.push(opId);
-    await (this.#opCount > MAX_LOGGED_OPS ? this.remove() : this.#save());
+    await (this.#opCount > MAX_LOGGED_OPS ? this.#stopLogging() : this.#save());
     return opId;
   }
 
@@ -126,14 +189,17 @@ export class OpLog {
     this.#outcomes.push(structuredClone(outcome));
   }
 
-  /** Work that ends removes its log, so one that is there before the first `claim` is that of an interrupted run. */
-  async isInStore(): Promise<boolean> {
-    const found = await this.location?.store.list(this.location.key).catch(throwIfFinal);
-    return found !== undefined && found.length > 0;
+  warnOfFreshStart(why: string): void {
+    this.location?.warn(
+      this.continues && this.location.hasJournal
+        ? `the work gets back what its earlier run wrote and staged, but not what commands made: ${why}`
+        : `the work starts over without its earlier run's files: ${why}`,
+    );
   }
 
-  warnOfFreshStart(why: string): void {
-    this.location?.warn(`the work starts over without its earlier run's files: ${why}`);
+  /** A restart that never got a session leaves the earlier run's journal, and so its log, to the next one. */
+  async end(store: FileStore): Promise<void> {
+    if (this.#hasOpened || this.#earlier === undefined) await this.remove(store);
   }
 
   /** From now on a restarted program does not use the current job. */
@@ -143,11 +209,23 @@ export class OpLog {
     this.#mayBeStored = false;
   }
 
-  async #load({ store, key, request, signal }: LogLocation, jobId: string): Promise<boolean> {
-    const stored = await readSmall(() => store.presign({ method: 'GET', key }), signal)
-      .then((text) => JSON.parse(text) as JobLog & { readonly request: string })
-      .catch(throwIfFinal);
-    if (stored?.jobId !== jobId || stored.request !== request) return false;
+  async #load(mayBeAbsent: boolean): Promise<void> {
+    if (this.location === undefined) return;
+    const { store, key, signal } = this.location;
+    const read = async (): Promise<StoredLog | undefined> => {
+      // A bucket may answer 403 for an absent object, which a download would try again.
+      if (mayBeAbsent && (await store.list(key)).length === 0) return undefined;
+      return JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog;
+    };
+    this.#earlier = await read().catch(throwIfFinal);
+    this.firstCalls.earlier = this.#earlier?.firstCalls;
+    this.#isLoaded = true;
+  }
+
+  #resume(jobId: string): boolean {
+    const stored = this.#earlier;
+    if (stored?.jobId !== jobId || stored.request !== this.location?.request) return false;
+    if (!stored.isRepeatable && !this.continues) return false;
     this.#job = stored;
     this.#expected = structuredClone({ inherited: [...stored.inherited], opIds: stored.opIds });
     this.#mayBeStored = true;
@@ -155,10 +233,17 @@ export class OpLog {
     return true;
   }
 
+  /** A later run can then continue in this job, but not repeat it. */
+  #stopLogging(): Promise<void> {
+    this.#job = { ...this.#job, inherited: [], opIds: [], isRepeatable: false };
+    return this.#save();
+  }
+
   async #save(): Promise<void> {
     if (this.location === undefined) return;
     const { store, key, request, signal, warn } = this.location;
-    const content = Buffer.from(JSON.stringify({ ...this.#job, request }));
+    const stored: StoredLog = { ...this.#job, request, firstCalls: this.firstCalls.forNextRun(this.continues) };
+    const content = Buffer.from(JSON.stringify(stored));
     const url = async (): Promise<string> => {
       const signed = await store.presign({ method: 'PUT', key, maxBytes: content.length });
       this.#mayBeStored = true;
@@ -169,7 +254,8 @@ export class OpLog {
     } catch (error) {
       throwIfFinal(error);
       // A store that has refused a job's first log holds none, and may refuse the removal too.
-      if (this.#opCount === 0 && error instanceof StoreFailed && (error.status ?? 500) < 500) this.#mayBeStored = false;
+      const isFirst = this.#opCount === 0 && this.#job.jobId !== this.#earlier?.jobId;
+      if (isFirst && error instanceof StoreFailed && (error.status ?? 500) < 500) this.#mayBeStored = false;
       // The work can go on without a log, but not with one that lacks an op.
       await this.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);

@@ -236,7 +236,7 @@ export class Placement {
   async #create(patience: Patience): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
-    for (let isFirst = this.#jobCount === 0; ; ) {
+    for (;;) {
       this.#jobCount += 1;
       this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
       const job = await createJob(api, this.#order, this.#asked, patience);
@@ -244,9 +244,6 @@ export class Placement {
       if (job === undefined) continue;
       const { id, isNew } = job;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
-      if (isFirst && isNew && this.#jobCount > 1 && (await this.#log.isInStore()))
-        this.#log.warnOfFreshStart('its session has ended');
-      isFirst = false;
       if (await this.#log.claim(id, isNew)) return id;
       await this.startOver('the earlier job of this execution has other options, or no log of its ops', patience);
     }

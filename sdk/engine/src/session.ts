@@ -5,7 +5,8 @@
  * what the lost one had, then the op that was interrupted runs. The caller only sees that it took longer.
  *
  * A program that is restarted with the same execution gets its finished ops from the runner's memory. From its first op
- * that differs (op-log.ts), it goes on in a new session, as after a loss.
+ * that differs (op-log.ts), it goes on in a new session, as after a loss. One that continues instead of repeating its calls
+ * keeps its files.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -26,6 +27,8 @@ export interface Step {
   /** For people, for example `encode the trailer`. */
   readonly label: string;
   readonly args: (jobId: string) => Json | Promise<Json>;
+  /** The project's file that the op is about. Unlike the name of a staged file, it tells one call of a program from another. */
+  readonly path?: string;
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */
   readonly done?: () => Promise<void>;
@@ -170,6 +173,7 @@ export abstract class Session {
     const { op, label } = step;
     let result: Json | undefined;
     let problem: string | undefined;
+    if (step.isUnlogged !== true) this.log.firstCalls.add(hashOf([op, step.path]), !isReadOnly(step));
     onEvent?.({ type: 'started', op, label });
     try {
       for (;;) {
@@ -202,10 +206,13 @@ export abstract class Session {
     try {
       if (this.placement.open === undefined) await this.placement.begin();
       if (this.#hasFailed) throw new Cancelled('the work has ended');
+      if (await this.log.takeEarlierFiles()) this.#restoredJob = undefined;
       // The earlier run restored this job after its inherited steps, so this run does that at the same point.
-      if (this.#restoredJob === this.placement.open || this.log.hasInherited) return;
-      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
+      if (this.log.hasInherited) return;
+      if (this.#restoredJob !== this.placement.open)
+        await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
       this.#restoredJob = this.placement.open;
+      await this.log.markRestored();
     } catch (error) {
       if (error instanceof JobLost || error instanceof Relocated || error instanceof Diverged) throw error;
       // The next op must not meet a session that is half restored.

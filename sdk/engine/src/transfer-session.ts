@@ -237,7 +237,7 @@ export abstract class TransferSession extends Session {
   /** Reads a small file by `read` or `readFile`. */
   protected async content(op: string, path: string): Promise<Buffer> {
     const args = { path, maxBytes: MAX_INLINE_BYTES };
-    const { content, encoding } = await this.run({ op, label: `read ${path}`, args: () => args });
+    const { content, encoding } = await this.run({ op, path, label: `read ${path}`, args: () => args });
     return Buffer.from(String(content), encoding === 'base64' ? 'base64' : 'utf8');
   }
 }

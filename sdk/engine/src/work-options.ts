@@ -7,10 +7,16 @@ export interface WorkOptions {
   /** The name in the gateway's lists, cut to 256 characters. Default: that of the first staged file. */
   readonly name?: string;
   /**
-   * Names this piece of work. Keep it, and an engine that died goes on where it was, as far as it repeats its calls with
-   * the same input. By default it is new each time, and nobody can go on.
+   * Names this piece of work. Keep it, and an engine that died goes on where it was. By default it is new each time, and
+   * nobody can go on.
    */
   readonly executionId?: string;
+  /**
+   * What this program does when it is restarted with its `executionId`. If it will `repeat` its calls, it gets their
+   * results while its input is the same, and no other file. If it will `continue` where it died, it gets the files, and
+   * every call runs. Default: `repeat` if it begins with the same call as before.
+   */
+  readonly onRestart?: 'repeat' | 'continue';
   /** Names a part of the execution. */
   readonly stepId?: string;
   /** The folder of the store for the files of this work. Default: the execution. */

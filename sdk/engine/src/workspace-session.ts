@@ -11,7 +11,7 @@ import { extname } from 'node:path';
 import type { SessionContext } from './context.js';
 import { OpFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
-import type { Journal, StoredContent } from './journal.js';
+import type { Folded, Journal, StoredContent } from './journal.js';
 import type { RunOptions } from './media-session.js';
 import type { OpLog } from './op-log.js';
 import type { Destination, Places, Source } from './places.js';
@@ -70,6 +70,7 @@ export class WorkspaceSession extends TransferSession {
     let kept: string | StoredContent = typeof content === 'string' ? content : Buffer.from(content).toString(encoding);
     await this.run({
       op: 'writeFile',
+      path,
       label: options.label ?? `write ${path}`,
       args: async () => {
         const text = typeof kept === 'string' ? kept : (await this.#journal.read(kept)).toString(encoding);
@@ -89,7 +90,7 @@ export class WorkspaceSession extends TransferSession {
   /** Lists a folder with everything below it. */
   async listFiles(path = '.', depth?: number): Promise<WorkspaceEntry[]> {
     const args = { path, ...(depth !== undefined && { depth }) };
-    const { entries } = await this.run({ op: 'listFiles', label: `list ${path}`, args: () => args });
+    const { entries } = await this.run({ op: 'listFiles', path, label: `list ${path}`, args: () => args });
     return (entries as WorkspaceEntry[]).map((entry) =>
       entry.kind === 'dir' ? { ...entry, kind: 'directory' } : entry,
     );
@@ -99,6 +100,7 @@ export class WorkspaceSession extends TransferSession {
   async deletePath(path: string): Promise<void> {
     await this.run({
       op: 'deletePath',
+      path,
       label: `delete ${path}`,
       args: () => ({ path }),
       record: () => this.#journal.deleted(path),
@@ -152,7 +154,10 @@ export class WorkspaceSession extends TransferSession {
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    if (!this.log.isRebuilt) return await this.#hydrate(attempt);
+    this.#journal.open(this.log.continues);
+    if (this.log.continuesInPlace) return;
+    if (!this.log.isRebuilt) return await this.#hydrate(attempt, await this.#journal.fold());
+    await this.#hydrate(attempt, await this.#journal.foldEarlier());
     for (const { step, result } of this.#repeated) {
       const now = await attempt(step.replay ?? step);
       const compared = step.op === 'stage' ? 'sha256' : 'exitCode';
@@ -160,8 +165,7 @@ export class WorkspaceSession extends TransferSession {
     }
   }
 
-  async #hydrate(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    const { written, deleted } = await this.#journal.fold();
+  async #hydrate(attempt: (step: Step) => Promise<Json>, { written, deleted }: Folded): Promise<void> {
     for (const path of deleted) await attempt({ op: 'deletePath', label: `delete ${path}`, args: () => ({ path }) });
     for (let at = 0; at < written.length; at += FILES_AT_ONCE) {
       const files = written.slice(at, at + FILES_AT_ONCE);

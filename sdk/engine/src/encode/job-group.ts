@@ -24,7 +24,7 @@ export interface Fleet {
 }
 
 /** The limits apply to each job. */
-export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'stepId' | 'onEvent'> {
+export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'onRestart' | 'stepId' | 'onEvent'> {
   /** A unique id of this encode. A call cancels the jobs, and removes the stored files, of earlier calls with it. */
   readonly group?: string;
   /** Relative paths start here. Default: the working directory. */
