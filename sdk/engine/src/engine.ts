@@ -10,7 +10,7 @@ import type { SessionContext } from './context.js';
 import { encode } from './encode/encode.js';
 import type { Fleet } from './encode/job-group.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
-import { GatewayAway } from './errors.js';
+import { GatewayAway, Refused } from './errors.js';
 import { type FileStore, gatewayFiles } from './file-store.js';
 import { GatewayApi } from './gateway-api.js';
 import { type JobOrder, oneLine } from './job.js';
@@ -129,17 +129,16 @@ export class Engine {
       const folder = folderOf(options, 'agentFiles/sandbox-journal', ids.executionId);
       const journal = new Journal(places.store, folder, options.signal);
       const log = options.executionId === undefined ? new OpLog() : this.#storedLog(options, context);
-      return await finished(new WorkspaceSession(context, log, places, journal), work).finally(async () => {
-        await journal.remove(this.#filesForCleanup);
-        await this.#clean(log, places);
-      });
+      return await finished(new WorkspaceSession(context, log, places, journal), work).finally(() =>
+        this.#clean(log, places, journal),
+      );
     });
   }
 
   #storedLog(options: WorkOptions, { order, signal, onEvent, warn }: SessionContext): OpLog {
     const { onRestart } = options;
     if (![undefined, 'repeat', 'continue'].includes(onRestart))
-      throw new TypeError("onRestart is 'repeat' or 'continue'");
+      throw new Refused(`onRestart must be 'repeat' or 'continue', not ${JSON.stringify(onRestart)}`);
     return new OpLog({
       store: this.#filesFor(options),
       key: `${folderOf(options, 'sources', order.executionId)}${OP_LOGS}${hashOf(order.stepId)}.json`,
@@ -154,10 +153,13 @@ export class Engine {
     });
   }
 
-  async #clean(log: OpLog, places: Places): Promise<void> {
+  /** A workspace that never got a session leaves what an earlier run has stored to the next one. */
+  async #clean(log: OpLog, places: Places, journal?: Journal): Promise<void> {
+    const keepsEarlier = journal !== undefined && !log.hasOpened;
+    if (!keepsEarlier) await journal?.remove(this.#filesForCleanup);
     // A log that stays behind expires with the store's other files.
-    await log.end(this.#filesForCleanup).catch(() => undefined);
-    await places.clean(this.#filesForCleanup);
+    if (!(keepsEarlier && log.isRestart)) await log.remove(this.#filesForCleanup).catch(() => undefined);
+    await (keepsEarlier ? places.cleanOwn(this.#filesForCleanup) : places.clean(this.#filesForCleanup, log.isRestart));
   }
 
   /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */

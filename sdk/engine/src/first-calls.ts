@@ -1,34 +1,33 @@
 /**
- * Tells a restarted program that runs again from its top from one that continues where it died.
+ * The calls with which a program begins if it runs from its top. A restarted program that begins with another one continues.
  *
- * Only the calls up to the first change of a file count. After that, a repeating program has got remembered results, and
- * needs the files as they were then.
+ * Only its first call can decide that: the answer is either a remembered one, or comes from the files as they are.
  */
+export interface Call {
+  /** Without content and arguments, which differ with the input. */
+  readonly name: string;
+  /** For a call that only brings a file into the session: what identifies it among others of its kind. */
+  readonly input: string | undefined;
+}
+
 export class FirstCalls {
-  /** Those of the run that created the execution's files. Undefined if there was none. */
-  earlier: readonly string[] | undefined;
-  readonly #calls: string[] = [];
-  #isComplete = false;
+  #first: Call | undefined;
+  /** A program may send its files side by side, so any of them may come first. */
+  readonly #inputs = new Set<string>();
+  #isPastInputs = false;
 
-  /** `call` leaves out content and arguments, which differ with the input. */
-  add(call: string, isChange: boolean): void {
-    if (this.#isComplete) return;
-    this.#calls.push(call);
-    this.#isComplete = isChange;
+  add(call: Call): void {
+    this.#first ??= call;
+    if (call.input === undefined) this.#isPastInputs = true;
+    else if (!this.#isPastInputs) this.#inputs.add(call.input);
   }
 
-  get isComplete(): boolean {
-    return this.#isComplete;
+  /** A program that dies amid its inputs may continue at one of them. Sending those again does no harm. */
+  list(): string[] {
+    return this.#first === undefined ? [] : [this.#first.name, ...(this.#isPastInputs ? this.#inputs : [])];
   }
 
-  get differ(): boolean {
-    const { earlier } = this;
-    return earlier !== undefined && this.#calls.some((call, at) => call !== earlier[at]);
-  }
-
-  /** What the next run is compared with. */
-  forNextRun(continues: boolean): readonly string[] | undefined {
-    const own = this.#isComplete ? this.#calls : undefined;
-    return continues ? (this.earlier ?? own) : (own ?? this.earlier);
+  beginsWithOneOf(list: readonly string[]): boolean {
+    return list.some((call) => call === this.#first?.name || call === this.#first?.input);
   }
 }

@@ -21,8 +21,6 @@ interface Entry {
   /** Where the content is. A staged file stays where it was uploaded. */
   readonly blobKey?: string;
   readonly recordedAt: string;
-  /** The first change of a run that did not continue. The entries before it are void. */
-  readonly isFirst?: boolean;
 }
 
 /** A file that must be there again. */
@@ -47,8 +45,8 @@ export interface Folded {
 export class Journal {
   readonly #entries: Entry[] = [];
   #earlierKeys: string[] | undefined;
-  #continues = false;
-  #isUsed = false;
+  /** The entries of earlier runs that count. Undefined until that is decided. */
+  #earlier: Entry[] | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -57,10 +55,21 @@ export class Journal {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** The work has a session, so the journal ends with it. */
-  open(continues: boolean): void {
-    this.#isUsed = true;
-    this.#continues = continues;
+  async adoptEarlier(): Promise<void> {
+    if (this.#earlier !== undefined) return;
+    const entries: Entry[] = [];
+    for (const key of (await this.#listEarlier()).filter((each) => each.endsWith('.json')))
+      entries.push(JSON.parse(await readSmall(() => this.store.presign({ method: 'GET', key }), this.signal)) as Entry);
+    this.#earlier = entries;
+  }
+
+  /** Removes the entries of earlier runs if the store allows it, so that no later run adopts them. @returns whether there were any */
+  async dropEarlier(): Promise<boolean> {
+    if (this.#earlier !== undefined) return false;
+    const keys = await this.#listEarlier();
+    if (keys.length > 0) await this.store.remove(keys).catch(() => undefined);
+    this.#earlier = [];
+    return keys.length > 0;
   }
 
   /** Records a file whose content is in the store. */
@@ -87,17 +96,17 @@ export class Journal {
 
   async fold(): Promise<Folded> {
     await this.#last;
-    return fold([...(await this.#earlierEntries()), ...this.#entries]);
+    return fold([...(this.#earlier ?? []), ...this.#entries]);
   }
 
   /** The workspace as this run found it. */
-  async foldEarlier(): Promise<Folded> {
-    return fold(await this.#earlierEntries());
+  foldEarlier(): Folded {
+    return fold(this.#earlier ?? []);
   }
 
   /** The workspace does not outlive its execution, and neither does its journal. */
   async remove(store: FileStore): Promise<void> {
-    if (this.#isUsed) await removeAll(store, this.prefix);
+    await removeAll(store, this.prefix);
   }
 
   /** One change after the other, in the order of the calls. */
@@ -106,18 +115,10 @@ export class Journal {
     change: (name: string) => Promise<Change>,
   ): Promise<Change> {
     const result = this.#last.then(async () => {
-      this.#isUsed = true;
       const sequence = (await this.#firstFreeSequence()) + this.#entries.length;
-      const isFirst = this.#entries.length === 0 && !this.#continues;
       const name = `${this.prefix}${String(sequence).padStart(8, '0')}`;
       const recordedAt = new Date().toISOString();
-      const entry = {
-        sequence,
-        path: posix.normalize(path),
-        ...(await change(name)),
-        recordedAt,
-        ...(isFirst && { isFirst }),
-      };
+      const entry = { sequence, path: posix.normalize(path), ...(await change(name)), recordedAt };
       await this.#put(`${name}.json`, Buffer.from(JSON.stringify(entry)));
       this.#entries.push(entry);
       return entry;
@@ -135,17 +136,6 @@ export class Journal {
   async #listEarlier(): Promise<string[]> {
     this.#earlierKeys ??= await listAll(this.store, this.prefix);
     return this.#earlierKeys;
-  }
-
-  async #earlierEntries(): Promise<Entry[]> {
-    if (!this.#continues) return [];
-    const entries: Entry[] = [];
-    for (const key of (await this.#listEarlier()).filter((each) => each.endsWith('.json')).reverse()) {
-      const entry = JSON.parse(await readSmall(() => this.store.presign({ method: 'GET', key }), this.signal)) as Entry;
-      entries.push(entry);
-      if (entry.isFirst === true) break;
-    }
-    return entries.reverse();
   }
 
   #put(key: string, content: Uint8Array): Promise<Digest> {

@@ -6,7 +6,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { posix } from 'node:path';
-import { ProgramFailed, ResultsDiffer } from './errors.js';
+import { ProgramFailed, ResultsDiffer, SessionLost } from './errors.js';
 import {
   type FolderOptions,
   type FolderSource,
@@ -167,6 +167,8 @@ export class MediaSession extends TransferSession {
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
+    if (this.log.hasTakenSession && !this.log.isInEarlierJob)
+      throw new SessionLost("the session with the earlier run's files is lost; run the work again from its start");
     for (const { step, result } of this.#done) {
       const now = await attempt(step);
       if (!isSame(step.op, result, now)) throw new ResultsDiffer(step.label, result, now);

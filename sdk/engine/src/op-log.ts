@@ -50,7 +50,8 @@ interface JobLog {
 
 interface StoredLog extends JobLog {
   readonly request: string;
-  readonly firstCalls: readonly string[] | undefined;
+  /** Those of the last run from the top. */
+  readonly firstCalls: readonly string[];
 }
 
 /** The whole log is uploaded for each op. A runner that keeps fewer results answers `op_expired`. */
@@ -60,6 +61,12 @@ const MAX_INHERITED_BYTES = 1024 ** 2;
 export class OpLog {
   /** Whether every step so far was a repetition of an earlier run. */
   isRepeating = false;
+  /** Whether this run goes on with the files of an earlier one, instead of repeating its calls. */
+  continues = false;
+  /** Whether it began to do so in the earlier run's own session. */
+  hasTakenSession = false;
+  /** Whether this run has had a session. */
+  hasOpened = false;
   /** Whether the gateway took the previous job from this run, which was silent but alive. */
   wasEvicted = false;
   /** The earlier job that answered the latest step, if the current one did not. */
@@ -69,8 +76,6 @@ export class OpLog {
   /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
   #earlier: StoredLog | undefined;
   #isLoaded = false;
-  #hasOpened = false;
-  #hasTakenFiles = false;
   #opCount = 0;
   #lastId = '';
   #hasNewOps = false;
@@ -101,15 +106,12 @@ export class OpLog {
     return this.#job.isRebuilt;
   }
 
-  /** Whether this run goes on with the files of an earlier one, instead of repeating its calls. */
-  get continues(): boolean {
-    const onRestart = this.location?.onRestart;
-    return onRestart === undefined ? this.firstCalls.differ : onRestart === 'continue';
+  get isRestart(): boolean {
+    return this.#earlier !== undefined;
   }
 
-  /** Whether it does so in the earlier run's own session. */
-  get continuesInPlace(): boolean {
-    return this.#hasTakenFiles && this.#job.jobId === this.#earlier?.jobId;
+  get isInEarlierJob(): boolean {
+    return this.#job.jobId === this.#earlier?.jobId;
   }
 
   /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
@@ -117,8 +119,7 @@ export class OpLog {
     const isFirst = !this.#isLoaded;
     if (isFirst) await this.#load(isNew);
     if (!isNew && this.isResumable) return this.#job.jobId === '' && this.#resume(jobId);
-    if (this.#earlier !== undefined && (isFirst || this.continuesInPlace))
-      this.warnOfFreshStart('its session has ended');
+    if (isFirst && this.isRestart) this.warnOfFreshStart('its session has ended');
     const isRebuilt = this.isRepeating || this.wasEvicted;
     this.#job = { jobId, isRebuilt, inherited: [...this.#outcomes], opIds: [], isRepeatable: true, isRestored: false };
     this.#expected = { inherited: [], opIds: [] };
@@ -129,30 +130,17 @@ export class OpLog {
     return true;
   }
 
-  /** Call it before each step in an open session. @returns true at the step with which the run `continues` @throws Diverged */
-  async takeEarlierFiles(): Promise<boolean> {
-    this.#hasOpened = true;
-    if (!this.continues || this.#hasTakenFiles) return false;
-    if (this.#job.jobId === this.#earlier?.jobId && !this.#job.isRestored) throw new Diverged();
-    this.#hasTakenFiles = true;
-    this.isRepeating = false;
-    this.inheritedFrom = undefined;
-    this.#expected = { inherited: [], opIds: [] };
-    await this.#stopLogging();
-    if (this.location?.onRestart === undefined && (this.continuesInPlace || this.location?.hasJournal === true))
-      this.location?.warn(
-        "the work keeps its earlier run's files, because it begins with another call. " +
-          "Set onRestart to 'continue' if it needs them, or to 'repeat' if it must not see them",
-      );
-    return true;
-  }
-
-  /** From now on a later run may continue in this session. */
+  /** From now on a later run may continue in this session. It may not repeat the log of one that has continued. */
   async markRestored(): Promise<void> {
-    if (this.#job.isRestored || !(this.continues || this.firstCalls.isComplete)) return;
     this.#job = { ...this.#job, isRestored: true };
     // Otherwise the next op saves it.
-    if (!this.#job.isRepeatable && this.#mayBeStored) await this.#save();
+    if (this.#mayBeStored && (this.continues || !this.#job.isRepeatable)) await this.#stopLogging();
+  }
+
+  /** From now on no later run uses this session. */
+  async markClosing(): Promise<void> {
+    this.#job = { ...this.#job, isRestored: false };
+    if (this.#mayBeStored) await this.#stopLogging();
   }
 
   /** The outcome of the next step, while `hasInherited`. @throws Diverged */
@@ -190,16 +178,15 @@ export class OpLog {
   }
 
   warnOfFreshStart(why: string): void {
+    const isUndeclared = this.location?.onRestart === undefined && !this.continues;
+    const advice = isUndeclared
+      ? ". If it skips finished calls, run it from its start and set onRestart to 'continue'"
+      : '';
     this.location?.warn(
       this.continues && this.location.hasJournal
         ? `the work gets back what its earlier run wrote and staged, but not what commands made: ${why}`
-        : `the work starts over without its earlier run's files: ${why}`,
+        : `the work starts over without its earlier run's files: ${why}${advice}`,
     );
-  }
-
-  /** A restart that never got a session leaves the earlier run's journal, and so its log, to the next one. */
-  async end(store: FileStore): Promise<void> {
-    if (this.#hasOpened || this.#earlier === undefined) await this.remove(store);
   }
 
   /** From now on a restarted program does not use the current job. */
@@ -209,27 +196,29 @@ export class OpLog {
     this.#mayBeStored = false;
   }
 
-  async #load(mayBeAbsent: boolean): Promise<void> {
+  async #load(isNewJob: boolean): Promise<void> {
     if (this.location === undefined) return;
-    const { store, key, signal } = this.location;
-    const read = async (): Promise<StoredLog | undefined> => {
-      // A bucket may answer 403 for an absent object, which a download would try again.
-      if (mayBeAbsent && (await store.list(key)).length === 0) return undefined;
-      return JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog;
-    };
-    this.#earlier = await read().catch(throwIfFinal);
-    this.firstCalls.earlier = this.#earlier?.firstCalls;
+    const { onRestart, hasJournal, warn } = this.location;
+    this.#earlier = await readLog(this.location, isNewJob);
     this.#isLoaded = true;
+    const beginsElsewhere = this.#earlier !== undefined && !this.firstCalls.beginsWithOneOf(this.#earlier.firstCalls);
+    this.continues = onRestart === undefined ? beginsElsewhere : onRestart === 'continue';
+    if (onRestart === undefined && beginsElsewhere && (hasJournal || !isNewJob))
+      warn(
+        'the work begins with another call than its earlier run, so it continues that run. ' +
+          "Set onRestart to 'continue' if it needs that run's files, or to 'repeat' if it must not see them",
+      );
   }
 
   #resume(jobId: string): boolean {
     const stored = this.#earlier;
     if (stored?.jobId !== jobId || stored.request !== this.location?.request) return false;
-    if (!stored.isRepeatable && !this.continues) return false;
+    if (!(this.continues ? stored.isRestored : stored.isRepeatable)) return false;
     this.#job = stored;
-    this.#expected = structuredClone({ inherited: [...stored.inherited], opIds: stored.opIds });
     this.#mayBeStored = true;
-    this.isRepeating = true;
+    this.hasTakenSession = this.continues;
+    this.isRepeating = !this.continues;
+    if (this.isRepeating) this.#expected = structuredClone({ inherited: [...stored.inherited], opIds: stored.opIds });
     return true;
   }
 
@@ -242,7 +231,8 @@ export class OpLog {
   async #save(): Promise<void> {
     if (this.location === undefined) return;
     const { store, key, request, signal, warn } = this.location;
-    const stored: StoredLog = { ...this.#job, request, firstCalls: this.firstCalls.forNextRun(this.continues) };
+    const firstCalls = (this.continues ? this.#earlier?.firstCalls : undefined) ?? this.firstCalls.list();
+    const stored: StoredLog = { ...this.#job, request, firstCalls };
     const content = Buffer.from(JSON.stringify(stored));
     const url = async (): Promise<string> => {
       const signed = await store.presign({ method: 'PUT', key, maxBytes: content.length });
@@ -252,10 +242,9 @@ export class OpLog {
     try {
       await writeSmall(url, content, signal);
     } catch (error) {
-      throwIfFinal(error);
+      if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
       // A store that has refused a job's first log holds none, and may refuse the removal too.
-      const isFirst = this.#opCount === 0 && this.#job.jobId !== this.#earlier?.jobId;
-      if (isFirst && error instanceof StoreFailed && (error.status ?? 500) < 500) this.#mayBeStored = false;
+      if (this.#opCount === 0 && !this.isInEarlierJob && isRefusal(error)) this.#mayBeStored = false;
       // The work can go on without a log, but not with one that lacks an op.
       await this.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);
@@ -267,6 +256,23 @@ export function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }
 
-function throwIfFinal(error: unknown): undefined {
-  if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
+/** Undefined if the store has none, or allows none. A store that fails must not pass for an empty one. */
+async function readLog(
+  { store, key, signal, hasJournal }: LogLocation,
+  isNewJob: boolean,
+): Promise<StoredLog | undefined> {
+  try {
+    // A bucket may answer 403 for an absent object, which a download would try again.
+    if (isNewJob && (await store.list(key)).length === 0) return undefined;
+    return JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog;
+  } catch (error) {
+    if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
+    // Without a session or a journal there is nothing to resume.
+    if (isRefusal(error) || (isNewJob && !hasJournal)) return undefined;
+    throw error;
+  }
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof StoreFailed && (error.status ?? 500) < 500;
 }

@@ -245,7 +245,10 @@ export class Placement {
       const { id, isNew } = job;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       if (await this.#log.claim(id, isNew)) return id;
-      await this.startOver('the earlier job of this execution has other options, or no log of its ops', patience);
+      await this.startOver(
+        'the earlier job of this execution has other options, has continued a run, or has no whole log',
+        patience,
+      );
     }
   }
 

@@ -30,7 +30,7 @@ export const OP_LOGS = 'op-logs/';
 
 /** The files of one execution. `folder` is its place in the store, with a slash at the end. */
 export class Places {
-  #isUsed = false;
+  readonly #keys: string[] = [];
   readonly #spools: string[] = [];
 
   constructor(
@@ -51,8 +51,9 @@ export class Places {
 
   /** A new key that `clean` covers. */
   newKey(): string {
-    this.#isUsed = true;
-    return `${this.folder}${randomUUID()}`;
+    const key = `${this.folder}${randomUUID()}`;
+    this.#keys.push(key);
+    return key;
   }
 
   put(
@@ -123,9 +124,19 @@ export class Places {
    * Removes what was uploaded for this execution, also by an earlier life of this engine. What stays behind is removed by
    * the store's own life time.
    */
-  async clean(store: FileStore): Promise<void> {
+  async clean(store: FileStore, hadEarlierLife = false): Promise<void> {
+    if (this.#keys.length > 0 || hadEarlierLife) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
+    await this.#removeSpools();
+  }
+
+  /** Like `clean`, but leaves what an earlier life has uploaded. */
+  async cleanOwn(store: FileStore): Promise<void> {
+    if (this.#keys.length > 0) await store.remove(this.#keys).catch(() => undefined);
+    await this.#removeSpools();
+  }
+
+  async #removeSpools(): Promise<void> {
     for (const dir of this.#spools) await rm(dir, { recursive: true, force: true });
-    if (this.#isUsed) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
   }
 
   /** A store wants to know the size first, so a stream goes through a temporary file. */

@@ -29,6 +29,8 @@ export interface Step {
   readonly args: (jobId: string) => Json | Promise<Json>;
   /** The project's file that the op is about. Unlike the name of a staged file, it tells one call of a program from another. */
   readonly path?: string;
+  /** Set if the op only brings a file into the session. See `Call`. */
+  readonly input?: string;
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */
   readonly done?: () => Promise<void>;
@@ -110,7 +112,7 @@ export abstract class Session {
     if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
     // A run that starts while the session closes must not resume it.
-    await this.log.remove().catch(() => undefined);
+    await this.log.markClosing().catch(() => undefined);
     try {
       await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60, isUnlogged: true }).then(
         (outcome) => resultOf('close', outcome),
@@ -173,7 +175,7 @@ export abstract class Session {
     const { op, label } = step;
     let result: Json | undefined;
     let problem: string | undefined;
-    if (step.isUnlogged !== true) this.log.firstCalls.add(hashOf([op, step.path]), !isReadOnly(step));
+    this.log.firstCalls.add({ name: hashOf([op, step.path]), input: step.input });
     onEvent?.({ type: 'started', op, label });
     try {
       for (;;) {
@@ -190,7 +192,8 @@ export abstract class Session {
           return result;
         } catch (error) {
           if (error instanceof JobLost) await this.placement.lose(error.message, error);
-          else if (error instanceof Diverged) await this.placement.startOver(`${label} differs from the earlier run`);
+          else if (error instanceof Diverged)
+            await this.placement.startOver(`the earlier run had other input or another call at "${label}"`);
           else if (!(error instanceof Relocated)) throw error;
         }
       }
@@ -206,11 +209,10 @@ export abstract class Session {
     try {
       if (this.placement.open === undefined) await this.placement.begin();
       if (this.#hasFailed) throw new Cancelled('the work has ended');
-      if (await this.log.takeEarlierFiles()) this.#restoredJob = undefined;
+      this.log.hasOpened = true;
       // The earlier run restored this job after its inherited steps, so this run does that at the same point.
-      if (this.log.hasInherited) return;
-      if (this.#restoredJob !== this.placement.open)
-        await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
+      if (this.#restoredJob === this.placement.open || this.log.hasInherited) return;
+      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
       this.#restoredJob = this.placement.open;
       await this.log.markRestored();
     } catch (error) {
