@@ -188,7 +188,7 @@ function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] 
   return message && !reasons.includes(undefined) ? [{ code: 'container_unavailable', message, fix: null }] : [];
 }
 
-function readExecutor(runtime: RuntimeView): ExecutorStatus {
+export function readExecutor(runtime: RuntimeView): ExecutorStatus {
   return {
     name: runtime.name || null,
     jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited }) => ({

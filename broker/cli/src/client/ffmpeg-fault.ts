@@ -2,6 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import type { RetriedFault } from '@reelhost/daemon/internal';
+import type { RuntimeView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from './connection.js';
 import { textOf } from './json-fields.js';
@@ -13,6 +14,7 @@ const OWN_RETRY_MS = 10_000;
 /** An attempt starts ffmpeg several times, which takes long on a busy host. */
 const ASKED_RETRY_MS = 60_000;
 const LOOK_EVERY_MS = 50;
+const BUILT_IN = 'reelhost-executor-';
 
 /** `triedAt` is missing unless `up` started the executor. */
 export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
@@ -39,14 +41,20 @@ export async function confirmFfmpegFault(
   }
 }
 
-export function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
-  return readFaults(client, 'reelhost-executor-ffmpeg/');
+/** None if the broker does not answer. */
+export async function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
+  const answer = await inspect(client, 'runtimes').catch(() => undefined);
+  return reportedFaults(answer?.data ?? [], `${BUILT_IN}ffmpeg/`);
 }
 
-/** As the executors whose software begins with `prefix` last reported them. None if the broker does not answer. */
-export async function readFaults(client: BrokerClient, prefix = 'reelhost-executor-'): Promise<FfmpegFault[]> {
-  const answer = await inspect(client, 'runtimes').catch(() => undefined);
-  return (answer?.data ?? []).flatMap(({ name, runtime_id, software, tasks }) => {
+/** A built-in executor declares its tasks or its fault only after `hello`. Another executor may never declare any. */
+export function isRegistering({ software, tasks, tasks_omitted }: RuntimeView): boolean {
+  return software?.startsWith(BUILT_IN) === true && Object.keys(tasks).length === 0 && tasks_omitted === undefined;
+}
+
+/** As the executors whose software begins with `prefix` last reported them. */
+export function reportedFaults(runtimes: readonly RuntimeView[], prefix = BUILT_IN): FfmpegFault[] {
+  return runtimes.flatMap(({ name, runtime_id, software, tasks }) => {
     const { code, message, fix, triedAt, isAtStart } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
     if (typeof code !== 'string' || !software?.startsWith(prefix)) return [];
     return {

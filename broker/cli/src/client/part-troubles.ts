@@ -68,7 +68,7 @@ export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartSt
 }
 
 /** Whether the broker has a connection of this executor. */
-export function isConnected({ executor, pid }: UpPartStatus, { connected }: BrokerStatus): boolean {
+export function isConnected({ executor, pid }: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
   return connected.some((each) => {
     if (each.standby !== undefined) return false;
     const name = each.name ?? each.runtimeId;

@@ -3,8 +3,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
-import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../client/broker-status.js';
-import { readFaults } from '../client/ffmpeg-fault.js';
+import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/broker-status.js';
+import { inspect } from '../client/connection.js';
+import { isRegistering, reportedFaults } from '../client/ffmpeg-fault.js';
 import { drainPriceLines, runPriceLines } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -90,13 +91,16 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     throw new CommandError(ExitCode.notRunning, 'the host has begun to stop; see: reelhost logs');
   }
   // Read second, so that an old process's connection is never taken for its successor's.
-  const broker = await readBrokerStatus(socket);
-  const faults = await askBroker(socket, ANSWER_WITHIN_MS, (client) => readFaults(client)).catch(() => []);
+  const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
+  // Connections and faults come from one answer, so that a missing answer cannot mean "no fault".
+  const runtimes = answer?.data.filter((runtime) => !isRegistering(runtime)) ?? [];
+  const connected = runtimes.map(readExecutor);
+  const faults = reportedFaults(runtimes);
   return up.parts
     .filter(({ name }) => names.includes(name))
     .flatMap((part) => {
       const fault = faults.find(({ executor, isAtStart }) => isAtStart && executor === part.executor);
-      const isReady = part.executor === undefined ? broker.answers : isConnected(part, broker);
+      const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
       return stateOf(part, isReady, fault?.message) ?? [];
     });
 }

@@ -7,6 +7,22 @@ import { eventually, type Owner, test } from '../../tests/owner.js';
 
 const FFMPEG = '[[executor]]\nname = "ffmpeg"\n';
 const REAL = process.env['REELHOST_FFMPEG'] ?? '';
+/** Preloaded, it widens the gap between an executor's `hello` and its tasks. */
+const LATE_TASKS = `const { prototype } = require('node:net').Socket;
+const { write } = prototype;
+prototype.write = function (...args) {
+  if (!String(args[0]).includes('register_tasks')) return write.apply(this, args);
+  return Boolean(setTimeout(() => write.apply(this, args), 2000));
+};`;
+/** Preloaded, it leaves every second connection without an answer. */
+const LOST_ANSWERS = `const { prototype } = require('node:net').Socket;
+const { connect } = prototype;
+let count = 0;
+prototype.connect = function (...args) {
+  connect.apply(this, args);
+  if (++count % 2 === 0) this.write = () => true;
+  return this;
+};`;
 
 function draw(owner: Owner, file: string) {
   return owner.run('run', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'color', '-frames:v', '1', file);
@@ -74,6 +90,26 @@ describe.concurrent('a built-in executor', () => {
     await hasTroubles(owner);
     await expectDrawn(owner, 'a.png');
     expect(await owner.pids()).toEqual(pids);
+  });
+
+  test('is not called restarted between its hello and its fault', async ({ owner }) => {
+    owner.write('late.cjs', LATE_TASKS);
+    await owner.up(`${FFMPEG}env = { TMPDIR = "${owner.dir}/tmp", NODE_OPTIONS = '-r "${owner.dir}/late.cjs"' }\n`);
+    await hasTroubles(owner, 'executor_unavailable');
+    const restart = await owner.run('restart', 'ffmpeg', '--wait');
+    expect(restart).toMatchObject({ code: 4, out: expect.stringContaining('ENOENT') });
+  });
+
+  test('is not called restarted because a request for its fault timed out', async ({ owner }) => {
+    owner.write('lost.cjs', LOST_ANSWERS);
+    await owner.up(`${FFMPEG}env = { TMPDIR = "${owner.dir}/tmp" }\n`);
+    await hasTroubles(owner, 'executor_unavailable');
+    const restart = owner.spawn(
+      'sh',
+      '-c',
+      'NODE_OPTIONS="$NODE_OPTIONS -r ./lost.cjs" reelhost restart ffmpeg --wait',
+    );
+    expect(await restart.ended).toMatchObject({ code: 4, out: expect.stringContaining('ENOENT') });
   });
 
   test('keeps its relative paths, and works after the folder of up is gone', async ({ owner }) => {
