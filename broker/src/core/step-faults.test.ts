@@ -166,21 +166,34 @@ describe('the end of an attempt', () => {
     expect(h.started()).toEqual([script]);
   });
 
-  it('is awaited by a retry that comes while the script is still stopping', () => {
+  it('must come before a retry, which a resent cancel would end', () => {
     const { h, script } = running();
-    h.executor('script', { runtime_id: 'second', pid: 3 });
     const inner = step(h, script, 'a');
     h.started();
     h.finish(inner);
     h.ask('cancel', { job_id: script });
+    expect(h.ask('retry', { job_id: script }).error).toMatchObject({ reason: 'still_running' });
+    h.finish(script, 'failed', FAILURE);
     expect(h.ask('retry', { job_id: script }).type).toBe('retried');
-    h.pass(1_000);
-    expect(h.started()).toEqual([]);
-    const started = h.finish(script, 'failed', FAILURE);
-    h.pass(200);
-    expect([...started, ...h.started()]).toEqual([script]);
+    expect(h.started()).toEqual([script]);
     h.finish(script);
     expect(h.job(script).state).toBe('completed');
+  });
+
+  it("allows a retry beside a stopping step once the script's cancel has its reply", () => {
+    const { h, script } = running();
+    const inner = step(h, script, 'a');
+    h.started();
+    h.send(h.client(), 'cancel', { job_id: script, wait_ms: 1_000 });
+    h.send(h.client({ within_job: script }), 'cancel', { job_id: inner, wait_ms: 5_000 });
+    h.finish(script, 'failed', FAILURE);
+    expect(h.ask('retry', { job_id: script }).error).toMatchObject({ reason: 'still_running' });
+    h.pass(1_500);
+    expect(h.ask('retry', { job_id: script }).type).toBe('retried');
+    expect(h.started()).toEqual([]);
+    const started = h.finish(inner, 'failed', FAILURE);
+    h.pass(200);
+    expect([...started, ...h.started()]).toEqual([script]);
   });
 
   it('is awaited through a restart of the broker, as long as its executor lists it', () => {
@@ -190,12 +203,13 @@ describe('the end of an attempt', () => {
     h.finish(inner);
     const { ids } = h.runs.get(script);
     h.ask('cancel', { job_id: script });
-    h.ask('retry', { job_id: script });
     h.crash();
     const back = h.executor('script', { pid: 1, resume: [{ ...ids, job_id: script, state: 'running' }] });
     for (let second = 0; second < 60; second++) h.pass(1_000);
+    expect(h.ask('retry', { job_id: script }).error).toMatchObject({ reason: 'still_running' });
     expect(h.started()).toEqual([]);
     h.request(back, 'failed', { ...ids, ...FAILURE });
+    h.ask('retry', { job_id: script });
     h.pass(200);
     expect(h.started()).toEqual([script]);
   });

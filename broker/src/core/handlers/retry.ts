@@ -13,7 +13,6 @@ import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
-import { countSteps } from '../steps/step-records.js';
 import { admit, createJob } from './submission.js';
 
 /** An id in a JSON array, with its quotes and comma. */
@@ -63,12 +62,17 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   if (job.step !== null) return { reason: 'step', text: `it is a step; retry its job ${job.step.root}` };
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
-  // A job with steps waits in the queue until its last attempt has stopped (`stoppingDependency`).
-  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id) && countSteps(core, job) === 0) {
+  const isStopping = [...core.holds.values()].some(({ jobId, awaitsSteps }) => jobId === job.id && !awaitsSteps);
+  if (isStopping || hasWaitingCancel(core, job)) {
     return { reason: 'still_running', text: 'the last run of the job has not stopped yet; try again when it has' };
   }
   const parent = failedDependency(core, job);
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
+}
+
+/** A `cancel` names no attempt. If it lost its connection, its client would resend it and end the new run. */
+function hasWaitingCancel(core: Core, { id }: Job): boolean {
+  return [...core.executions.values()].some(({ cancels }) => [...cancels.values()].includes(id));
 }
 
 /** Among a job and those that have failed with it: one that runs the owner's command or uses the owner's variables. */
