@@ -16,8 +16,8 @@ export interface Step {
   readonly parent: string | undefined;
 }
 
-/** For the broker's reply to a cancel, because the broker may be away. */
-const STOP_WITHIN_MS = 2_000;
+/** For the broker's reply to a cancel, because the broker may be away. Half of a stopping script's 2 s. */
+const STOP_WITHIN_MS = 1_000;
 /** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
 const EXIT_WITHIN_MS = 250;
 
