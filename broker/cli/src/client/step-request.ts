@@ -6,6 +6,7 @@ import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError 
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { awaitHost } from './await-host.js';
+import { inspect } from './connection.js';
 import { enclosingJob, withJobHost } from './enclosing-job.js';
 import { shortId } from './job-ids.js';
 import type { StepWork } from './step-change.js';
@@ -29,9 +30,11 @@ const ADVICE: Readonly<Record<string, string>> = {
   owner_only: 'run the script as that user, or use --wait in place of --step',
 };
 
-/** The advice for a step that cannot be replayed. */
-export function startAfresh(parent: string): string {
-  return `to run all steps afresh: reelhost rerun ${shortId({ id: parent })}`;
+/** The advice for a step that cannot be replayed. `rerun` takes only the outermost job. */
+export async function startAfresh(client: BrokerClient, parent: string): Promise<string> {
+  // Without an answer the parent will do: its rerun is refused with the right id.
+  const answer = await inspect(client, 'job', { id: parent }).catch(() => undefined);
+  return `to run all steps afresh: reelhost rerun ${shortId({ id: answer?.data.root ?? parent })}`;
 }
 
 /** Undefined without `--step`. */
@@ -72,7 +75,7 @@ export async function asStepError(
   }
   const advice = ADVICE[error.details.reason ?? ''];
   if (advice !== undefined) message += `; ${advice}`;
-  if (error.details.reason === 'changed') message += `; ${startAfresh(step.parent)}`;
+  if (error.details.reason === 'changed') message += `; ${await startAfresh(client, step.parent)}`;
   return new CommandError(ExitCode.usage, message, { cause: error });
 }
 

@@ -182,7 +182,9 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     line.clear();
     // Logs are removed by age, with their orders.
     if (isReplayed && !isLogShown && (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null))
-      remark(`reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${startAfresh(step.parent)}`);
+      remark(
+        `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
+      );
     // A paused host may have started its executor only now.
     confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);

@@ -7,7 +7,8 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
 import { type OutputPart, OutputReader, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
-import type { JobHandle, JobOutcome } from '@reelhost/sdk';
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connection.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import { type Step, startAfresh } from '../client/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -40,12 +41,12 @@ export class StepOutput {
   #isInLine = false;
 
   constructor(
-    stateDir: string,
+    private readonly client: BrokerClient,
     private readonly step: Step,
     private readonly handle: JobHandle,
     isRecorded: boolean,
   ) {
-    this.#folder = outputDirOf(stateDir);
+    this.#folder = outputDirOf(requireStateDir(client));
     if (!isRecorded && handle.job?.maxAttempts === 1) this.#passed = 'all';
     // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
     process.stdout.removeAllListeners('error').on('error', () => undefined);
@@ -65,7 +66,7 @@ export class StepOutput {
       throw this.#error(
         'ran again with other output after a part was passed on; for its last output, retry the script',
       );
-    if (delivery === 'lost') throw this.#notWhole(stdout);
+    if (delivery === 'lost') throw await this.#notWhole(stdout);
     const { loss, whole, bytes } = stdout;
     if (this.step.parent === undefined || loss === undefined || whole !== undefined) return;
     if (this.#wholeRun(bytes) === undefined)
@@ -82,7 +83,7 @@ export class StepOutput {
   async #prepareReplay(): Promise<void> {
     const stdout = stdoutOf(await this.handle.outcome);
     this.#passed = this.#wholeRun(stdout?.bytes);
-    if (this.#passed === undefined && stdout?.whole === undefined) throw this.#notWhole(stdout);
+    if (this.#passed === undefined && stdout?.whole === undefined) throw await this.#notWhole(stdout);
   }
 
   async #copyFiles(): Promise<void> {
@@ -172,10 +173,12 @@ export class StepOutput {
     remark(`reelhost: ${text}`);
   }
 
-  #notWhole(stdout: Stdout | undefined): CommandError {
+  async #notWhole(stdout: Stdout | undefined): Promise<CommandError> {
     const why = stdout?.loss === undefined ? '' : `: ${stdout.loss}`;
     const more =
-      this.step.parent === undefined ? 'outside a job, only max_output_bytes are kept' : startAfresh(this.step.parent);
+      this.step.parent === undefined
+        ? 'outside a job, only max_output_bytes are kept'
+        : await startAfresh(this.client, this.step.parent);
     return this.#error(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
   }
 

@@ -302,3 +302,15 @@ describe('a plain wait within a job', { timeout: 240_000 }, () => {
     expect(read('during').match(/would wait forever .*is stopping/g)).toHaveLength(2);
   });
 });
+
+it('advises a rerun of the outermost job when a nested step has changed', async () => {
+  const inner = script('step inner -- echo "$(cat nested-word)"; exit 1');
+  user.write('nested-word', 'old');
+  const id = await user.ok('submit', 'script', script(`step outer -- sh -e ${inner}`));
+  await user.run('wait', id);
+  user.write('nested-word', 'new');
+  await user.ok('retry', id);
+  await user.run('wait', id);
+  const { out, err } = await user.run('follow', id);
+  expect(/afresh: reelhost rerun (\w+)/.exec(out + err)?.[1]).toBe(id.slice(0, 8));
+});

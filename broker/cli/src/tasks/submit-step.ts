@@ -3,7 +3,6 @@ import { createHash, type Hash } from 'node:crypto';
 import { constants } from 'node:os';
 import { isCommandTask } from '@reelhost/daemon/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
-import { requireStateDir } from '../client/connection.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
@@ -64,7 +63,7 @@ export async function awaitStep(
   { task, json }: { readonly task: string; readonly json: boolean },
 ): Promise<number> {
   const isCommand = isCommandTask(task);
-  const output = isCommand && !json ? new StepOutput(requireStateDir(client), step, handle, isRecorded) : undefined;
+  const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
   if (step.parent === undefined) {
     const interrupt = interruptSignal(ended);
