@@ -66,7 +66,7 @@ export class Journal {
   /** Removes the entries of earlier runs if the store allows it, so that no later run adopts them. @returns whether there were any */
   async dropEarlier(): Promise<boolean> {
     if (this.#earlier !== undefined) return false;
-    const keys = await this.#listEarlier();
+    const keys = await this.#listEarlier().catch(() => []);
     if (keys.length > 0) await this.store.remove(keys).catch(() => undefined);
     this.#earlier = [];
     return keys.length > 0;

@@ -167,7 +167,7 @@ export class MediaSession extends TransferSession {
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    if (this.log.hasTakenSession && !this.log.isInEarlierJob)
+    if (this.log.hasTakenSession && !this.log.hasEarlierFiles)
       throw new SessionLost("the session with the earlier run's files is lost; run the work again from its start");
     for (const { step, result } of this.#done) {
       const now = await attempt(step);

@@ -110,8 +110,9 @@ export class OpLog {
     return this.#earlier !== undefined;
   }
 
-  get isInEarlierJob(): boolean {
-    return this.#job.jobId === this.#earlier?.jobId;
+  /** Whether the current session is one in which an earlier run has worked. */
+  get hasEarlierFiles(): boolean {
+    return this.#job.jobId === this.#earlier?.jobId && this.#earlier.isRestored;
   }
 
   /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
@@ -119,6 +120,8 @@ export class OpLog {
     const isFirst = !this.#isLoaded;
     if (isFirst) await this.#load(isNew);
     if (!isNew && this.isResumable) return this.#job.jobId === '' && this.#resume(jobId);
+    // Video work has nothing to continue with in a new session.
+    if (this.location?.hasJournal === false && !this.hasTakenSession) this.continues = false;
     if (isFirst && this.isRestart) this.warnOfFreshStart('its session has ended');
     const isRebuilt = this.isRepeating || this.wasEvicted;
     this.#job = { jobId, isRebuilt, inherited: [...this.#outcomes], opIds: [], isRepeatable: true, isRestored: false };
@@ -244,7 +247,7 @@ export class OpLog {
     } catch (error) {
       if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
       // A store that has refused a job's first log holds none, and may refuse the removal too.
-      if (this.#opCount === 0 && !this.isInEarlierJob && isRefusal(error)) this.#mayBeStored = false;
+      if (this.#opCount === 0 && !this.hasEarlierFiles && isRefusal(error)) this.#mayBeStored = false;
       // The work can go on without a log, but not with one that lacks an op.
       await this.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);
@@ -256,20 +259,24 @@ export function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }
 
-/** Undefined if the store has none, or allows none. A store that fails must not pass for an empty one. */
+/** Undefined if the store has no usable one, or allows none. A store that is down must not pass for an empty one. */
 async function readLog(
   { store, key, signal, hasJournal }: LogLocation,
   isNewJob: boolean,
 ): Promise<StoredLog | undefined> {
   try {
     // A bucket may answer 403 for an absent object, which a download would try again.
-    if (isNewJob && (await store.list(key)).length === 0) return undefined;
+    const isListed = (): Promise<boolean> =>
+      store.list(key).then(
+        (found) => found.length > 0,
+        () => hasJournal,
+      );
+    if (isNewJob && !(await isListed())) return undefined;
     return JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog;
   } catch (error) {
     if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
-    // Without a session or a journal there is nothing to resume.
-    if (isRefusal(error) || (isNewJob && !hasJournal)) return undefined;
-    throw error;
+    if (error instanceof StoreFailed && !isRefusal(error)) throw error;
+    return undefined;
   }
 }
 

@@ -29,8 +29,6 @@ export interface Step {
   readonly args: (jobId: string) => Json | Promise<Json>;
   /** The project's file that the op is about. Unlike the name of a staged file, it tells one call of a program from another. */
   readonly path?: string;
-  /** Set if the op only brings a file into the session. See `Call`. */
-  readonly input?: string;
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */
   readonly done?: () => Promise<void>;
@@ -175,7 +173,7 @@ export abstract class Session {
     const { op, label } = step;
     let result: Json | undefined;
     let problem: string | undefined;
-    this.log.firstCalls.add({ name: hashOf([op, step.path]), input: step.input });
+    if (this.log.isResumable) this.log.firstCalls.add(op, hashOf([op, step.path]));
     onEvent?.({ type: 'started', op, label });
     try {
       for (;;) {

@@ -5,7 +5,7 @@ import type { SessionContext } from './context.js';
 import { FileDiffers, OpFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
 import { Input } from './input.js';
-import { hashOf, type OpLog } from './op-log.js';
+import type { OpLog } from './op-log.js';
 import { type Brought, type Destination, isMissingObject, type Places, type Source } from './places.js';
 import { Session, type Step } from './session.js';
 import type { Digest } from './transfer.js';
@@ -231,7 +231,7 @@ export abstract class TransferSession extends Session {
       const url = await this.places.store.presign({ method: 'GET', key });
       return { url, path, maxBytes: bytes, ...(sha256 !== undefined && { sha256 }) };
     };
-    return { op: 'stage', input: hashOf(['stage', path]), label, args, identity: ({ sha256 }) => [path, sha256] };
+    return { op: 'stage', label, args, identity: ({ sha256 }) => [path, sha256] };
   }
 
   /** Reads a small file by `read` or `readFile`. */

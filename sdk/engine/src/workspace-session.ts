@@ -13,7 +13,7 @@ import { OpFailed, ResultsDiffer } from './errors.js';
 import type { Json } from './gateway-api.js';
 import type { Folded, Journal, StoredContent } from './journal.js';
 import type { RunOptions } from './media-session.js';
-import { hashOf, type OpLog } from './op-log.js';
+import type { OpLog } from './op-log.js';
 import type { Destination, Places, Source } from './places.js';
 import { isReadOnly, type Step } from './session.js';
 import type { Digest } from './transfer.js';
@@ -71,7 +71,6 @@ export class WorkspaceSession extends TransferSession {
     await this.run({
       op: 'writeFile',
       path,
-      input: hashOf([path, kept]),
       label: options.label ?? `write ${path}`,
       args: async () => {
         const text = typeof kept === 'string' ? kept : (await this.#journal.read(kept)).toString(encoding);
@@ -155,10 +154,10 @@ export class WorkspaceSession extends TransferSession {
   }
 
   protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    const { continues, isInEarlierJob, isRestart } = this.log;
-    if (continues && isInEarlierJob) return;
+    const { continues, hasEarlierFiles, isRestart } = this.log;
+    if (continues && hasEarlierFiles) return;
     if (continues) await this.#journal.adoptEarlier();
-    else if (this.log.isResumable && !isInEarlierJob && (await this.#journal.dropEarlier()) && !isRestart)
+    else if (this.log.isResumable && !hasEarlierFiles && (await this.#journal.dropEarlier()) && !isRestart)
       this.log.warnOfFreshStart('that run had another stepId, or left no log of its ops');
     if (!this.log.isRebuilt) return await this.#hydrate(attempt, await this.#journal.fold());
     await this.#hydrate(attempt, this.#journal.foldEarlier());
