@@ -14,7 +14,9 @@ const OWN_RETRY_MS = 10_000;
 /** An attempt starts ffmpeg several times, which takes long on a busy host. */
 const ASKED_RETRY_MS = 60_000;
 const LOOK_EVERY_MS = 50;
-const BUILT_IN = 'reelhost-executor-';
+/** An owner's executor has it too if it uses `serveSessions`. */
+const SOFTWARE_PREFIX = 'reelhost-executor-';
+const BUILT_IN = /^reelhost-executor-(?:benchmark|command|ffmpeg|fleet|offers|remotion|transfers)\//;
 
 /** `triedAt` is missing unless `up` started the executor. */
 export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
@@ -44,16 +46,16 @@ export async function confirmFfmpegFault(
 /** None if the broker does not answer. */
 export async function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
   const answer = await inspect(client, 'runtimes').catch(() => undefined);
-  return reportedFaults(answer?.data ?? [], `${BUILT_IN}ffmpeg/`);
+  return reportedFaults(answer?.data ?? [], `${SOFTWARE_PREFIX}ffmpeg/`);
 }
 
 /** A built-in executor declares its tasks or its fault only after `hello`. Another executor may never declare any. */
 export function isRegistering({ software, tasks, tasks_omitted }: RuntimeView): boolean {
-  return software?.startsWith(BUILT_IN) === true && Object.keys(tasks).length === 0 && tasks_omitted === undefined;
+  return BUILT_IN.test(software ?? '') && Object.keys(tasks).length === 0 && tasks_omitted === undefined;
 }
 
 /** As the executors whose software begins with `prefix` last reported them. */
-export function reportedFaults(runtimes: readonly RuntimeView[], prefix = BUILT_IN): FfmpegFault[] {
+export function reportedFaults(runtimes: readonly RuntimeView[], prefix = SOFTWARE_PREFIX): FfmpegFault[] {
   return runtimes.flatMap(({ name, runtime_id, software, tasks }) => {
     const { code, message, fix, triedAt, isAtStart } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
     if (typeof code !== 'string' || !software?.startsWith(prefix)) return [];

@@ -1,4 +1,5 @@
 /** Living with executors of your own: stops, pauses, silence and crashes, with real processes. */
+import { createRequire } from 'node:module';
 import { getPriority } from 'node:os';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { requires } from '@reelhost/fixtures/harness';
@@ -161,4 +162,20 @@ describe.runIf(requires('python')).concurrent('a Python executor under up', () =
     owner.remove('stt.loading');
     await eventually(async () => expect(await owner.ok('status')).toMatch(/^[^!]*executor {2}stt, 0 of 1 busy/));
   });
+});
+
+test('restarts a session executor of your own that has withdrawn its tasks', async ({ owner }) => {
+  const serve = createRequire(import.meta.url).resolve('@reelhost/session-ops/serve');
+  owner.write(
+    'scanner.mjs',
+    `import { serveSessions } from ${JSON.stringify(serve)};
+const open = async ({ offer }) => {
+  setImmediate(() => offer(undefined));
+  return { services: {} };
+};
+process.exitCode = await serveSessions({ name: 'scanner', about: '', tasks: ['scan'], ops: {}, open }, []);`,
+  );
+  const command = JSON.stringify([process.execPath, `${owner.dir}/scanner.mjs`]);
+  await owner.up(`[[executor]]\nname = "scanner"\ncommand = ${command}\n`);
+  expect(await owner.ok('restart', 'scanner', '--wait')).toBe('executor scanner: restarted');
 });
