@@ -180,15 +180,13 @@ describe('the end of an attempt', () => {
     expect(h.job(script).state).toBe('completed');
   });
 
-  it("allows a retry beside a stopping step once the script's cancel has its reply", () => {
+  it('allows a retry that waits for a stopping step', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a');
     h.started();
     h.send(h.client(), 'cancel', { job_id: script, wait_ms: 1_000 });
     h.send(h.client({ within_job: script }), 'cancel', { job_id: inner, wait_ms: 5_000 });
     h.finish(script, 'failed', FAILURE);
-    expect(h.ask('retry', { job_id: script }).error).toMatchObject({ reason: 'still_running' });
-    h.pass(1_500);
     expect(h.ask('retry', { job_id: script }).type).toBe('retried');
     expect(h.started()).toEqual([]);
     const started = h.finish(inner, 'failed', FAILURE);

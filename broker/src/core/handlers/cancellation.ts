@@ -52,5 +52,5 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
     answer();
   });
   peer.outstanding.add(requestId);
-  for (const { cancels } of running) cancels.set(onEnd, id);
+  for (const { cancels } of running) cancels.add(onEnd);
 }

@@ -63,16 +63,11 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
   const isStopping = [...core.holds.values()].some(({ jobId, awaitsSteps }) => jobId === job.id && !awaitsSteps);
-  if (isStopping || hasWaitingCancel(core, job)) {
+  if (isStopping) {
     return { reason: 'still_running', text: 'the last run of the job has not stopped yet; try again when it has' };
   }
   const parent = failedDependency(core, job);
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
-}
-
-/** A `cancel` names no attempt. If it lost its connection, its client would resend it and end the new run. */
-function hasWaitingCancel(core: Core, { id }: Job): boolean {
-  return [...core.executions.values()].some(({ cancels }) => [...cancels.values()].includes(id));
 }
 
 /** Among a job and those that have failed with it: one that runs the owner's command or uses the owner's variables. */

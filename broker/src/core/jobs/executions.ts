@@ -68,7 +68,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   execution.away?.cancel();
   core.dispatchWanted = true;
   if (job.execution === execution) job.execution = null;
-  for (const answer of execution.cancels.keys()) answer(execution, stopped);
+  for (const answer of execution.cancels) answer(execution, stopped);
   if (session === null) return;
   session.stopped = stopped;
   if (session.runningExecution === execution) {

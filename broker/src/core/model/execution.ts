@@ -31,8 +31,8 @@ export class Execution implements StoredExecution {
   away: Timer | null = null;
   /** Monotonic ms since which its executor is awaited, or null. */
   awaySince: number | null = null;
-  /** Answers the `cancel` requests that wait for its end, each with the id that it names. `stopped`: it runs no more. */
-  readonly cancels = new Map<(execution: Execution, stopped: boolean) => void, string>();
+  /** Answers the `cancel` requests that wait for the end of this execution. `stopped`: it runs no more. */
+  readonly cancels = new Set<(execution: Execution, stopped: boolean) => void>();
 
   /** `connection`: that of its executor; null while the executor is away. */
   constructor(
