@@ -156,9 +156,9 @@ export class Engine {
   /** A workspace that never got a session leaves what an earlier run has stored to the next one. */
   async #clean(log: OpLog, places: Places, journal?: Journal): Promise<void> {
     const keepsEarlier = journal !== undefined && !log.hasOpened;
-    if (!keepsEarlier) await journal?.remove(this.#filesForCleanup);
     // A log that stays behind expires with the store's other files.
     if (!(keepsEarlier && log.isRestart)) await log.remove(this.#filesForCleanup).catch(() => undefined);
+    if (!keepsEarlier) await journal?.remove(this.#filesForCleanup);
     await (keepsEarlier ? places.cleanOwn(this.#filesForCleanup) : places.clean(this.#filesForCleanup, log.isRestart));
   }
 

@@ -50,7 +50,7 @@ interface JobLog {
 
 interface StoredLog extends JobLog {
   readonly request: string;
-  /** Those of the last run from the top. */
+  /** Those of all runs that did not continue. */
   readonly firstCalls: readonly string[];
 }
 
@@ -234,7 +234,8 @@ export class OpLog {
   async #save(): Promise<void> {
     if (this.location === undefined) return;
     const { store, key, request, signal, warn } = this.location;
-    const firstCalls = (this.continues ? this.#earlier?.firstCalls : undefined) ?? this.firstCalls.list();
+    const ownCalls = this.continues && this.isRestart ? [] : this.firstCalls.list();
+    const firstCalls = [...new Set([...(this.#earlier?.firstCalls ?? []), ...ownCalls])];
     const stored: StoredLog = { ...this.#job, request, firstCalls };
     const content = Buffer.from(JSON.stringify(stored));
     const url = async (): Promise<string> => {
@@ -264,18 +265,21 @@ async function readLog(
   { store, key, signal, hasJournal }: LogLocation,
   isNewJob: boolean,
 ): Promise<StoredLog | undefined> {
+  const isListed = (): Promise<boolean | undefined> =>
+    store.list(key).then(
+      (found) => found.length > 0,
+      () => undefined,
+    );
+  // A bucket may answer 403 for an absent object, which a download would try again.
+  if (isNewJob && !((await isListed()) ?? hasJournal)) return undefined;
   try {
-    // A bucket may answer 403 for an absent object, which a download would try again.
-    const isListed = (): Promise<boolean> =>
-      store.list(key).then(
-        (found) => found.length > 0,
-        () => hasJournal,
-      );
-    if (isNewJob && !(await isListed())) return undefined;
-    return JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog;
+    const log = JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog | null;
+    return Array.isArray(log?.firstCalls) ? log : undefined;
   } catch (error) {
-    if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
-    if (error instanceof StoreFailed && !isRefusal(error)) throw error;
+    if (error instanceof SyntaxError || isRefusal(error)) return undefined;
+    const isOutage = error instanceof StoreFailed || error instanceof GatewayAway;
+    // Any other error comes from the caller's own store, which may just refuse this key.
+    if (isOutage || error instanceof Cancelled || (await isListed())) throw error;
     return undefined;
   }
 }

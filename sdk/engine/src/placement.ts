@@ -246,7 +246,7 @@ export class Placement {
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       if (await this.#log.claim(id, isNew)) return id;
       await this.startOver(
-        'the earlier job of this execution has other options, has continued a run, or has no whole log',
+        'the earlier job of this execution has other options or no whole log, was closing, or has continued a run',
         patience,
       );
     }

@@ -14,7 +14,7 @@ export interface WorkOptions {
   /**
    * What this program does when it is restarted with its `executionId`. If it will `repeat` its calls, it gets their
    * results while its input is the same, and no other file. If it will `continue` where it died, it gets the files, and
-   * every call runs. Default: `repeat` if it begins with the same call as before.
+   * every call runs. Default: its first call decides; see "Restarts" in the reference.
    */
   readonly onRestart?: 'repeat' | 'continue';
   /** Names a part of the execution. */
