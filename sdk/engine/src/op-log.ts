@@ -50,7 +50,7 @@ interface JobLog {
 
 interface StoredLog extends JobLog {
   readonly request: string;
-  /** Those of all runs that did not continue. */
+  /** Those of the last run from the top, and of later ones that found nothing to continue with. */
   readonly firstCalls: readonly string[];
 }
 
@@ -76,6 +76,7 @@ export class OpLog {
   /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
   #earlier: StoredLog | undefined;
   #isLoaded = false;
+  #keptFirstCalls: readonly string[] = [];
   #opCount = 0;
   #lastId = '';
   #hasNewOps = false;
@@ -206,6 +207,7 @@ export class OpLog {
     this.#isLoaded = true;
     const beginsElsewhere = this.#earlier !== undefined && !this.firstCalls.beginsWithOneOf(this.#earlier.firstCalls);
     this.continues = onRestart === undefined ? beginsElsewhere : onRestart === 'continue';
+    if (this.continues) this.#keptFirstCalls = this.#earlier?.firstCalls ?? [];
     if (onRestart === undefined && beginsElsewhere && (hasJournal || !isNewJob))
       warn(
         'the work begins with another call than its earlier run, so it continues that run. ' +
@@ -235,7 +237,7 @@ export class OpLog {
     if (this.location === undefined) return;
     const { store, key, request, signal, warn } = this.location;
     const ownCalls = this.continues && this.isRestart ? [] : this.firstCalls.list();
-    const firstCalls = [...new Set([...(this.#earlier?.firstCalls ?? []), ...ownCalls])];
+    const firstCalls = [...new Set([...this.#keptFirstCalls, ...ownCalls])];
     const stored: StoredLog = { ...this.#job, request, firstCalls };
     const content = Buffer.from(JSON.stringify(stored));
     const url = async (): Promise<string> => {
@@ -260,7 +262,7 @@ export function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }
 
-/** Undefined if the store has no usable one, or allows none. A store that is down must not pass for an empty one. */
+/** Undefined if the store has no usable one, or allows none. @throws at an outage, or if a listed log cannot be signed */
 async function readLog(
   { store, key, signal, hasJournal }: LogLocation,
   isNewJob: boolean,
