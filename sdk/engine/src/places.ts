@@ -124,12 +124,12 @@ export class Places {
    * Removes what was uploaded for this execution, also by an earlier life of this engine. What stays behind is removed by
    * the store's own life time.
    */
-  async clean(store: FileStore, hadEarlierLife = false): Promise<void> {
-    if (this.#keys.length > 0 || hadEarlierLife) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
+  async clean(store: FileStore, isRestart = false): Promise<void> {
+    if (this.#keys.length > 0 || isRestart) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
     await this.#removeSpools();
   }
 
-  /** Like `clean`, but leaves what an earlier life has uploaded. */
+  /** Like `clean`, but leaves what an earlier run has uploaded. */
   async cleanOwn(store: FileStore): Promise<void> {
     if (this.#keys.length > 0) await store.remove(this.#keys).catch(() => undefined);
     await this.#removeSpools();

@@ -27,7 +27,7 @@ export interface Step {
   /** For people, for example `encode the trailer`. */
   readonly label: string;
   readonly args: (jobId: string) => Json | Promise<Json>;
-  /** The project's file that the op is about. Unlike the name of a staged file, it tells one call of a program from another. */
+  /** Compared with `op` at a restart's first call. A `stage` has none, because its path often follows the input's name. */
   readonly path?: string;
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */

@@ -157,8 +157,10 @@ export class WorkspaceSession extends TransferSession {
     const { continues, hasEarlierFiles, isRestart } = this.log;
     if (continues && hasEarlierFiles) return;
     if (continues) await this.#journal.adoptEarlier();
-    else if (this.log.isResumable && !hasEarlierFiles && (await this.#journal.dropEarlier()) && !isRestart)
-      this.log.warnOfFreshStart('that run had another stepId, or left no log of its ops');
+    else if (this.log.isResumable && !hasEarlierFiles) {
+      const hadEntries = await this.#journal.dropEarlier();
+      if (hadEntries && !isRestart) this.log.warnOfFreshStart('that run had another stepId, or left no log of its ops');
+    }
     if (!this.log.isRebuilt) return await this.#hydrate(attempt, await this.#journal.fold());
     await this.#hydrate(attempt, this.#journal.foldEarlier());
     for (const { step, result } of this.#repeated) {
