@@ -6,24 +6,24 @@
  * the first has ended. Different executions never wait for each other.
  */
 import { randomUUID } from 'node:crypto';
-import type { SessionContext } from './context.js';
 import { encode } from './encode/encode.js';
 import type { Fleet } from './encode/job-group.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
 import { GatewayAway, Refused } from './errors.js';
-import { type FileStore, gatewayFiles } from './file-store.js';
-import { GatewayApi } from './gateway-api.js';
-import { type JobOrder, oneLine } from './job.js';
-import { Journal } from './journal.js';
-import { ABANDON_AFTER_SEC, Keepalive } from './keepalive.js';
-import { Lookahead } from './lookahead.js';
-import { MediaSession } from './media-session.js';
-import { hashOf, OpLog } from './op-log.js';
-import { OP_LOGS, Places } from './places.js';
-import { findRoute } from './routing.js';
-import { CANCEL_WITHIN_MS, type Session } from './session.js';
+import { type FileStore, gatewayFiles } from './files/file-store.js';
+import { OP_LOGS, Places } from './files/places.js';
+import { GatewayApi } from './gateway/gateway-api.js';
+import { type JobOrder, oneLine } from './gateway/job.js';
+import { ABANDON_AFTER_SEC, Keepalive } from './gateway/keepalive.js';
+import { Lookahead } from './gateway/lookahead.js';
+import { findRoute } from './gateway/routing.js';
+import { MediaSession } from './media/media-session.js';
+import { hashOf, OpLog } from './restart/op-log.js';
+import type { SessionContext } from './session/context.js';
+import { CANCEL_WITHIN_MS, type Session } from './session/session.js';
 import type { WorkOptions } from './work-options.js';
-import { WorkspaceSession } from './workspace-session.js';
+import { Journal } from './workspace/journal.js';
+import { WorkspaceSession } from './workspace/workspace-session.js';
 
 /** A gateway and who asks it. */
 export interface EngineOptions {

@@ -1,7 +1,7 @@
 /** Shared between the packages of reelhost. It may change in any release. */
 import { clearGroup } from './encode/job-group.js';
-import { gatewayFiles } from './file-store.js';
-import { GatewayApi } from './gateway-api.js';
+import { gatewayFiles } from './files/file-store.js';
+import { GatewayApi } from './gateway/gateway-api.js';
 
 const ANSWER_WITHIN_MS = 10_000;
 

@@ -1,6 +1,7 @@
 /** The options of one piece of work. */
-import type { SessionEvent } from './context.js';
-import type { Target } from './job.js';
+
+import type { Target } from './gateway/job.js';
+import type { SessionEvent } from './session/context.js';
 
 /** All have defaults. */
 export interface WorkOptions {

@@ -3,7 +3,7 @@ import { MIN_CHUNK_SEC } from '@reelhost/chunked';
 import { encodeOn } from '@reelhost/chunked/internal';
 import { MediaError } from '@reelhost/media';
 import { MediaRejected } from '../errors.js';
-import { throwIfCancelled } from '../gateway-api.js';
+import { throwIfCancelled } from '../gateway/gateway-api.js';
 import { FleetRunner } from './fleet-runner.js';
 import { clearGroup, type Fleet } from './job-group.js';
 import { withOutputLocks } from './output-lock.js';

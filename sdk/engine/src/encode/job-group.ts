@@ -3,14 +3,14 @@
  * that, and a restarted caller finds what its dead predecessor left.
  */
 import { randomUUID } from 'node:crypto';
-import type { SessionEvent } from '../context.js';
 import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
-import type { FileStore } from '../file-store.js';
-import type { GatewayApi, Patience } from '../gateway-api.js';
-import { JobAbandoned } from '../job.js';
-import { ABANDON_AFTER_SEC } from '../keepalive.js';
-import type { MediaSession } from '../media-session.js';
-import type { Route } from '../routing.js';
+import type { FileStore } from '../files/file-store.js';
+import type { GatewayApi, Patience } from '../gateway/gateway-api.js';
+import { JobAbandoned } from '../gateway/job.js';
+import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
+import type { Route } from '../gateway/routing.js';
+import type { MediaSession } from '../media/media-session.js';
+import type { SessionEvent } from '../session/context.js';
 import type { WorkOptions } from '../work-options.js';
 import { cancelStaleJobs, unfetchedResults, uploads } from './leftovers.js';
 

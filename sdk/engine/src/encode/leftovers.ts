@@ -1,7 +1,7 @@
 /** Removes what interrupted jobs of an encode have left at the gateway. `prefix` begins their executions' ids. */
-import { type FileStore, listAll } from '../file-store.js';
-import type { GatewayApi, Json, Patience } from '../gateway-api.js';
-import { cancelJob, readJob } from '../job.js';
+import { type FileStore, listAll } from '../files/file-store.js';
+import type { GatewayApi, Json, Patience } from '../gateway/gateway-api.js';
+import { cancelJob, readJob } from '../gateway/job.js';
 
 /** @returns whether there were any @throws GatewayAway, Refused */
 export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience: Patience): Promise<boolean> {

@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { Refused } from '../errors.js';
-import { makeFolder } from '../folders.js';
+import { makeFolder } from '../files/local-files.js';
 
 interface Lock {
   close(): unknown;

@@ -3,7 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { extname, join, resolve } from 'node:path';
 import { FILE_OPTIONS, mapArguments, parseGraph } from '@reelhost/media/filtergraph';
 import { Refused } from '../errors.js';
-import { encodersOf } from '../needs.js';
+import { encodersOf } from '../session/needs.js';
 
 /** Options without a value. Most also exist with `no` in front. */
 const SWITCHES = new Set(

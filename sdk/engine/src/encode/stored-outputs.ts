@@ -7,10 +7,10 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { stampOf } from '@reelhost/chunked/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
-import type { FileStore } from '../file-store.js';
-import { makeFolder } from '../folders.js';
-import { Places, removePartial } from '../places.js';
-import type { Digest } from '../transfer.js';
+import type { FileStore } from '../files/file-store.js';
+import { makeFolder, removePartial } from '../files/local-files.js';
+import { Places } from '../files/places.js';
+import type { Digest } from '../files/transfer.js';
 import type { SessionNames } from './remote-command.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
 

@@ -1,5 +1,5 @@
 /** Says why an encode stands still. One of its jobs in the queue is no reason while another runs. */
-import type { SessionEvent } from '../context.js';
+import type { SessionEvent } from '../session/context.js';
 import type { Fleet } from './job-group.js';
 
 export interface Wait {

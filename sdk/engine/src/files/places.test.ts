@@ -1,0 +1,40 @@
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { Scope } from '@reelhost/fixtures/harness';
+import { afterEach, expect, it } from 'vitest';
+import type { FileStore } from './file-store.js';
+import { removePartial } from './local-files.js';
+import { Places } from './places.js';
+
+const scope = new Scope();
+afterEach(() => scope.close());
+
+it.each([238, 239, 255])(
+  'downloads to a name of %i bytes, and finds only its own unfinished download',
+  async (bytes) => {
+    const dir = await scope.tempDir('places');
+    const nameOf = (letter: string): string => `${'é'.repeat(100)}${'x'.repeat(bytes - 205)}${letter}.mp4`;
+    let partial = '';
+    const server = createServer((_request, response) => {
+      [partial = ''] = readdirSync(dir);
+      response.setHeader('connection', 'close').end('video');
+    });
+    scope.defer('store', () => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    const store = { presign: async () => url, remove: async () => undefined } as unknown as FileStore;
+    const digest = { bytes: 5, sha256: createHash('sha256').update('video').digest('hex') };
+    await new Places(store, 'f/', undefined).deliver('key', digest, join(dir, nameOf('a')), () => undefined);
+    expect(readFileSync(join(dir, nameOf('a')), 'utf8')).toBe('video');
+
+    writeFileSync(join(dir, partial), 'of a killed download');
+    await removePartial(join(dir, nameOf('b')));
+    expect(readdirSync(dir)).toHaveLength(2);
+    await removePartial(join(dir, nameOf('a')));
+    expect(readdirSync(dir)).toEqual([nameOf('a')]);
+  },
+);

@@ -1,0 +1,184 @@
+/**
+ * Where files come from and where they go: a path, a stream or an object of the store. A path gets the whole new file or
+ * keeps its old one.
+ */
+
+import { createHash, randomUUID } from 'node:crypto';
+import { createReadStream, createWriteStream } from 'node:fs';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { type Evictable, type FileStore, removeAll } from './file-store.js';
+import { writeWhole } from './local-files.js';
+import { type Content, type Digest, download, type Moved, readVersion, upload } from './transfer.js';
+
+/** A file of this computer, bytes, a stream, or an object of the store. */
+export type Source = string | Uint8Array | Readable | { readonly key: string };
+/** A file of this computer, a stream, or an object of the store. */
+export type Destination = string | Writable | { readonly key: string };
+
+/** An object that a runner may fetch. The digest is known if this process has uploaded it. */
+export interface Brought extends Partial<Digest> {
+  readonly key: string;
+}
+
+/** Below an execution's folder, which a bucket's policy must allow anyway. Each `stepId` removes its own log. */
+export const OP_LOGS = 'op-logs/';
+
+/** The files of one execution. `folder` is its place in the store, with a slash at the end. */
+export class Places {
+  readonly #keys: string[] = [];
+  readonly #spools: string[] = [];
+
+  constructor(
+    readonly store: FileStore,
+    private readonly folder: string,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** Makes a source readable any number of times. */
+  async contentOf(source: string | Uint8Array | Readable): Promise<Content> {
+    if (typeof source === 'string') return await fileAt(source);
+    if (!(source instanceof Uint8Array)) return await this.#spool(source);
+    const open = async function* (): AsyncGenerator<Uint8Array> {
+      yield source;
+    };
+    return { bytes: source.length, open };
+  }
+
+  /** A new key that `clean` covers. */
+  newKey(): string {
+    const key = `${this.folder}${randomUUID()}`;
+    this.#keys.push(key);
+    return key;
+  }
+
+  put(
+    to: { readonly key: string; readonly evictable?: Evictable },
+    content: Content,
+    moved: Moved,
+    mayWait?: (why: string) => boolean,
+  ): Promise<Digest> {
+    const url = (): Promise<string> => this.store.presign({ method: 'PUT', ...to, maxBytes: content.bytes });
+    return upload(url, content, this.signal, moved, mayWait);
+  }
+
+  /** Fetches an object, compares its digest and puts it to its place. Then the object is gone from `key`. */
+  async deliver(key: string, digest: Digest, to: Destination, moved: Moved): Promise<void> {
+    const url = (): Promise<string> => this.store.presign({ method: 'GET', key });
+    const bytes = download(url, digest, this.signal, moved);
+    if (typeof to === 'string') await writeWhole(to, bytes);
+    else if (!('key' in to)) await writeStream(to, bytes);
+    else {
+      for await (const _ of bytes); // Only the digest matters.
+      return await this.#move(key, to.key, digest.bytes);
+    }
+    await this.store.remove([key]);
+  }
+
+  isMissing(key: string): Promise<boolean> {
+    return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).then(
+      () => false,
+      isMissingObject,
+    );
+  }
+
+  /** Whether the destination is known to have this content already. */
+  async holds(to: Destination, digest: Digest): Promise<boolean> {
+    if (typeof to !== 'string' && !('key' in to)) return false;
+    try {
+      if (typeof to === 'string') return await hasDigest(to, digest);
+      for await (const _ of download(() => this.store.presign({ method: 'GET', key: to.key }), digest, this.signal));
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Changes with the object's content. An object that cannot be read equals no other; its runner reports the error. */
+  versionOf(key: string): Promise<string> {
+    return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).catch(() => randomUUID());
+  }
+
+  /** Moves an object among the files of this execution. @returns its new key */
+  async keep(key: string, bytes: number): Promise<string> {
+    const kept = this.newKey();
+    await this.#move(key, kept, bytes);
+    return kept;
+  }
+
+  async #move(from: string, to: string, bytes: number): Promise<void> {
+    try {
+      await this.store.move(from, to);
+    } catch (error) {
+      // If the answer to a move was lost, the repeated one finds nothing to move.
+      const [there] = await this.store.list(to);
+      if (there?.key !== to || there.bytes !== bytes) throw error;
+    }
+  }
+
+  /**
+   * Removes what was uploaded for this execution, also by an earlier life of this engine. What stays behind is removed by
+   * the store's own life time.
+   */
+  async clean(store: FileStore, isRestart = false): Promise<void> {
+    if (this.#keys.length > 0 || isRestart) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
+    await this.#removeSpools();
+  }
+
+  /** Like `clean`, but leaves what an earlier run has uploaded. */
+  async cleanOwn(store: FileStore): Promise<void> {
+    if (this.#keys.length > 0) await store.remove(this.#keys).catch(() => undefined);
+    await this.#removeSpools();
+  }
+
+  async #removeSpools(): Promise<void> {
+    for (const dir of this.#spools) await rm(dir, { recursive: true, force: true });
+  }
+
+  /** A store wants to know the size first, so a stream goes through a temporary file. */
+  async #spool(stream: Readable): Promise<Content> {
+    const dir = await mkdtemp(join(tmpdir(), 'reelhost-engine-'));
+    this.#spools.push(dir);
+    const path = join(dir, 'stream');
+    await pipeline(stream, createWriteStream(path, { mode: 0o600 }), { ...(this.signal && { signal: this.signal }) });
+    return await fileAt(path);
+  }
+}
+
+async function fileAt(path: string): Promise<Content> {
+  const { size } = await stat(path);
+  // A file that grows meanwhile is sent as it was.
+  return { bytes: size, open: () => createReadStream(path, { start: 0, end: Math.max(0, size - 1) }) };
+}
+
+async function hasDigest(path: string, { bytes, sha256 }: Digest): Promise<boolean> {
+  const found = await stat(path);
+  if (!found.isFile() || found.size !== bytes) return false;
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  return hash.digest('hex') === sha256;
+}
+
+/** The gateway's store and a bucket throw different classes. */
+export function isMissingObject(error: unknown): boolean {
+  return error instanceof Error && 'status' in error && error.status === 404;
+}
+
+/** A pipeline destroys its stream at an error. A missing object is published again, so it must leave the stream open. */
+async function writeStream(to: Writable, bytes: AsyncGenerator<Uint8Array>): Promise<void> {
+  // The pipeline reports an error that the stream has had meanwhile.
+  to.once('error', () => undefined);
+  const first = bytes.next();
+  await first.catch((error: unknown) => {
+    if (isMissingObject(error)) throw error;
+  });
+  const all = async function* (): AsyncGenerator<Uint8Array> {
+    const { done, value } = await first;
+    if (done !== true) yield value;
+    yield* bytes;
+  };
+  await pipeline(all(), to).finally(() => bytes.return(undefined));
+}

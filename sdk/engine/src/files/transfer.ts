@@ -1,0 +1,245 @@
+/**
+ * Moves the bytes of one file between this process and the store. A broken download goes on where it stopped. A wrong
+ * file never arrives whole: its last part is held back until the digest is right.
+ */
+
+import { createHash } from 'node:crypto';
+import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
+import { FileDiffers, StoreFailed } from '../errors.js';
+import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';
+import { send } from '../net/trust.js';
+
+/** Size and SHA-256 (lower-case hex) of a file. */
+export interface Digest {
+  readonly bytes: number;
+  readonly sha256: string;
+}
+
+/** A file that can be read again from its beginning. */
+export interface Content {
+  readonly bytes: number;
+  readonly open: () => AsyncIterable<Uint8Array>;
+}
+
+/** Hears how many bytes of how many have moved. After a broken connection the count may begin again. */
+export interface Moved {
+  (done: number, total: number): void;
+  /** Hears what an upload waits for, once it has stood still for a while. */
+  readonly stalled?: (why: string) => void;
+}
+
+/** Tries without any new byte in between. */
+const MAX_TRIES = 6;
+const RETRY_MS = 500;
+const MAX_REFUSAL_BYTES = 8_192;
+const REFUSAL_WITHIN_MS = 2_000;
+const ROOM_RETRY_MS = 1_000;
+const STALLED_AFTER_MS = 20_000;
+/** Cloudflare reports an unreachable or slow server with 520 and above. */
+const FIRST_PROXY_STATUS = 520;
+/** How the gateway's store and S3 name a failure. */
+const STORE_ERROR = /"error"\s*:|<Code>/;
+
+/**
+ * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
+ * whether to try again. @throws StoreFailed, Cancelled
+ */
+export async function upload(
+  url: () => Promise<string>,
+  content: Content,
+  signal: AbortSignal | undefined,
+  moved?: Moved,
+  mayWait?: (why: string) => boolean,
+): Promise<Digest> {
+  for (let tries = 1; ; tries += 1) {
+    const hash = createHash('sha256');
+    const target = await url();
+    let done = 0;
+    let isReading = false;
+    const stall = setTimeout(() => {
+      // The rest of the URL is a secret.
+      const store = `the store at ${new URL(target).origin} to ${done < content.bytes ? 'take more' : 'reply'}`;
+      const waited = `the upload has waited ${STALLED_AFTER_MS / 1_000} s for ${isReading ? 'its source' : store}`;
+      moved?.stalled?.(`${waited}, after ${done} of ${content.bytes} bytes`);
+    }, STALLED_AFTER_MS);
+    const hashed = async function* (): AsyncGenerator<Uint8Array> {
+      isReading = true;
+      for await (const chunk of content.open()) {
+        isReading = false;
+        stall.refresh();
+        hash.update(chunk);
+        done += chunk.length;
+        moved?.(done, content.bytes);
+        yield chunk;
+        isReading = true;
+      }
+      isReading = false;
+    };
+    const body = hashed();
+    const answer = await request(target, signal, {
+      method: 'PUT',
+      ...(content.bytes === 0
+        ? { body: '' }
+        : {
+            body: ReadableStream.from(body),
+            headers: { 'content-length': String(content.bytes) },
+            duplex: 'half',
+          }),
+    }).finally(() => clearTimeout(stall));
+    try {
+      if (answer instanceof Response && answer.ok) {
+        // Only the status counts, and the rest may have no end.
+        await answer.body?.cancel().catch(() => undefined);
+        return { bytes: content.bytes, sha256: hash.digest('hex') };
+      }
+      await again(answer, tries, signal);
+    } catch (error) {
+      const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
+      if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
+      tries = 0;
+      await sleep(ROOM_RETRY_MS, signal);
+    } finally {
+      // After an early answer fetch leaves the file open.
+      await body.return(undefined);
+    }
+  }
+}
+
+/** Reads a file. @throws StoreFailed, FileDiffers, Cancelled */
+export async function* download(
+  url: () => Promise<string>,
+  expected: Digest,
+  signal: AbortSignal | undefined,
+  moved?: Moved,
+): AsyncGenerator<Uint8Array> {
+  const hash = createHash('sha256');
+  let done = 0;
+  let held: Uint8Array | undefined;
+  // What a runner calls empty may be anything, so an empty file is fetched, too.
+  let isSeen = false;
+  const isMissing = (): boolean => done < expected.bytes || (done === 0 && !isSeen);
+  for (let tries = 1; isMissing(); tries += 1) {
+    const answer = await request(await url(), signal, done === 0 ? {} : { headers: { range: `bytes=${done}-` } });
+    let problem: Response | Error =
+      answer instanceof Response && answer.ok ? new Error('the connection broke') : answer;
+    if (answer instanceof Response && answer.ok && answer.body !== null) {
+      // Some stores know no ranges and begin again.
+      let known = answer.status === 206 ? 0 : done;
+      const reader = answer.body.getReader();
+      try {
+        for (;;) {
+          const { value, done: isEnd } = await reader.read();
+          isSeen ||= isEnd;
+          if (isEnd) break;
+          const chunk = value.subarray(Math.min(known, value.length));
+          known -= value.length - chunk.length;
+          if (chunk.length === 0) continue;
+          done += chunk.length;
+          if (done > expected.bytes) break;
+          moved?.(done, expected.bytes);
+          hash.update(chunk);
+          if (held !== undefined) yield held;
+          held = chunk;
+          tries = 0;
+        }
+      } catch (error) {
+        throwIfCancelled(signal);
+        problem = error as Error;
+      } finally {
+        await reader.cancel().catch(() => undefined);
+      }
+    }
+    if (isMissing()) await again(problem, tries, signal);
+  }
+  if (done !== expected.bytes || hash.digest('hex') !== expected.sha256) {
+    throw new FileDiffers('the stored object differs from what the runner says it uploaded');
+  }
+  if (held !== undefined) yield held;
+}
+
+async function request(
+  url: string,
+  signal: AbortSignal | undefined,
+  init: RequestInit & { duplex?: 'half' },
+): Promise<Response | Error> {
+  try {
+    return await send(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
+  } catch (error) {
+    throwIfCancelled(signal);
+    return error as Error;
+  }
+}
+
+/** Waits before the next try. @throws StoreFailed if there is none */
+async function again(problem: Response | Error, tries: number, signal: AbortSignal | undefined): Promise<void> {
+  if (problem instanceof Response) {
+    const { status, url } = problem;
+    const body = await startOf(problem);
+    const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
+    // 403 may mean that the URL is too old, and the next try has a new one.
+    if (tries >= MAX_TRIES || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body))) {
+      const words = explainStoreAnswer(status, body, new URL(url).search);
+      throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
+    }
+  } else if (tries >= MAX_TRIES) throw new StoreFailed(`the object store failed: ${problem.cause ?? problem.message}`);
+  await sleep(RETRY_MS * 2 ** Math.max(0, tries - 1), signal);
+}
+
+/** The beginning of a body that may be endless, silent or cut off. */
+async function startOf({ body }: Response): Promise<string> {
+  let start = Buffer.alloc(0);
+  const write = (part: Uint8Array): void => {
+    start = Buffer.concat([start, part]);
+    if (start.length >= MAX_REFUSAL_BYTES) throw new RangeError('the rest is not needed');
+  };
+  await body
+    ?.pipeTo(new WritableStream({ write }), { signal: AbortSignal.timeout(REFUSAL_WITHIN_MS) })
+    .catch(() => undefined);
+  return start.toString();
+}
+
+/** Reads a small file of our own. @throws StoreFailed, Cancelled */
+export function readSmall(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+  return readWith(url, signal, textOf);
+}
+
+async function readWith(
+  url: () => Promise<string>,
+  signal: AbortSignal | undefined,
+  read: (answer: Response) => Promise<string>,
+): Promise<string> {
+  for (let tries = 1; ; tries += 1) {
+    const answer = await request(await url(), signal, {});
+    if (answer instanceof Response && answer.ok) {
+      const text = await read(answer).catch((error: unknown) => error as Error);
+      if (typeof text === 'string') return text;
+      await again(text, tries, signal);
+    } else await again(answer, tries, signal);
+  }
+}
+
+/** Sends a small file of our own. @throws StoreFailed, Cancelled */
+export function writeSmall(
+  url: () => Promise<string>,
+  content: Uint8Array,
+  signal: AbortSignal | undefined,
+): Promise<Digest> {
+  const open = async function* (): AsyncGenerator<Uint8Array> {
+    yield content;
+  };
+  return upload(url, { bytes: content.length, open }, signal);
+}
+
+/** A string that changes with an object's content: its strong ETag, or else its SHA-256. @throws StoreFailed, Cancelled */
+export function readVersion(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+  return readWith(url, signal, async ({ headers, body }) => {
+    const etag = headers.get('etag');
+    if (etag !== null && !etag.startsWith('W/')) {
+      await body?.cancel();
+      return etag;
+    }
+    const hash = createHash('sha256');
+    for await (const chunk of body ?? []) hash.update(chunk);
+    return hash.digest('hex');
+  });
+}

@@ -1,0 +1,169 @@
+/**
+ * Calls the gateway's API for engines (`/internal/v1`). A call that got no answer is repeated, because every call is
+ * idempotent: jobs by their key, ops by their opId.
+ */
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { explainStoreAnswer } from '@reelhost/media';
+import { Cancelled, GatewayAway, NotDeployed, Refused } from '../errors.js';
+import { send } from '../net/trust.js';
+
+/** A JSON object. */
+export type Json = Readonly<Record<string, unknown>>;
+
+/** What the gateway answered. */
+export interface Answer {
+  readonly status: number;
+  readonly body: Json;
+}
+
+interface Reply extends Answer {
+  /** False for the page of a proxy. A gateway sends a JSON object, which names a failure in `error`. */
+  readonly isOwn: boolean;
+}
+
+/** How long to repeat a call, and what ends it early. */
+export interface Patience {
+  /** Unix milliseconds. */
+  readonly until: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The first pause between two tries. It doubles up to the last. */
+const FIRST_PAUSE_MS = 200;
+const LAST_PAUSE_MS = 5_000;
+/** A gateway that has never answered is more likely a wrong address than a restart. */
+const FIRST_ANSWER_WITHIN_MS = 30_000;
+/** The result of an op has at most 4 MiB. A list of all runners of a large fleet may have more. */
+const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
+/** Proxies and gateways answer so when they are away themselves, or when they stood still. */
+const AWAY = new Set([408, 500, 502, 503, 504]);
+/** A proxy that finds a request too large will do so again. */
+const TOO_LARGE = new Set([413, 414, 431]);
+const NO_ROUTE = new Set([404, 405]);
+/** The routes that every gateway has. */
+const SPECIFIED = /^(?:POST \/jobs$|(?:GET|DELETE) \/jobs\/|POST \/sessions\/|GET \/runners)/;
+const UNKNOWN_CA = /self.signed certificate|issuer certificate|verify the first certificate/;
+const TRUST_ADVICE =
+  'name a private CA, such as authority.pem, with --ca-file, as ca_file in the configuration, or for a program in NODE_EXTRA_CA_CERTS';
+
+/** One gateway. */
+export class GatewayApi {
+  readonly #base: string;
+  readonly #token: string;
+  #hasAnswered = false;
+  /** The gateway itself has answered, so the address is right. */
+  #isConfirmed = false;
+  /** When a call last found the gateway away, in Unix milliseconds. */
+  awayAt = 0;
+  /** Why the latest try failed. Undefined after an answer. */
+  outage: string | undefined;
+
+  /** @throws TypeError if `gateway` is no http address */
+  constructor(gateway: string, token: string) {
+    const url = new URL(gateway);
+    if (!/^https?:$/.test(url.protocol))
+      throw new TypeError(`the gateway's address begins with http, not ${url.protocol}`);
+    this.#base = `${url.origin}${url.pathname.replace(/\/$/, '')}/internal/v1`;
+    this.#token = token;
+  }
+
+  /** Resolves with any answer that another try would not change. @throws GatewayAway, NotDeployed, Refused, Cancelled */
+  async call(method: string, path: string, body: Json | undefined, patience: Patience): Promise<Answer> {
+    const soon = Date.now() + FIRST_ANSWER_WITHIN_MS;
+    let last = 'it does not answer';
+    for (let tries = 0; ; tries += 1) {
+      const answer = await this.#ask(method, path, body, patience.signal);
+      if (!(answer instanceof Error)) {
+        this.#hasAnswered = true;
+        this.outage = undefined;
+        const { error } = answer.body;
+        if (error === 'internal_api_disabled') throw new NotDeployed(messageOf(answer));
+        if (answer.status === 401) throw new Refused('the gateway does not accept the token', { cause: answer.status });
+        if (!AWAY.has(answer.status)) return answer;
+        last = `${answer.status} ${messageOf(answer)}`;
+      } else last = String((answer.cause as Error | undefined)?.message ?? answer.message);
+      this.awayAt = Date.now();
+      this.outage = last;
+      if (!this.#hasAnswered && UNKNOWN_CA.test(last)) throw new GatewayAway(`${this.#base}: ${last}; ${TRUST_ADVICE}`);
+      const rest = (this.#hasAnswered ? patience.until : Math.min(patience.until, soon)) - Date.now();
+      if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is unavailable: ${last}`);
+      await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), patience.signal);
+    }
+  }
+
+  /** One try. Once the address is confirmed, a reply that is not the gateway's own is an outage. */
+  async #ask(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
+    let reply = await this.#try(method, path, body, signal);
+    if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {
+      // A gateway that lacks one of our extensions may send the same plain 404 as a proxy that starts.
+      const probe = await this.#try('GET', '/jobs/00000000-0000-0000-0000-000000000000', undefined, signal);
+      const isUp = !(probe instanceof Error) && probe.isOwn;
+      if (isUp) reply = await this.#try(method, path, body, signal);
+      if (isUp && isPlainNoRoute(reply)) return reply;
+    }
+    if (reply instanceof Error) return reply;
+    this.#isConfirmed ||= reply.isOwn;
+    if (reply.isOwn || !this.#isConfirmed || TOO_LARGE.has(reply.status) || AWAY.has(reply.status)) return reply;
+    return new Error(`a reply with status ${reply.status} is not the gateway's own`);
+  }
+
+  async #try(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Reply | Error> {
+    try {
+      const response = await send(`${this.#base}${path}`, {
+        method,
+        headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
+        ...(body !== undefined && { body: JSON.stringify(body) }),
+        ...(signal !== undefined && { signal }),
+      });
+      return replyOf(response.status, await textOf(response));
+    } catch (error) {
+      if ((signal?.reason as Error | undefined)?.name === 'TimeoutError') this.outage = 'it does not answer';
+      throwIfCancelled(signal);
+      return error as Error;
+    }
+  }
+}
+
+/** The body of an answer. @throws Error if it is larger than any honest one */
+export async function textOf(response: Response): Promise<string> {
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const part of response.body ?? []) {
+    bytes += part.length;
+    if (bytes > MAX_ANSWER_BYTES) throw new Error(`the answer has more than ${MAX_ANSWER_BYTES} bytes`);
+    parts.push(part);
+  }
+  return Buffer.concat(parts).toString();
+}
+
+/** The gateway's own sentence, or the whole answer. */
+export function messageOf({ status, body }: Answer): string {
+  return typeof body['message'] === 'string' ? body['message'] : `the gateway answered ${status}`;
+}
+
+/** Waits. @throws Cancelled */
+export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+  await pause(ms, undefined, signal === undefined ? {} : { signal }).catch(() => throwIfCancelled(signal));
+}
+
+/** @throws Cancelled with the signal's reason as its cause */
+export function throwIfCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw new Cancelled('the work was cancelled', { cause: signal.reason });
+}
+
+function isPlainNoRoute(reply: Reply | Error): boolean {
+  return !(reply instanceof Error) && !reply.isOwn && NO_ROUTE.has(reply.status);
+}
+
+function replyOf(status: number, text: string): Reply {
+  try {
+    const parsed: unknown = JSON.parse(text);
+    if (typeof parsed === 'object' && parsed !== null)
+      return { status, body: parsed as Json, isOwn: status < 300 || 'error' in parsed };
+  } catch {
+    // A proxy in between answers with a page.
+  }
+  const message = `the gateway answered ${status}${explainStoreAnswer(status, text, '')}`;
+  return { status, body: { message }, isOwn: text === '' && (status === 202 || status === 204) };
+}

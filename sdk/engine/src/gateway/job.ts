@@ -1,0 +1,130 @@
+/**
+ * One job of the gateway, from its creation to its end. The gateway finds an existing job by its key, so a repeated
+ * request never creates a second one.
+ */
+import { createHash } from 'node:crypto';
+import { Cancelled, Refused } from '../errors.js';
+import { type Answer, type GatewayApi, type Json, messageOf, type Patience } from './gateway-api.js';
+
+/** Whose computers do the work: an organisation's own ones, or the gateway's pool. */
+export type Target = 'OrgRunner' | 'CloudPool';
+
+/** What to ask the gateway for. */
+export interface JobOrder {
+  readonly jobType: 'video.compile' | 'video.analyze.extract' | 'remotion.workspace-session';
+  readonly executionId: string;
+  readonly stepId: string;
+  readonly orgId: string;
+  readonly target: Target;
+  readonly timeoutSec: number;
+  readonly maxOutputBytes: number;
+  readonly spec: Json;
+  readonly requires: Json;
+  readonly name?: string | undefined;
+  readonly priority?: number;
+  readonly abandonAfterSec?: number | undefined;
+  readonly avoidRunners?: readonly string[];
+}
+
+/** A running job with its session. */
+export interface OpenJob {
+  readonly jobId: string;
+  readonly sessionId: string;
+  readonly runnerId: string | undefined;
+  readonly runnerName?: string;
+}
+
+/** The computer of a job is gone. The session catches this and goes on elsewhere, so it never reaches the caller. */
+export class JobLost extends Error {
+  override readonly name = 'JobLost';
+}
+
+/** The gateway has ended the job because this program was silent. */
+export class JobAbandoned extends JobLost {}
+
+/** The owner of the job's host has taken the host back. */
+export class JobHandedBack extends JobLost {}
+
+/** Why a job failed, for the gateway's history. */
+export interface Failure {
+  readonly class: 'input' | 'runner';
+  readonly code: string;
+  readonly message: string;
+  readonly op?: string | undefined;
+}
+
+const MAX_TEXT_LENGTH = 256;
+const MAX_MESSAGE_LENGTH = 1_000;
+
+/**
+ * Creates the job, or finds it again. Returns undefined if it has ended or is being cancelled.
+ * @throws Refused, GatewayAway
+ */
+export async function createJob(
+  api: GatewayApi,
+  order: JobOrder,
+  purpose: string,
+  patience: Patience,
+): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
+  const { maxOutputBytes, ...rest } = order;
+  const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
+  const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes } };
+  const evictWhenSilent = order.abandonAfterSec === undefined;
+  const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, patience);
+  if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
+  const { id, state, cancel, created } = answer.body;
+  if (isOver(answer.body) || cancel != null) return undefined;
+  // The specification has no field for this. A job that does not run yet has at least seen no op.
+  return { id: String(id), isNew: answer.status === 201 || (created ?? state !== 'Running') === true };
+}
+
+/** Reads a job. @throws Refused if it does not exist */
+export async function readJob(
+  api: GatewayApi,
+  jobId: string,
+  patience: Patience,
+  waitSec = 0,
+  until: 'started' | 'finished' = 'finished',
+): Promise<Json> {
+  const wait = waitSec === 0 ? '' : `?wait=${waitSec}s&until=${until}`;
+  const answer: Answer = await api.call('GET', `/jobs/${jobId}${wait}`, undefined, patience);
+  if (answer.status !== 200) throw new Refused(`the job is gone: ${messageOf(answer)}`);
+  return answer.body;
+}
+
+/** Whether the job has reached one of its last states. */
+export function isOver({ state }: Json): boolean {
+  return ['Succeeded', 'Failed', 'Cancelled', 'Expired'].includes(String(state));
+}
+
+/** Whether the work of an ended job may go on elsewhere (JobLost), or somebody wanted its end (Cancelled). */
+export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
+  const { why, reason } = (cancel ?? {}) as Json;
+  const { code, message, class: whose } = (error ?? {}) as Json;
+  if (state === 'Expired') return new JobLost(String(message ?? 'its lease has ended'));
+  // A gateway up to 0.3.0 records a hand-back as `shutting_down`.
+  const isHandedBack = code === 'handed_back' || code === 'shutting_down';
+  if (state === 'Failed' && isHandedBack) return new JobHandedBack(String(message));
+  if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
+  // An idle session gives its place to others. Its owner did not ask for that.
+  if (why === 'idle_timeout') return new JobLost('it was idle for too long');
+  if (why === 'abandoned') return new JobAbandoned('the gateway did not hear from this program for too long');
+  return new Cancelled(`the work was stopped: ${String(why ?? reason ?? message ?? 'its session was closed')}`);
+}
+
+/** Stops a job, if the gateway hears it. */
+export async function cancelJob(api: GatewayApi, jobId: string, patience: Patience): Promise<void> {
+  await api.call('DELETE', `/jobs/${jobId}`, undefined, patience).catch(() => undefined);
+}
+
+/** Ends a job as failed. A gateway without that route cancels it. */
+export async function failJob(api: GatewayApi, jobId: string, failure: Failure, patience: Patience): Promise<void> {
+  const body = { ...failure, code: oneLine(failure.code), message: oneLine(failure.message, MAX_MESSAGE_LENGTH) };
+  const answer = await api.call('POST', `/jobs/${jobId}/fail`, body, patience).catch(() => undefined);
+  if (answer !== undefined && answer.status >= 300) await cancelJob(api, jobId, patience);
+}
+
+/** Any text, as the gateway accepts it. */
+export function oneLine(text: string, length: number = MAX_TEXT_LENGTH): string {
+  return text.slice(0, length).replace(/[\p{Cc}\p{Cs}]/gu, ' ') || '-';
+}

@@ -1,0 +1,15 @@
+/** The engine client cannot import `USER_AGENT` of `@reelhost/daemon`, and sends the same header. */
+import { readFileSync } from 'node:fs';
+
+export const USER_AGENT: string = `reelhost/${ownVersion() ?? 'unknown'}`;
+
+/** Undefined if a user has bundled this library, so that its manifest is gone. */
+function ownVersion(): string | undefined {
+  try {
+    const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+    const { name, version } = JSON.parse(text) as { readonly name: string; readonly version: string };
+    return name.startsWith('@reelhost/') ? version : undefined;
+  } catch {
+    return undefined;
+  }
+}

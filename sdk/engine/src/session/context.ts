@@ -1,0 +1,58 @@
+/** What a session gets from its engine, and what it reports back. */
+import type { GatewayApi, Json } from '../gateway/gateway-api.js';
+import type { JobOrder } from '../gateway/job.js';
+import type { Keepalive } from '../gateway/keepalive.js';
+import type { Lookahead } from '../gateway/lookahead.js';
+
+/** What happens meanwhile. `label` names the op. */
+export type SessionEvent =
+  | {
+      readonly type: 'waiting';
+      readonly why: string;
+      /** The runners are only busy, so the wait ends by itself. */
+      readonly isBusy?: true;
+    }
+  | {
+      readonly type: 'opened';
+      readonly jobId: string;
+      readonly runnerId: string | undefined;
+      readonly runnerName?: string | undefined;
+    }
+  | { readonly type: 'warning'; readonly why: string }
+  | { readonly type: 'lost'; readonly why: string }
+  | { readonly type: 'started'; readonly op: string; readonly label: string }
+  | {
+      readonly type: 'progress';
+      readonly label: string;
+      /** What the runner does. `upload` before an op and `download` after it are done by this computer. */
+      readonly stage: string;
+      /** 0 to 100, if the runner can tell. */
+      readonly percent: number | undefined;
+      readonly detail: string | undefined;
+    }
+  | { readonly type: 'retried'; readonly label: string; readonly reason: string }
+  | {
+      readonly type: 'ended';
+      readonly op: string;
+      readonly label: string;
+      readonly result: Json | undefined;
+      /** Why there is no result. */
+      readonly problem: string | undefined;
+    };
+
+/** What every session needs. */
+export interface SessionContext {
+  readonly api: GatewayApi;
+  /** Its target is only the first idea if `mayMove` is true. */
+  readonly order: JobOrder;
+  readonly mayMove: boolean;
+  readonly purpose: string;
+  readonly startWithinMs: number | undefined;
+  readonly stalledAfterMs: number;
+  readonly keepalive: Keepalive;
+  readonly lookahead: Lookahead;
+  /** Prints a process warning, once for a whole batch. */
+  readonly warn: (text: string) => void;
+  readonly signal: AbortSignal | undefined;
+  readonly onEvent: ((event: SessionEvent) => void) | undefined;
+}

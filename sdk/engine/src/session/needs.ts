@@ -1,0 +1,45 @@
+/** Reads from a failed op what its runner lacks, so that the work can require it of the next one. */
+import { failureReason } from '@reelhost/media';
+import type { Json } from '../gateway/gateway-api.js';
+
+/** Entries for a list in `requires`. */
+export interface Need {
+  readonly list: 'encoders' | 'hardwareEncoders' | 'filters' | 'ops';
+  readonly names: readonly string[];
+}
+
+/** The encoders of a command that a build or a host may lack. Other names are built in, or name a codec. */
+export function encodersOf(argv: readonly string[]): { onGpu: string[]; libraries: string[] } {
+  const outputs = argv.slice(argv.lastIndexOf('-i') + 1);
+  const codecs = outputs.filter((_word, at) => /^-(?:c|[vas]?codec)(?::|$)/.test(outputs[at - 1] ?? ''));
+  return {
+    onGpu: codecs.filter((name) => /_(?:nvenc|qsv|vaapi|videotoolbox)$/.test(name)),
+    libraries: codecs.filter((name) => name.startsWith('lib')),
+  };
+}
+
+/** `answer` is that of the gateway. A wrong guess costs one move: the work never moves twice for the same need. */
+export function needOf(op: string, { argv }: Json, answer: Json): Need | undefined {
+  const { code } = (answer['error'] ?? {}) as Json;
+  const { exitCode, stderrTail = '' } = (answer['result'] ?? {}) as Json;
+  if (code === 'unsupported_op') return { list: 'ops', names: [op] };
+  if (op !== 'ffmpeg' || exitCode === 0 || !Array.isArray(argv)) return undefined;
+  if (code !== undefined && code !== 'argv_not_allowed') return undefined;
+  const { onGpu, libraries } = encodersOf(argv.map(String));
+  const reason = failureReason(String(stderrTail)) ?? '';
+  const [, what, name = ''] =
+    /(Unknown encoder|No such filter|Unrecognized option):? '([\w:-]{1,64})'/.exec(reason) ?? [];
+  if (what === 'No such filter') return { list: 'filters', names: [name] };
+  if (what === undefined && code === undefined) return undefined;
+  if (onGpu.length > 0) return { list: 'hardwareEncoders', names: onGpu };
+  if (what === 'Unknown encoder') return { list: 'encoders', names: [name] };
+  // ffmpeg rejects the private options of a missing library before it looks for the encoder.
+  return what !== undefined && libraries.length > 0 ? { list: 'encoders', names: libraries } : undefined;
+}
+
+/** `requires` with the need added, or undefined if it asks for all that already. */
+export function withNeed(requires: Json, { list, names }: Need): Json | undefined {
+  const known = Array.isArray(requires[list]) ? (requires[list] as unknown[]) : [];
+  const added = names.filter((name) => !known.includes(name));
+  return added.length === 0 ? undefined : { ...requires, [list]: [...known, ...added] };
+}

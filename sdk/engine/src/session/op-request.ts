@@ -1,0 +1,68 @@
+/** Sends one op to the gateway, and reports its progress until the runner has answered. */
+
+import { Cancelled, Refused } from '../errors.js';
+import { type Json, messageOf, type Patience, sleep } from '../gateway/gateway-api.js';
+import { isOver, type OpenJob, readJob, whyOver } from '../gateway/job.js';
+import type { SessionContext } from './context.js';
+
+export interface OpRequest {
+  readonly opId: string;
+  readonly op: string;
+  readonly args: Json;
+  readonly timeoutSec: number;
+  readonly label: string;
+}
+
+export const RETRY_MS = 500;
+export const PROGRESS_MS = 1_000;
+
+/** Asks until the runner has answered, always with the same opId. @throws JobLost, Cancelled, Refused, GatewayAway */
+export async function requestOp(
+  context: SessionContext,
+  { jobId, sessionId }: OpenJob,
+  { label, ...body }: OpRequest,
+  patience: Patience,
+): Promise<Json> {
+  const { api, signal } = context;
+  const progress = watch(context, jobId, body.opId, label);
+  try {
+    for (;;) {
+      const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, patience);
+      if (answer.status === 200) return answer.body;
+      // 410 also means that the runner is away for a moment. Only the job says whether it is lost.
+      if (answer.status !== 410 && answer.status !== 409) throw new Refused(`${body.op}: ${messageOf(answer)}`);
+      const job = await readJob(api, jobId, patience);
+      if (isOver(job)) throw whyOver(job);
+      if (answer.body['error'] === 'op_cancelled') throw new Cancelled(`the work was stopped: ${messageOf(answer)}`);
+      await sleep(RETRY_MS, signal);
+    }
+  } finally {
+    clearInterval(progress);
+  }
+}
+
+/** Reads the job once a second while an op runs, if anybody wants to know. */
+function watch(
+  { api, signal, onEvent }: SessionContext,
+  jobId: string,
+  opId: string,
+  label: string,
+): NodeJS.Timeout | undefined {
+  if (onEvent === undefined) return undefined;
+  let last = '';
+  const look = async (): Promise<void> => {
+    const { progress } = await readJob(api, jobId, { until: 0, signal });
+    const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
+    const now = JSON.stringify(progress);
+    if (typeof stage !== 'string' || now === last || (of !== undefined && of !== opId)) return;
+    last = now;
+    onEvent({
+      type: 'progress',
+      label,
+      stage,
+      percent: typeof percent === 'number' ? percent : undefined,
+      detail: typeof detail === 'string' ? detail : undefined,
+    });
+  };
+  return setInterval(() => void look().catch(() => undefined), PROGRESS_MS).unref();
+}

@@ -1,0 +1,88 @@
+/** Waits in the gateway's queue until a runner has taken the job. */
+
+import { NoRunner, Refused } from '../errors.js';
+import { type Patience, sleep } from '../gateway/gateway-api.js';
+import { isOver, type JobOrder, type OpenJob, readJob, whyOver } from '../gateway/job.js';
+import { findRoute, type Route } from '../gateway/routing.js';
+import type { SessionContext } from './context.js';
+
+const FIRST_LOOK_MS = 100;
+const LAST_LOOK_MS = 1_000;
+/** A job that starts sooner is not reported as waiting. */
+const FIRST_ROUTE_MS = 700;
+const ROUTE_EVERY_MS = 10_000;
+/** If only runners that failed the job are left for this long, they get another chance. */
+const AVOIDED_MS = 60_000;
+/** A running job without a session for this long gets none: its execution has another open session. */
+const SESSION_WITHIN_MS = 15_000;
+
+/** One wait for a runner. It can span several jobs. */
+export class QueueWait {
+  readonly limitMs: number;
+  #since = Date.now();
+
+  constructor(
+    private readonly context: SessionContext,
+    private readonly onWaiting: (route: Route) => void,
+  ) {
+    this.limitMs = context.startWithinMs ?? context.stalledAfterMs;
+  }
+
+  get patience(): Patience {
+    return { until: this.#since + this.limitMs, signal: this.context.signal };
+  }
+
+  /**
+   * @returns the running job, or an order with better prospects
+   * @throws NoRunner, JobLost, Cancelled, Refused
+   */
+  async start(jobId: string, order: JobOrder): Promise<OpenJob | JobOrder> {
+    const { api, signal } = this.context;
+    let routeAt = Date.now() + FIRST_ROUTE_MS;
+    let avoidUntil = Date.now() + AVOIDED_MS;
+    let runningSince: number | undefined;
+    let waitSec = 0;
+    for (let look = 0; ; look += 1) {
+      const job = await readJob(api, jobId, this.patience, waitSec, 'started');
+      const { state, sessionId, runnerId, runnerName } = job;
+      if (isOver(job)) throw whyOver(job);
+      if (state === 'Running' && typeof sessionId === 'string') {
+        return {
+          jobId,
+          sessionId,
+          runnerId: typeof runnerId === 'string' ? runnerId : undefined,
+          ...(typeof runnerName === 'string' && { runnerName }),
+        };
+      }
+      if (state === 'Running') {
+        runningSince ??= Date.now();
+        if (Date.now() > runningSince + SESSION_WITHIN_MS) {
+          throw new Refused(`the execution ${order.executionId} has another open session: close it first`);
+        }
+      } else if (Date.now() >= Math.min(routeAt, this.patience.until)) {
+        const route = await this.#review(order);
+        if (route.reason !== 'avoided') avoidUntil = Date.now() + AVOIDED_MS;
+        if (state === 'Queued' && route.target !== order.target) return { ...order, target: route.target };
+        if (state === 'Queued' && Date.now() > avoidUntil) return { ...order, avoidRunners: [] };
+        routeAt = Date.now() + ROUTE_EVERY_MS;
+      }
+      // A gateway that knows only the specification would hold the request until the job has ended.
+      const canWait = 'waiting' in job && state !== 'Running';
+      waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.patience.until) - Date.now()) / 1_000)) : 0;
+      if (!canWait) await sleep(Math.min(FIRST_LOOK_MS * 2 ** look, LAST_LOOK_MS), signal);
+    }
+  }
+
+  async #review(order: JobOrder): Promise<Route> {
+    const { api, mayMove, startWithinMs } = this.context;
+    const route = await findRoute(api, order, mayMove, this.patience);
+    // Jobs have a time limit, so the queue of a busy runner moves, even if one job takes hours.
+    const isMoving = route.reason === 'busy' && (route.canSteer || route.freeSlots === 0);
+    if (isMoving && startWithinMs === undefined) this.#since = Date.now();
+    else if (Date.now() >= this.patience.until) {
+      throw new NoRunner(`no runner took the work within ${Math.round(this.limitMs / 1_000)} s: ${route.message}`);
+    }
+    this.onWaiting(route);
+    return route;
+  }
+}

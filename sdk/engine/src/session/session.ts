@@ -1,0 +1,275 @@
+/**
+ * One session on whatever computer has it. It runs one op after the other, as the protocol demands.
+ *
+ * If the computer is lost, the session begins again on another one: a new job with a new key, then `restore` brings back
+ * what the lost one had, then the op that was interrupted runs. The caller only sees that it took longer.
+ *
+ * A program that is restarted with the same execution gets its finished ops from the runner's memory. From its first op
+ * that differs (op-log.ts), it goes on in a new session, as after a loss. One that continues instead of repeating its calls
+ * keeps its files.
+ */
+import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { faultOf } from '@reelhost/reelbolt-protocol/faults';
+import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed } from '../errors.js';
+import type { Moved } from '../files/transfer.js';
+import { type Json, sleep, throwIfCancelled } from '../gateway/gateway-api.js';
+import { type Failure, JobLost, type OpenJob, readJob } from '../gateway/job.js';
+import { Diverged, hashOf, type OpLog, type Outcome } from '../restart/op-log.js';
+import type { SessionContext } from './context.js';
+import { needOf } from './needs.js';
+import { PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
+import { Placement } from './placement.js';
+
+/** One op. `args` is called for each try, because URLs are made when they are needed. */
+export interface Step {
+  readonly op: string;
+  /** For people, for example `encode the trailer`. */
+  readonly label: string;
+  readonly args: (jobId: string) => Json | Promise<Json>;
+  /** Compared with `op` at a restart's first call. A `stage` has none, because its path often follows the input's name. */
+  readonly path?: string;
+  readonly timeoutSec?: number | undefined;
+  /** Runs each time the op has succeeded, before the next one. */
+  readonly done?: () => Promise<void>;
+  /** Runs after the first success only, before the next op. It records what `restore` needs. */
+  readonly record?: (result: Json) => unknown;
+  /** What decides the op's effect, where that is not `args`: a signed URL is new at each try. */
+  readonly identity?: (args: Json) => unknown;
+  /** What a rebuilt session runs in place of this step. */
+  readonly replay?: Step;
+  /** The program did not ask for this op, so its next run need not repeat it. */
+  readonly isUnlogged?: boolean;
+}
+
+/** Tries of an op whose error may pass. */
+const MAX_TRIES = 4;
+/** A new URL helps against these, even if the runner calls them final. */
+const WITH_A_NEW_URL = new Set(['stage_failed', 'publish_failed']);
+const READ_ONLY_OPS = new Set(['publish', 'stat', 'read', 'list', 'ffprobe', 'readFile', 'listFiles']);
+const END_WITHIN_MS = 30_000;
+/** How long failed work tries to end its job. */
+export const CANCEL_WITHIN_MS = 10_000;
+
+/** The work has left its runner. */
+class Relocated extends Error {}
+
+/** See the head of this file. */
+export abstract class Session {
+  readonly #context: SessionContext;
+  protected readonly placement: Placement;
+  protected readonly log: OpLog;
+  /** How many of the program's steps may have changed the session's files. */
+  protected changeCount = 0;
+  #restoredJob: OpenJob | undefined;
+  #lastReturn: Promise<unknown> = Promise.resolve();
+  #lastOp: string | undefined;
+  #hasFailed = false;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(context: SessionContext, log: OpLog) {
+    this.#context = context;
+    this.placement = new Placement(context, log);
+    this.log = log;
+  }
+
+  /** Brings a new and empty session to where the lost one was. */
+  protected abstract restore(attempt: (step: Step) => Promise<Json>): Promise<void>;
+
+  /** Runs an op after all earlier ones. @throws EngineError */
+  protected run(step: Step | Promise<Step>): Promise<Json> {
+    const prepared = Promise.resolve(step);
+    // A failed upload is reported in its turn.
+    prepared.catch(() => undefined);
+    return this.inCallOrder(this.inTurn(async () => this.perform(await prepared)));
+  }
+
+  /** Gives `work` the session after all earlier ops. */
+  protected inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result.catch(() => undefined);
+    return result;
+  }
+
+  /**
+   * In resumable work, calls return in the order in which they were made. Branches that run side by side then send their
+   * ops in the same order in every run, however long each transfer takes.
+   */
+  protected inCallOrder<T>(call: Promise<T>): Promise<T> {
+    if (!this.log.isResumable) return call;
+    // The pause lets the previous caller make its next call first.
+    this.#lastReturn = Promise.allSettled([this.#lastReturn, call]).then(() => setImmediate());
+    return this.#lastReturn.then(() => call);
+  }
+
+  /** Ends the session in order. Its files on the runner are removed. */
+  async close(): Promise<void> {
+    await this.#last;
+    const { open } = this.placement;
+    // A `close` would wait for an op that only the earlier run wanted.
+    if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
+    const { api, signal } = this.#context;
+    // A run that starts while the session closes must not resume it.
+    await this.log.markClosing().catch(() => undefined);
+    try {
+      await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60, isUnlogged: true }).then(
+        (outcome) => resultOf('close', outcome),
+      );
+      // Only now may the same execution open another session.
+      await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
+      this.placement.forget();
+    } catch (error) {
+      // The results are delivered, so a runner that cannot clean up does not fail the work.
+      if (!(error instanceof JobLost || error instanceof OpFailed || error instanceof GatewayAway)) throw error;
+      await this.cancel(0);
+    }
+  }
+
+  /** Stops whatever runs. If the gateway is away for longer than `withinMs`, the job ends as abandoned or idle. */
+  async cancel(withinMs: number): Promise<void> {
+    this.placement.leaveLine();
+    await this.placement.end({ until: Date.now() + withinMs });
+  }
+
+  /** Like `cancel`, but for good, and the gateway records `error` as the job's failure. The engine calls it. */
+  async fail(error: unknown, withinMs: number): Promise<void> {
+    this.#hasFailed = true;
+    this.placement.leaveLine();
+    await this.placement.end({ until: Date.now() + withinMs }, this.#failureOf(error));
+  }
+
+  #failureOf(error: unknown): Failure | undefined {
+    if (error instanceof Cancelled || this.#context.signal?.aborted === true) return undefined;
+    const failure = { class: 'input', message: error instanceof Error ? error.message : String(error) } as const;
+    if (error instanceof ProgramFailed)
+      return { ...failure, code: `exit_${error.exitCode}`, message: error.reason, op: this.#lastOp };
+    if (error instanceof MediaRejected) return { ...failure, code: error.reason };
+    if (!(error instanceof OpFailed))
+      return { ...failure, code: error instanceof EngineError ? error.code : 'client_error' };
+    const { op, reason: code } = error;
+    const message = error.message.slice(`${op}: ${code}: `.length);
+    return { class: faultOf({ code }) === 'input' ? 'input' : 'runner', code, message, op };
+  }
+
+  /** Tells about a transfer of this computer. */
+  protected moving(label: string, stage: 'upload' | 'download'): Moved {
+    const { onEvent, warn } = this.#context;
+    let toldAt = Date.now();
+    const moved: Moved = (done, total) => {
+      if (Date.now() < toldAt + PROGRESS_MS) return;
+      toldAt = Date.now();
+      onEvent?.({ type: 'progress', label, stage, percent: (100 * done) / total, detail: undefined });
+    };
+    const stalled = (why: string): void => {
+      onEvent?.({ type: 'warning', why: `${label}: ${why}` });
+      warn(why);
+    };
+    return Object.assign(moved, { stalled });
+  }
+
+  /** Runs an op now. Call it only inside `inTurn`. */
+  protected async perform(step: Step): Promise<Json> {
+    const { onEvent, signal } = this.#context;
+    const { op, label } = step;
+    let result: Json | undefined;
+    let problem: string | undefined;
+    if (this.log.isResumable) this.log.firstCalls.add(op, hashOf([op, step.path]));
+    onEvent?.({ type: 'started', op, label });
+    try {
+      for (;;) {
+        throwIfCancelled(signal);
+        // A step that ran beside the failed one must not order a job that nobody would end.
+        if (this.#hasFailed) throw new Cancelled('the work has ended');
+        try {
+          await this.#prepare();
+          const outcome = await this.#attempt(step);
+          if (step.isUnlogged !== true) this.log.finished(outcome);
+          if (step.isUnlogged !== true && !isReadOnly(step)) this.changeCount += 1;
+          result = resultOf(op, outcome);
+          await step.record?.(result);
+          return result;
+        } catch (error) {
+          if (error instanceof JobLost) await this.placement.lose(error.message, error);
+          else if (error instanceof Diverged)
+            await this.placement.startOver(`the earlier run had other input or another call at "${label}"`);
+          else if (!(error instanceof Relocated)) throw error;
+        }
+      }
+    } catch (error) {
+      problem = (error as Error).message;
+      throw error;
+    } finally {
+      onEvent?.({ type: 'ended', op, label, result, problem });
+    }
+  }
+
+  async #prepare(): Promise<void> {
+    try {
+      if (this.placement.open === undefined) await this.placement.begin();
+      if (this.#hasFailed) throw new Cancelled('the work has ended');
+      this.log.hasOpened = true;
+      // The earlier run restored this job after its inherited steps, so this run does that at the same point.
+      if (this.#restoredJob === this.placement.open || this.log.hasInherited) return;
+      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
+      this.#restoredJob = this.placement.open;
+      await this.log.markRestored();
+    } catch (error) {
+      if (error instanceof JobLost || error instanceof Relocated || error instanceof Diverged) throw error;
+      // The next op must not meet a session that is half restored.
+      await this.placement.end(
+        { until: error instanceof GatewayAway ? 0 : Date.now() + CANCEL_WITHIN_MS },
+        this.#failureOf(error),
+      );
+      throw error;
+    }
+  }
+
+  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, Relocated, Diverged */
+  async #attempt(step: Step): Promise<Outcome> {
+    const { op, label, timeoutSec = this.#context.order.timeoutSec, isUnlogged = false } = step;
+    this.#lastOp = op;
+    for (let tries = 1; ; tries += 1) {
+      const { open, patience } = this.placement;
+      if (open === undefined) throw new Cancelled('the work has ended');
+      const args = await step.args(open.jobId);
+      const digest = hashOf([op, (await step.identity?.(args)) ?? args]);
+      if (this.log.hasInherited && !isUnlogged) return this.log.inherit(digest);
+      const opId = isUnlogged ? randomUUID() : await this.log.next(digest);
+      const answer = await requestOp(this.#context, open, { opId, op, args, timeoutSec, label }, patience);
+      const need = needOf(op, args, answer);
+      if (need !== undefined && (await this.placement.moveFor(need, op))) throw new Relocated();
+      if (answer['ok'] === true) await step.done?.();
+      else if (await this.#mayRetry(step, (answer['error'] ?? {}) as Json, tries)) continue;
+      return { jobId: open.jobId, digest, answer };
+    }
+  }
+
+  /** Whether the same runner should try again. @throws JobLost, Relocated */
+  async #mayRetry({ op, label }: Step, error: Json, tries: number): Promise<boolean> {
+    const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
+    if (code === 'op_expired') throw new JobLost(message);
+    const fault = faultOf({ code, retryable, notStarted: error['notStarted'] === true });
+    const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.has(code));
+    // A move repeats all earlier steps, so a fault that may pass gets its retries first.
+    const isLasting = isLast || fault === 'host' || code === 'disk_full';
+    // `moveFor` has looked for a runner with a missing op already.
+    const mayMove = isLasting && op !== 'close' && code !== 'unsupported_op';
+    if (mayMove && (await this.placement.moveOff(fault, { class: 'runner', code, message, op }, isLast)))
+      throw new Relocated();
+    if (isLast) return false;
+    this.#context.onEvent?.({ type: 'retried', label, reason: code });
+    await sleep(RETRY_MS * tries, this.#context.signal);
+    return true;
+  }
+}
+
+export function isReadOnly({ op }: Step): boolean {
+  return READ_ONLY_OPS.has(op);
+}
+
+/** @throws OpFailed */
+function resultOf(op: string, { answer }: Outcome): Json {
+  if (answer['ok'] === true) return (answer['result'] ?? {}) as Json;
+  const { code, message } = (answer['error'] ?? {}) as Json;
+  throw new OpFailed(op, String(code), String(message));
+}

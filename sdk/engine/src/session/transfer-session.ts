@@ -1,0 +1,252 @@
+/** What both kinds of sessions share: files that come in and go out through the store. */
+import { randomUUID } from 'node:crypto';
+import { basename } from 'node:path';
+import { FileDiffers, OpFailed, ResultsDiffer } from '../errors.js';
+import { Input } from '../files/input.js';
+import { type Brought, type Destination, isMissingObject, type Places, type Source } from '../files/places.js';
+import type { Digest } from '../files/transfer.js';
+import type { Json } from '../gateway/gateway-api.js';
+import type { OpLog } from '../restart/op-log.js';
+import type { SessionContext } from './context.js';
+import { Session, type Step } from './session.js';
+
+/** How to stage a file. */
+export interface StageOptions {
+  /** For people. */
+  readonly label?: string;
+}
+
+type OnStored = (object: Digest & { readonly key: string }) => Promise<void>;
+
+/** An op that ends with a PUT of the session's file `path`. */
+interface Upload extends Pick<Step, 'op' | 'label' | 'timeoutSec'> {
+  readonly path: string;
+  /** Without the URL. */
+  readonly args: Json;
+}
+
+interface Delivery {
+  readonly isLast?: boolean;
+  readonly onStored?: OnStored | undefined;
+}
+
+interface Uploaded {
+  readonly key: string;
+  readonly result: Json;
+  /** The session's `changeCount` right after the op. */
+  readonly changeCount: number;
+  /** The object is gone, but the destination has its content. */
+  readonly isDelivered?: true;
+}
+
+const ANY_CONTENT = 'application/octet-stream';
+/** Most bytes of an object that is in the store already. The runner's quota is usually lower. */
+const MAX_STAGED_BYTES = 2 ** 40;
+const MAX_INLINE_BYTES = 4 * 1024 ** 2;
+
+/** A session with files. */
+export abstract class TransferSession extends Session {
+  protected readonly places: Places;
+  protected readonly maxSec: number;
+  readonly #maxOutputBytes: number;
+  readonly #roomWithinMs: number;
+  #published = 0;
+
+  constructor(context: SessionContext, log: OpLog, places: Places) {
+    super(context, log);
+    this.places = places;
+    this.#roomWithinMs = context.startWithinMs ?? context.stalledAfterMs;
+    this.maxSec = context.order.timeoutSec;
+    this.#maxOutputBytes = context.order.maxOutputBytes;
+  }
+
+  /**
+   * Sends a file of the session to its place. It arrives once and whole, also if the computer is lost meanwhile.
+   * With `isLast` the session closes before the download, so that the runner need not wait for it.
+   * `onStored` runs before the download, once the object would outlast this process.
+   * @throws OpFailed output_too_large, publish_failed, FileDiffers, StoreFailed
+   */
+  async publish(
+    path: string,
+    to: Destination,
+    options: { contentType?: string; label?: string; isLast?: boolean; onStored?: OnStored | undefined } = {},
+  ): Promise<Digest> {
+    const { contentType = ANY_CONTENT, label = `publish ${path}` } = options;
+    return await this.sent(this.#publishing(path, label, contentType), to, options);
+  }
+
+  #publishing(path: string, label: string, contentType: string): Upload {
+    return { op: 'publish', label, path, args: { path, maxBytes: this.#maxOutputBytes, contentType } };
+  }
+
+  /** Runs an op that ends with a PUT, and delivers the object. */
+  protected sent(upload: Upload, to: Destination, delivery: Delivery = {}): Promise<Digest> {
+    const sent = this.#send(upload, to, delivery);
+    // A stream's reader and `onStored` may wait for later calls.
+    if (typeof to === 'string' || 'key' in to) return delivery.onStored === undefined ? this.inCallOrder(sent) : sent;
+    return sent.catch((error: unknown) => {
+      if (isMissingObject(error) || error instanceof ResultsDiffer)
+        to.once('error', () => undefined).destroy(error as Error);
+      throw error;
+    });
+  }
+
+  async #send(upload: Upload, to: Destination, delivery: Delivery): Promise<Digest> {
+    this.#published += 1;
+    const number = this.#published;
+    const first = await this.inTurn(async () => {
+      const uploaded = await this.#upload(upload, number);
+      // The earlier run may have taken the object. That is settled now, before another call changes the session.
+      if (!this.log.isRepeating || !(await this.places.isMissing(uploaded.key))) return uploaded;
+      const isDelivered = delivery.onStored === undefined && (await this.places.holds(to, digestOf(uploaded.result)));
+      return isDelivered ? { ...uploaded, isDelivered } : await this.#uploadAgain(upload, uploaded);
+    });
+    if (first.isDelivered) {
+      if (delivery.isLast === true) await this.close();
+      return digestOf(first.result);
+    }
+    try {
+      return await this.#deliver(first, upload.label, to, delivery);
+    } catch (error) {
+      if (!isMissingObject(error) || (typeof to !== 'string' && !('key' in to) && to.destroyed)) throw error;
+    }
+    // A full store has evicted the object.
+    return await this.#deliver(await this.inTurn(() => this.#uploadAgain(upload, first)), upload.label, to, delivery);
+  }
+
+  /** Without a `number` the op is not one of the program's, and gets a key that no run will look for. */
+  async #upload({ op, label, timeoutSec, args }: Upload, number?: number): Promise<Uploaded> {
+    const { store } = this.places;
+    let key = '';
+    const stepTo = (name: number | string): Step => ({
+      op,
+      label,
+      timeoutSec,
+      identity: () => args,
+      args: async (jobId) => {
+        key = `runner-staging/${jobId}/${name}`;
+        const maxBytes = this.#maxOutputBytes;
+        return { ...args, putUrl: await store.presign({ method: 'PUT', key, maxBytes, evictable: 'transit' }) };
+      },
+    });
+    const replay = { ...stepTo('replay'), done: () => store.remove([key]) };
+    const result = await this.perform({ ...stepTo(number ?? randomUUID()), replay, isUnlogged: number === undefined });
+    return { key, result, changeCount: this.changeCount };
+  }
+
+  /** Later ops, of this run or an earlier one, may have replaced the file. @throws ResultsDiffer */
+  async #uploadAgain(upload: Upload, first: Uploaded): Promise<Uploaded> {
+    const { op, path, label } = upload;
+    const publish = op === 'publish' ? upload : this.#publishing(path, label, ANY_CONTENT);
+    const uploadCopy = (): Promise<Uploaded | undefined> =>
+      this.#upload(publish).catch((error: unknown) => {
+        if (error instanceof OpFailed) return undefined;
+        throw error;
+      });
+    const copy = await uploadCopy();
+    if (copy !== undefined && copy.result['sha256'] === first.result['sha256']) return copy;
+    if (copy !== undefined) await this.places.store.remove([copy.key]);
+    if (this.changeCount !== first.changeCount) throw new ResultsDiffer(label, first.result, copy?.result ?? null);
+    if (!this.log.isAhead) return await this.#upload(upload);
+    await this.placement.startOver(`the earlier run's session no longer has this ${path}`);
+    // The rebuilt session has repeated a render already.
+    return (await uploadCopy()) ?? (await this.#upload(upload));
+  }
+
+  async #deliver(
+    { key: staged, result }: Uploaded,
+    label: string,
+    to: Destination,
+    delivery: Delivery,
+  ): Promise<Digest> {
+    const { isLast = false, onStored } = delivery;
+    let key = staged;
+    try {
+      const digest = digestOf(result);
+      // A bucket cannot limit an upload, so the limit is checked again before a byte is read.
+      if (digest.bytes > this.#maxOutputBytes) {
+        throw new FileDiffers(`the runner has sent ${digest.bytes} bytes, more than maxOutputBytes`);
+      }
+      // A gateway may clear a job's staging folder when the job ends.
+      if (isLast || onStored !== undefined) key = await this.places.keep(key, digest.bytes);
+      await onStored?.({ key, ...digest });
+      if (isLast) await this.close();
+      await this.places.deliver(key, digest, to, this.moving(label, 'download'));
+      return digest;
+    } catch (error) {
+      // Nobody will take this object. A bucket would keep it for ever.
+      if (error instanceof FileDiffers) await this.places.store.remove([key]).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /**
+   * Runs a stage op after its upload. In resumable work it takes its turn at once, so that the order of ops does not depend
+   * on the speed of uploads. A stream cannot do that, because a later op may feed it.
+   */
+  protected async runStage(source: Source, step: Promise<Step>): Promise<void> {
+    const isStream = typeof source !== 'string' && !(source instanceof Uint8Array) && !isStored(source);
+    await this.run(this.log.isResumable && !isStream ? step : await step);
+  }
+
+  /** Uploads a source now, to stay until the work ends. The step lets the runner fetch it, as often as needed. */
+  protected async staging(source: Source, path: string, options: StageOptions): Promise<{ step: Step; key: string }> {
+    const { label = `stage ${path}` } = options;
+    if (isStored(source)) {
+      // A closure over `source` would also keep a `Buffer` alive, through the step of the other branch.
+      const stored = source;
+      const { key } = stored;
+      const identity = async (): Promise<unknown> => [
+        path,
+        this.log.isResumable ? await this.places.versionOf(key) : key,
+      ];
+      return { step: { ...this.#stageStep(label, path, async () => stored), identity }, key };
+    }
+    const key = this.places.newKey();
+    const digest = await this.places.put({ key }, await this.places.contentOf(source), this.moving(label, 'upload'));
+    return { step: this.#stageStep(label, path, async () => ({ key, ...digest })), key };
+  }
+
+  /** Like `staging`, but the upload waits for its turn in the batch, and the store may evict it. */
+  protected async stagingInTurn(source: Source, path: string, options: StageOptions): Promise<Step> {
+    this.placement.suggestName(basename(typeof source === 'string' ? source : isStored(source) ? source.key : path));
+    if (isStored(source)) return (await this.staging(source, path, options)).step;
+    const { label = `stage ${path}` } = options;
+    const content = await this.places.contentOf(source);
+    const key = this.places.newKey();
+    const input = new Input(this.places.store, key, label, (evictable) => {
+      const until = Date.now() + this.#roomWithinMs;
+      return this.places.put({ key, evictable }, content, this.moving(label, 'upload'), (why) => {
+        this.placement.tellWaiting(why, false);
+        return Date.now() < until;
+      });
+    });
+    await this.placement.ahead(content.bytes, () => input.cache());
+    return { ...this.#stageStep(label, path, () => input.provide()), done: () => input.fetched() };
+  }
+
+  #stageStep(label: string, path: string, provide: () => Promise<Brought>): Step {
+    const args = async (): Promise<Json> => {
+      const { key, bytes = MAX_STAGED_BYTES, sha256 } = await provide();
+      const url = await this.places.store.presign({ method: 'GET', key });
+      return { url, path, maxBytes: bytes, ...(sha256 !== undefined && { sha256 }) };
+    };
+    return { op: 'stage', label, args, identity: ({ sha256 }) => [path, sha256] };
+  }
+
+  /** Reads a small file by `read` or `readFile`. */
+  protected async content(op: string, path: string): Promise<Buffer> {
+    const args = { path, maxBytes: MAX_INLINE_BYTES };
+    const { content, encoding } = await this.run({ op, path, label: `read ${path}`, args: () => args });
+    return Buffer.from(String(content), encoding === 'base64' ? 'base64' : 'utf8');
+  }
+}
+
+function isStored(source: Source): source is { readonly key: string } {
+  return typeof source !== 'string' && 'key' in source;
+}
+
+function digestOf({ bytes, sha256 }: Json): Digest {
+  if (typeof bytes === 'number' && typeof sha256 === 'string') return { bytes, sha256: sha256.toLowerCase() };
+  throw new FileDiffers('the runner does not say what it has sent');
+}
