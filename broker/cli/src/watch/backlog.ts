@@ -8,14 +8,27 @@ import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
 import { afterFailure } from './after-failure.js';
-import { type Film, isFat, isRemote, look, Stillness, writtenNow } from './folder.js';
+import { type Film, isAsListed, isFat, isRemote, look, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
+import { outdatedCheck } from './listing-age.js';
 import { type Memo, WatchMemory } from './memory.js';
 import { OutNames, stemOf } from './out-names.js';
 import type { Setup } from './setup.js';
 
 export type Attempt = Omit<Memo, 'state'>;
 
+/** What a watch can do now. */
+export interface Work {
+  /** The files to begin, oldest first. */
+  readonly ready: readonly Film[];
+  /** How many more are complete, and wait for their turn. */
+  readonly waiting: number;
+  /** How many are not complete yet. */
+  readonly growing: number;
+}
+
+/** Scanning takes at most this part of the time, however many files there are. */
+const SCAN_SHARE = 0.05;
 const STILL_MS = 5_000;
 /** Another host may write with pauses, and nobody here sees it. */
 const STILL_REMOTE_MS = 60_000;
@@ -34,6 +47,13 @@ export class Backlog {
   readonly #command: unknown;
   /** When a file may be tried again, by its identity. */
   readonly #rests = new Map<string, number>();
+  /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
+  #due = new Map<string, Film>();
+  /** The names of the files that were not complete. Only another listing makes them due. */
+  #growing = new Set<string>();
+  /** Undefined while there is no listing to rely on. */
+  #isOutdated: (() => boolean) | undefined;
+  #nextScanAt = 0;
 
   /** `hold` delays all files after a failure that the file did not cause. */
   constructor(
@@ -52,11 +72,51 @@ export class Backlog {
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
   }
 
-  /** The files that can begin now, and how many are not complete yet. */
-  async next(running: ReadonlyMap<string, unknown>): Promise<{ ready: Film[]; growing: number }> {
+  /** How long a scan would still exceed its share of the time. */
+  get msUntilScan(): number {
+    return this.#nextScanAt - performance.now();
+  }
+
+  /** Chooses up to `slots` files besides those that are `running`. It lists the folder only if that may find news. */
+  async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
+    if (this.#isOutdated === undefined || this.msUntilScan <= 0) {
+      const startedAt = performance.now();
+      if (this.#growing.size > 0 || (this.#isOutdated?.() ?? true)) await this.#list(running, slots);
+      this.#nextScanAt = startedAt + (performance.now() - startedAt) / SCAN_SHARE;
+    }
+    const ready = await this.#choose(running, slots);
+    const others = (names: Pick<ReadonlySet<string>, 'size' | 'has'>): number =>
+      names.size - [...running].filter((name) => names.has(name)).length;
+    return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
+  }
+
+  /** A listing may be a minute old, so each file is checked again just before its job. */
+  async #choose(running: ReadonlySet<string>, slots: number): Promise<Film[]> {
+    const chosen: Film[] = [];
+    for (const film of this.#due.values()) {
+      if (chosen.length >= slots) break;
+      if (running.has(film.name)) continue;
+      if (isAsListed(film)) chosen.push(film);
+      else this.#putBack(film);
+    }
+    const written = await writtenNow(chosen);
+    if (written.size === 0) return chosen;
+    for (const film of chosen) if (written.has(film.path)) this.#putBack(film);
+    return this.#choose(running, slots);
+  }
+
+  #putBack({ name }: Film): void {
+    this.#due.delete(name);
+    this.#growing.add(name);
+  }
+
+  async #list(running: ReadonlySet<string>, slots: number): Promise<void> {
     const { folder, out, options, voice } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
-    const { films, links, unnamed, skipped } = look(folder, out, options.subfolders === true, extensions);
+    this.#isOutdated = undefined;
+    const listedAt = Date.now();
+    const found = look(folder, out, options.subfolders === true, extensions);
+    const { films, links, unnamed, skipped } = found;
     const earlier = films
       .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
       .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
@@ -66,14 +126,18 @@ export class Backlog {
       if (voice.isNews(file, reason)) voice.tell({ event: 'skipped', file, reason });
     }
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
-    const open = films.filter((film) => !running.has(film.name) && !this.#isSettled(film));
+    const open = films.filter((film) => !this.#isSettled(film));
     const still = this.#stillness.sift(open, Date.now());
-    const written = running.size < options.atOnce ? await writtenNow(still) : new Set();
-    const ready = still.filter(({ path }) => !written.has(path));
-    const isReady = new Set(ready);
-    const news = open.filter((film) => !isReady.has(film) && voice.isNews(film.name, 'growing'));
+    // Before the wait, during which a job may end.
+    this.#due = new Map(still.map((film) => [film.name, film]));
+    this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
+    this.#isOutdated = outdatedCheck(found, listedAt);
+    const written = slots > 0 ? await writtenNow(still) : new Set();
+    for (const film of still) if (written.has(film.path)) this.#putBack(film);
+    const news = open.filter(
+      ({ name }) => this.#growing.has(name) && !running.has(name) && voice.isNews(name, 'growing'),
+    );
     if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
-    return { ready, growing: open.length - ready.length };
   }
 
   /** What `{out}` is for a file, relative to the output folder. */
@@ -108,6 +172,10 @@ export class Backlog {
   record(memo: Attempt, job: string, outcome: JobOutcome): void {
     this.#remember(memo, job, outcome);
     setAwaited(this.#stateDir, job, false);
+    const film = this.#due.get(memo.name);
+    if (film !== undefined && this.#isSettled(film)) this.#due.delete(memo.name);
+    // Only a new listing can tell that nothing is left.
+    if (this.#due.size === 0) this.#isOutdated = undefined;
   }
 
   #remember(memo: Attempt, job: string, outcome: JobOutcome): void {

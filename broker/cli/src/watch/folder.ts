@@ -41,6 +41,8 @@ export interface Look {
   readonly unnamed: readonly string[];
   /** Everything else, except sidecar files and housekeeping. */
   readonly skipped: readonly Skipped[];
+  /** By path: the folders that were listed, and the files that are skipped only because they are empty. */
+  readonly sources: ReadonlyMap<string, BigIntStats>;
 }
 
 /** A file or folder that is not encoded. */
@@ -76,6 +78,7 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
   const links: string[] = [];
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
+  const sources = new Map([[folder, statSync(folder, { bigint: true })]]);
   /** @returns why the entry is skipped */
   const take = (entry: Dirent, name: string, depth: number): string | undefined => {
     const path = join(folder, name);
@@ -87,11 +90,16 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
       if (except !== '' && isSameFile(path, except)) return undefined;
       if (!withSubfolders) return 'it is a folder; add --subfolders';
       if (depth >= MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
+      sources.set(path, seen);
       visit(name, depth + 1);
     } else if (!seen.isFile()) return 'it is not a regular file';
     else {
-      const reason = whyNotEncoded(entry.name, extensions) ?? (seen.size === 0n ? 'it is empty so far' : undefined);
+      const reason = whyNotEncoded(entry.name, extensions);
       if (reason !== undefined) return reason;
+      if (seen.size === 0n) {
+        sources.set(path, seen);
+        return 'it is empty so far';
+      }
       films.push({ name, path, ...factsOf(seen) });
     }
     return undefined;
@@ -128,7 +136,18 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
     links,
     unnamed,
     skipped,
+    sources,
   };
+}
+
+/** Whether the file is still the one that was listed, with the same size and time. */
+export function isAsListed({ path, mark, inode, device }: Film): boolean {
+  try {
+    const now = factsOf(lstatSync(path, { bigint: true }));
+    return now.mark === mark && now.inode === inode && now.device === device;
+  } catch {
+    return false;
+  }
 }
 
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {

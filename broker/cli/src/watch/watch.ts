@@ -21,7 +21,7 @@ import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
-import { type Attempt, Backlog } from './backlog.js';
+import { type Attempt, Backlog, type Work } from './backlog.js';
 import { feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
@@ -31,8 +31,6 @@ import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
 
 const LOOK_EVERY_MS = 2_000;
-/** Looking takes at most this part of the time, however many files there are. */
-const LOOK_SHARE = 0.05;
 /** The next try, when the cause was not the film. */
 const HELD_MS = 60_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
@@ -87,22 +85,19 @@ class Watcher {
     if (options.attached !== true) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
-      const startedAt = performance.now();
       // The look is valid for these jobs, although one may end during it.
       const inWork = this.#running.size;
-      const { ready, growing } = await this.#look();
-      const tookMs = performance.now() - startedAt;
-      const isHeld = Date.now() < this.#heldUntil;
-      for (const [at, film] of ready.slice(0, isHeld ? 0 : options.atOnce - inWork).entries()) {
-        if (!this.#isStopped) await this.#begin(film, ready.length - at - 1);
+      const { ready, waiting, growing } = await this.#look(this.#isHeld() ? 0 : options.atOnce - inWork);
+      for (const [at, film] of (this.#isHeld() ? [] : ready).entries()) {
+        if (!this.#isStopped) await this.#begin(film, waiting + ready.length - at - 1);
       }
-      const isBusy = inWork + ready.length + growing > 0;
+      const isBusy = inWork + ready.length + waiting + growing > 0;
       if (!isBusy && (wasBusy || options.once === true)) voice.tell({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
       // A host without work may end.
       if (this.#running.size === 0) await this.#leaveHost();
-      await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), tookMs / LOOK_SHARE));
+      await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), this.#backlog.msUntilScan));
     }
     if (this.#endless !== undefined) {
       await this.#leaveHost();
@@ -115,17 +110,20 @@ class Watcher {
     return options.once === true && this.#backlog.tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
   }
 
-  /** The films that can begin now, and how many are not complete yet. */
-  async #look(): Promise<{ ready: Film[]; growing: number }> {
+  #isHeld(): boolean {
+    return Date.now() < this.#heldUntil;
+  }
+
+  async #look(slots: number): Promise<Work> {
     const { folder, out, options } = this.setup;
     try {
       const gone = [folder, out || folder].find((path) => !isFolder(path));
       if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
-      return await this.#backlog.next(this.#running);
+      return await this.#backlog.next(new Set(this.#running.keys()), slots);
     } catch (error) {
       if (options.once === true) throw error;
       this.#hold((error as Error).message, SOON_MS);
-      return { ready: [], growing: 1 };
+      return { ready: [], waiting: 0, growing: 1 };
     }
   }
 

@@ -1,0 +1,105 @@
+/** Counts how often a watch lists a real folder. Its clocks are moved by hand. */
+import { appendFileSync, closeSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { dir } from '../../tests/host.js';
+import { Backlog } from './backlog.js';
+import { isRemote, look } from './folder.js';
+
+vi.mock('./folder.js', { spy: true });
+
+const NONE = new Set();
+const inFolder = (name) => join(dir, 'in', name);
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+  vi.resetAllMocks();
+  mkdirSync(inFolder('day'), { recursive: true });
+});
+afterEach(() => vi.useRealTimers());
+
+function watch(count) {
+  const names = Array.from({ length: count }, (_, at) => `${String(at).padStart(3, '0')}.txt`);
+  for (const name of names) writeFileSync(inFolder(name), 'x');
+  // The files have been there for a while.
+  vi.advanceTimersByTime(600_000);
+  const options = { task: 't', subfolders: true, settle: 0, stateDir: join(dir, 'state') };
+  const voice = { isNews: () => false, tell: () => undefined };
+  const backlog = new Backlog(
+    { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, voice },
+    () => undefined,
+  );
+  /** Waits for the next poll, and finishes the file that begins then. */
+  const poll = async (ms = 2_000) => {
+    vi.advanceTimersByTime(ms);
+    const [film] = (await backlog.next(NONE, 1)).ready;
+    if (film) backlog.record(backlog.attemptAt(film), 'job', { state: 'completed', result: null, resultJson: 'null' });
+    return film?.name;
+  };
+  const finishAll = async () => {
+    const begun = [];
+    for (let name = await poll(10); name !== undefined; name = await poll(10)) begun.push(name);
+    return begun;
+  };
+  return { names, backlog, poll, finishAll };
+}
+
+it('lists a folder once for all its files, and once to see that none is left', async () => {
+  const { names, finishAll } = watch(20);
+  expect(await finishAll()).toEqual(names);
+  expect(look).toHaveBeenCalledTimes(2);
+});
+
+it.each([
+  ['an unchanged local folder once a minute', undefined, 3],
+  ['a folder with a network share in it at every poll', true, 90],
+])('lists %s', async (_, isShare, listings) => {
+  const { poll, finishAll } = watch(3);
+  if (isShare) isRemote.mockReturnValue(true);
+  await finishAll();
+  look.mockClear();
+  for (let polls = 0; polls < 90; polls += 1) await poll();
+  expect(look).toHaveBeenCalledTimes(listings);
+});
+
+it.each([
+  ['a new file', 'new.txt'],
+  ['a new file in a subfolder', 'day/new.txt'],
+  ['a file that was empty', 'empty.txt'],
+  ['a recent file that is overwritten in place', '001.txt'],
+])('finds %s at the next poll', async (_, name) => {
+  writeFileSync(inFolder('empty.txt'), '');
+  const { poll, finishAll } = watch(3);
+  await finishAll();
+  expect(await poll()).toBeUndefined();
+  appendFileSync(inFolder(name), 'more');
+  expect(await poll()).toBe(name);
+});
+
+it("does not trust a folder's times within a tick of its last change", async () => {
+  const { poll } = watch(0);
+  vi.setSystemTime(vi.getRealSystemTime());
+  writeFileSync(inFolder('.DS_Store'), 'x');
+  await poll(0);
+  await poll(0);
+  expect(look).toHaveBeenCalledTimes(2);
+});
+
+it('begins no file that was changed, removed or opened for writing since the listing', async () => {
+  const { backlog, poll } = watch(110);
+  expect(await poll()).toBe('000.txt');
+  appendFileSync(inFolder('001.txt'), 'more');
+  const writer = openSync(inFolder('002.txt'), 'a');
+  onTestFinished(() => closeSync(writer));
+  expect(await backlog.next(NONE, 1)).toMatchObject({ ready: [{ name: '003.txt' }], waiting: 106, growing: 2 });
+  expect(look).toHaveBeenCalledTimes(1);
+  rmSync(inFolder('003.txt'));
+  expect(await poll()).toBe('004.txt');
+});
+
+it('offers a file again until it has an outcome, but not while it runs', async () => {
+  const { backlog } = watch(2);
+  expect(await backlog.next(NONE, 1)).toMatchObject({ ready: [{ name: '000.txt' }], waiting: 1 });
+  expect(await backlog.next(new Set(['000.txt']), 2)).toMatchObject({ ready: [{ name: '001.txt' }], waiting: 0 });
+  expect(await backlog.next(NONE, 1)).toMatchObject({ ready: [{ name: '000.txt' }], waiting: 1 });
+});
