@@ -6,12 +6,18 @@ export async function runShort(
   program: string,
   args: readonly string[],
   options: Pick<Options, 'env' | 'cwd' | 'input' | 'timeout' | 'killSignal'> = {},
-): Promise<{ readonly stdout: string; readonly stderr: string; readonly failure?: string }> {
+): Promise<{
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly failure?: string;
+  readonly timedOut?: boolean;
+}> {
   try {
     const { execa } = await import('execa');
     return await execa(program, args, { ...options, extendEnv: options.env === undefined, cleanup: false });
   } catch (error) {
     const { stdout = '', stderr = '', originalMessage, shortMessage, message } = error as Record<string, string>;
-    return { stdout, stderr, failure: String(originalMessage || shortMessage || message) };
+    const { timedOut = false } = error as { timedOut?: boolean };
+    return { stdout, stderr, failure: String(originalMessage || shortMessage || message), timedOut };
   }
 }

@@ -167,8 +167,11 @@ function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 
 async function checkConfiguration(options: PathOptions, file: string): Promise<[CheckResult, UpConfig | undefined]> {
   try {
     const config = await readConfig(hostPaths(options));
-    const faults = await checkParts(planParts(config, config.log_level, process.env));
-    return [faults.length === 0 ? pass('config', file) : fail('config', `${file}: ${faults.join('; ')}`, null), config];
+    const unchecked: string[] = [];
+    const faults = await checkParts(planParts(config, config.log_level, process.env), (text) => unchecked.push(text));
+    if (faults.length > 0) return [fail('config', `${file}: ${faults.join('; ')}`, null), config];
+    if (unchecked.length === 0) return [pass('config', file), config];
+    return [warn('config', `${file}: ${unchecked.join('; ')}`, 'run reelhost doctor again'), config];
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     const missing = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';

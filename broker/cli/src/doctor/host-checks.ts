@@ -9,7 +9,7 @@ import type { HostPaths } from '../config/paths.js';
 import { CommandError } from '../exit-codes.js';
 import { readDeviceKey } from '../host/device-key.js';
 import { formatBytes } from '../terminal/amounts.js';
-import { askProgram } from '../up/part-check.js';
+import { askProgram, UNANSWERED } from '../up/part-check.js';
 import { sqliteVersion } from '../version.js';
 
 const LOW_DISK_BYTES = 5 * 1024 ** 3;
@@ -44,6 +44,7 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
     { code: 'state_dir', causes: /state_dir$|^E/, pass: () => checkDisk(stateDir) },
     { code: 'socket', causes: /./, pass: () => pass('socket', socket) },
   ];
+  if (refusal?.code === UNANSWERED) return checks.map(({ code }) => skip(code, `the broker was ${refusal.reason}`));
   // A program that cannot even be loaded has no code.
   const first = refusal === null ? checks.length : checks.findIndex(({ causes }) => causes.test(refusal.code));
   const failed = Math.max(0, first);

@@ -10,7 +10,11 @@ import { requireStartable } from './part-check.js';
 type Settings = Readonly<Record<string, unknown>>;
 
 /** What a change of plans would do. @throws CommandError badConfig if a running host cannot take it */
-export async function checkReload(before: HostPlan, after: HostPlan): Promise<UpChanges> {
+export async function checkReload(
+  before: HostPlan,
+  after: HostPlan,
+  warn?: (text: string) => void,
+): Promise<UpChanges> {
   const { file } = after.config.source ?? after.config;
   const fixed = differing(fixedSettings(before), fixedSettings(after));
   if (fixed.length > 0) {
@@ -22,6 +26,7 @@ export async function checkReload(before: HostPlan, after: HostPlan): Promise<Up
   await requireStartable(
     file,
     after.parts.filter(({ name }) => toStart.includes(name)),
+    warn,
   );
   const applied = differing(liveSettings(before), liveSettings(after)).filter((name) => !toStart.includes(name));
   return { ...changes, applied };

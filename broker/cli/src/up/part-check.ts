@@ -7,28 +7,53 @@ import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { PartPlan } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
+import { remark } from '../terminal/terminal.js';
 
 const ANSWER_WITHIN_MS = 20_000;
+/** Each check is a Node process. */
+const CHECKS_AT_ONCE = 4;
 
-/** One sentence for each part that could not start. */
-export async function checkParts(plans: readonly PartPlan[]): Promise<string[]> {
+/** The {@link Refusal.code} of a program that has not answered. That says nothing about its flags and files. */
+export const UNANSWERED = 'check_timeout';
+
+/** One sentence for each part that could not start. `warn` gets one for each part that could not be checked. */
+export async function checkParts(
+  plans: readonly PartPlan[],
+  warn: (text: string) => void = (text) => remark(`warning: ${text}`),
+): Promise<string[]> {
   // The processes of one block are all the same.
   const kinds = new Map(
     plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
   );
-  const faults = await Promise.all([...kinds.values()].map(faultOf));
-  return faults.filter((fault) => fault !== null);
+  const refusals = new Map<PartPlan, Refusal | null>();
+  const unchecked = kinds.values();
+  const checkInTurn = async (): Promise<void> => {
+    for (const plan of unchecked) refusals.set(plan, await refusalOf(plan));
+  };
+  await Promise.all(Array.from({ length: CHECKS_AT_ONCE }, checkInTurn));
+  const faults: string[] = [];
+  for (const plan of kinds.values()) {
+    const refusal = refusals.get(plan);
+    if (refusal?.code === UNANSWERED) warn(`${plan.name}: ${refusal.reason}`);
+    else if (refusal != null) faults.push(`${plan.name}: ${refusal.reason}`);
+  }
+  return faults;
 }
 
 /** @throws CommandError badConfig, which lists every part that could not start */
-export async function requireStartable(file: string, plans: readonly PartPlan[]): Promise<void> {
-  const faults = await checkParts(plans);
+export async function requireStartable(
+  file: string,
+  plans: readonly PartPlan[],
+  warn?: (text: string) => void,
+): Promise<void> {
+  const faults = await checkParts(plans, warn);
   if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${faults.join('\n  ')}`);
 }
 
-async function faultOf(plan: PartPlan): Promise<string | null> {
-  const fault = missingProgram(plan) ?? (plan.isOurs ? (await askProgram(plan))?.reason : null);
-  return fault == null ? null : `${plan.name}: ${fault}`;
+async function refusalOf(plan: PartPlan): Promise<Refusal | null> {
+  const reason = missingProgram(plan);
+  if (reason !== null) return { code: '', reason };
+  return plan.isOurs ? askProgram(plan) : null;
 }
 
 /** Why a program of ours cannot start. */
@@ -46,8 +71,12 @@ export async function askProgram(
   // What follows `--` is a task's own command.
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const checking = [...args.slice(0, end), '--check', ...args.slice(end)];
-  const { failure, stderr } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
+  const { failure, stderr, timedOut } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
   if (failure === undefined) return null;
+  if (timedOut === true) {
+    const reason = `not checked, because it gave no answer within ${ANSWER_WITHIN_MS / 1_000} s; the host may be busy`;
+    return { code: UNANSWERED, reason };
+  }
   const lines = stderr.trim().split('\n');
   const usage = lines[0]?.replace(/^(?:error|reelhost): /, '');
   return refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage || failure };
