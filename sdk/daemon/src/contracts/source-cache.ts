@@ -33,9 +33,11 @@ export const STALLED_SOURCE_MS = 5_000;
 
 /** No transfer lives this long without a byte. */
 const ABANDONED_MS = 10 * 60_000;
-/** Each stage lists the folder. Small entries are limited by number, so that they cannot evict the large ones. */
+/** A listing reads every entry. Small entries are limited by number, so that they cannot evict the large ones. */
 const MAX_SMALL_ENTRIES = 1_000;
 const SMALL_BYTES = 1024 ** 2;
+/** A large folder is listed again once it has grown by this part, so the cost of a new entry does not depend on its size. */
+const GROWTH_PER_LISTING = 0.01;
 /** What programs can write between two looks at the disk. A small disk keeps an eighth of its size. */
 const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;
 
@@ -57,6 +59,8 @@ export class SourceCacheFolder {
   #settling: Promise<void> | undefined;
   #laggingBytes = 0;
   #isExhausted = false;
+  /** What {@link admit} may still add under this limit without a listing. */
+  #allowance = { limitBytes: 0, entries: 0, bytes: 0 };
 
   constructor(private readonly stateDir: string) {
     this.path = join(stateDir, 'source-cache');
@@ -120,9 +124,29 @@ export class SourceCacheFolder {
 
   /** Evicts down to `limitBytes`, but spares running downloads. @returns false, and evicts nothing, if they alone exceed it */
   trim(limitBytes: number): boolean {
+    return this.#trim(this.#entries(), limitBytes, 0) >= 0;
+  }
+
+  /** Like {@link trim}, for an unfinished entry that has just got the length `bytes`. It also makes room for the next ones. */
+  admit(limitBytes: number, bytes: number): boolean {
+    const left = this.#allowance;
+    if (left.limitBytes === limitBytes && left.entries > 0 && left.bytes >= bytes) {
+      this.#allowance = { limitBytes, entries: left.entries - 1, bytes: left.bytes - bytes };
+      return true;
+    }
     const entries = this.#entries();
-    if (sum(entries.filter(isRunning).map(({ bytes }) => bytes)) > limitBytes) return false;
-    let excessBytes = sum(entries.map(({ bytes }) => bytes)) - limitBytes;
+    const coming = Math.floor(entries.length * GROWTH_PER_LISTING);
+    const comingBytes = coming === 0 ? 0 : limitBytes * GROWTH_PER_LISTING;
+    const roomBytes = this.#trim(entries, limitBytes, comingBytes);
+    this.#allowance = { limitBytes, entries: coming, bytes: Math.min(comingBytes, roomBytes) };
+    return roomBytes >= 0;
+  }
+
+  /** Tries to leave `spareBytes` of the limit free. @returns what is free, which is negative if the limit is exceeded */
+  #trim(entries: readonly Entry[], limitBytes: number, spareBytes: number): number {
+    const runningBytes = sum(entries.filter(isRunning).map(({ bytes }) => bytes));
+    if (runningBytes > limitBytes) return limitBytes - runningBytes;
+    let excessBytes = sum(entries.map(({ bytes }) => bytes)) + spareBytes - limitBytes;
     let excessSmall = entries.filter(({ bytes }) => bytes < SMALL_BYTES).length - MAX_SMALL_ENTRIES;
     for (const entry of entries) {
       if (isRunning(entry)) continue;
@@ -132,7 +156,7 @@ export class SourceCacheFolder {
       excessBytes -= entry.bytes;
       if (isSmall) excessSmall -= 1;
     }
-    return excessBytes <= 0;
+    return spareBytes - excessBytes;
   }
 
   /** The free space beyond `reserveBytes` and the headroom. While it is negative, the cache must shrink. */

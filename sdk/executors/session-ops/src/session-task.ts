@@ -12,7 +12,7 @@ import { abortReason, type OpRun, type OpTable, type Services } from './ops/op.j
 import { publish, stage } from './ops/transfer-ops.js';
 import { holdAware } from './process/work-hold.js';
 import { MAX_DEPTH } from './session/disk-usage.js';
-import { folderFiles, takeOverFolder } from './session/folder-files.js';
+import { type FolderFiles, folderFiles, takeOverFolder } from './session/folder-files.js';
 import { checkSessionDir } from './session/session-path.js';
 import { unpin } from './session/unpin.js';
 
@@ -62,17 +62,20 @@ export async function runSessionOp<S extends Services>(
   // The folder is named after the session. An order that says otherwise gets no other session's files.
   const { dir } = job.session;
   const session = { id: basename(dir), dir, spec: job.session.spec };
+  // Set if the op changes nothing but its target, so that the rest of the session need not be walked.
+  let staged: FolderFiles | undefined;
   try {
     // `close` removes everything, and must work in a folder that cannot be searched.
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
     const cache = context.terms && services.sourceCache?.(context.terms);
     const canPin = (): boolean => context.mayPin === true && services.canPin?.() === true;
+    const onHost = folderFiles(dir, { ...services, canPin, hostReserveBytes: reserve });
+    const files = (await services.openFiles?.(session, job.op, context.signal)) ?? onHost;
+    if (op === stage && files === onHost) staged = onHost;
     const run: OpRun<S> = {
       cache,
-      files:
-        (await services.openFiles?.(session, job.op, context.signal)) ??
-        folderFiles(dir, { ...services, canPin, hostReserveBytes: reserve }),
+      files,
       sessionDir: dir,
       maxOutputBytes: job.session.maxOutputBytes ?? Number.POSITIVE_INFINITY,
       hostReserveBytes: reserve,
@@ -87,7 +90,8 @@ export async function runSessionOp<S extends Services>(
       await unpin(run, [...(await listPins(dir, services.sessionMaxFiles)).keys()]);
     const result = await op(job.args, run);
     // A session outlives a reboot, and its next op builds on this one's files.
-    if (!READING_OPS.has(job.op))
+    if (staged !== undefined) await staged.flushTargets();
+    else if (!READING_OPS.has(job.op))
       await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
     return result;
   } catch (error) {
@@ -109,6 +113,7 @@ export async function runSessionOp<S extends Services>(
     });
   } finally {
     // What stays goes with the session.
-    if (!READING_OPS.has(job.op)) await releaseUnusedPins(dir, services.sessionMaxFiles).catch(() => undefined);
+    if (staged?.mayHaveUnusedPins() ?? !READING_OPS.has(job.op))
+      await releaseUnusedPins(dir, services.sessionMaxFiles).catch(() => undefined);
   }
 }

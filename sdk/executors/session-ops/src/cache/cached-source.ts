@@ -136,7 +136,7 @@ export class CachedSource {
       publishContent(pinPath, this.path);
       renameSync(trailerPath, this.path);
       await flushFolder(dirname(this.path));
-    }
+    } else rmSync(trailerPath);
     // A second truncation would change the modification time, which fails another job's upload of its pin.
     if (lstatSync(pinPath).size > this.facts.bytes) truncateSync(pinPath, this.facts.bytes);
   }

@@ -182,11 +182,11 @@ export class SourceSlot {
   /** The disk must hold the session's file too. Nothing is evicted for an entry that could not stay. */
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
-    const cachedBytes = folder.usage().bytes;
-    const fitsDisk =
-      folder.slackBytes(options.reserveBytes) + (mayEvict ? folder.freeableBytes() : 0) >= comingBytes * 2;
-    const fitsLimit = bytes + (mayEvict ? 0 : cachedBytes) <= this.limitBytes;
-    return fitsLimit && fitsDisk && folder.trim(this.limitBytes);
+    const missingBytes = comingBytes * 2 - folder.slackBytes(options.reserveBytes);
+    const fitsDisk = missingBytes <= 0 || (mayEvict && folder.freeableBytes() >= missingBytes);
+    const fitsLimit = bytes + (mayEvict ? 0 : folder.usage().bytes) <= this.limitBytes;
+    if (!fitsLimit || !fitsDisk) return false;
+    return mayEvict ? folder.admit(this.limitBytes, bytes) : folder.trim(this.limitBytes);
   }
 
   #remember(hasPassed: boolean): void {

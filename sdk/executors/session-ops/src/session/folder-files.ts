@@ -43,10 +43,20 @@ export interface FolderBounds {
   canPin?(): boolean;
 }
 
+/** An op that writes only through `target` can use these instead of walking the session. */
+export interface FolderFiles extends SessionFiles {
+  /** Flushes each target, and the names that lead to it. Call it once all of them are finished. */
+  flushTargets(): Promise<void>;
+  /** Whether a target was a pin before, or a new pin has got no name. */
+  mayHaveUnusedPins(): boolean;
+}
+
 /** The files below `folder`, an absolute path. */
-export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles {
+export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
   const mark = join(folder, DOWNLOAD_MARK);
+  const targets: string[] = [];
   let downloads = 0;
+  let loosePins = 0;
 
   async function marked<File extends Pick<IncomingFile, 'close'>>(begin: () => Promise<File>): Promise<File> {
     if (!exists(mark)) writeFileSync(mark, '', { flag: 'wx', mode: 0o600 });
@@ -67,6 +77,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
   async function newPin(name: string): Promise<NewPin> {
     makePrivateFolder(pinFolderOf(folder), { flush: false });
     const path = newPinPath(folder);
+    loosePins += 1;
     const finish = async (): Promise<void> => {
       await Promise.all([flushFile(path), flushFolder(dirname(path)), flushFolder(dirname(folder))]);
       const partial = partialBeside(join(folder, name));
@@ -75,6 +86,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
         return { close: () => unlink(partial).catch(() => undefined) };
       });
       await rename(partial, join(folder, name)).finally(link.close);
+      loosePins -= 1;
     };
     const create = async (): Promise<IncomingFile> => {
       const file = await marked(() => newFile(path));
@@ -98,7 +110,10 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
       const name = sessionNames(path).join('/');
       const absolute = join(folder, name);
       // A new file replaces the link to a pin, and is never written through it.
-      const bytes = (await resolvePin(folder, path))?.stats.size ?? (await resolveTarget(folder, path)).bytes;
+      const pin = await resolvePin(folder, path);
+      const bytes = pin?.stats.size ?? (await resolveTarget(folder, path)).bytes;
+      if (pin !== undefined) loosePins += 1;
+      targets.push(name);
       return {
         bytes,
         ...(bounds.canPin?.() && { pin: () => newPin(name) }),
@@ -116,6 +131,14 @@ export function folderFiles(folder: string, bounds: FolderBounds): SessionFiles 
       };
     },
     clear: () => emptyFolder(folder).finally(() => removeTree(pinFolderOf(folder))),
+    async flushTargets() {
+      for (const name of targets) {
+        await flushFile(join(folder, name));
+        for (let above = dirname(name); above !== '.'; above = dirname(above)) await flushFolder(join(folder, above));
+      }
+      await Promise.all([folder, dirname(folder)].map(flushFolder));
+    },
+    mayHaveUnusedPins: () => loosePins > 0,
   };
 }
 
