@@ -246,6 +246,8 @@ export interface Execute extends Base<'execute'> {
   /** For a step and its parts: the limit of its standard output, and the rules that it inherits. */
   readonly step_rules?: Pick<TaskPolicy, 'ignore_pause' | 'cpu_priority'> & {
     readonly max_output_bytes?: number | undefined;
+    /** The op that the step runs within flushes the step's files in its session. */
+    readonly session_flushed?: boolean | undefined;
   };
   readonly session_id?: string;
 }

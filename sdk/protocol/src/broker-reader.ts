@@ -184,5 +184,6 @@ function readStepRules(rules: Readonly<Record<string, unknown>>): NonNullable<Ex
     max_output_bytes: typeof bytes === 'number' && bytes > 0 ? bytes : undefined,
     ignore_pause: ignoresPause === true || undefined,
     cpu_priority: readCpuPriority(priority),
+    ...(rules['session_flushed'] === true && { session_flushed: true }),
   };
 }

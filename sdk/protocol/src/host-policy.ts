@@ -57,6 +57,8 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly idle_stop_ms?: number | undefined;
   /** It is on standby from the broker's start, with these tasks. */
   readonly standby_tasks?: readonly string[] | undefined;
+  /** It flushes what the steps of its ops write into the session. The broker only passes this on to those steps. */
+  readonly flushes_steps?: boolean | undefined;
 }
 
 /** The runtime id with which the supervisor watches the registry. Any other subscriber keeps executors running. */
@@ -155,6 +157,7 @@ const KEYS = {
     'draining',
     'idle_stop_ms',
     'standby_tasks',
+    'flushes_steps',
   ],
 };
 

@@ -120,7 +120,9 @@ function planOffers(host: Host): PartPlan[] {
     name,
     workingDir: '/',
   });
-  return [plan('offers', offers), ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
+  const server = plan('offers', offers);
+  const rules = { ...server.rules, flushes_steps: true };
+  return [{ ...server, rules }, ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
 }
 
 export function hasFfmpeg({ executor }: UpConfig): boolean {

@@ -69,3 +69,10 @@ it('a watched folder gets its flags, and its own command stays behind them', () 
   expect(() => checkConfig(text, places)).toThrow('watch[0]: give either preset or command');
   expect(() => checkConfig(`${text}preset = "web"`, places)).toThrow('watch[0].preset');
 });
+
+it('only the component that serves offered tasks flushes the files of its steps', () => {
+  const bridge = '[bridge]\ngateway = "wss://g.example"\ndevice_id = "d"\ndevice_key = "k"\n';
+  const task = '[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';
+  const parts = planParts(checkConfig(bridge + task, places), 'info', {});
+  expect(parts.filter(({ rules }) => rules?.flushes_steps).map(({ name }) => name)).toEqual(['offers']);
+});

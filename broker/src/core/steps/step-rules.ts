@@ -19,5 +19,6 @@ export function stepRulesOf(core: Core, job: Job): Execute['step_rules'] {
     max_output_bytes: core.settings.maxStepOutputBytes,
     ignore_pause: rules.some((each) => each?.ignore_pause) || undefined,
     cpu_priority: rules.find((each) => each?.cpu_priority)?.cpu_priority,
+    session_flushed: ancestors.some(({ terms }) => executors.get(terms.name ?? '')?.flushes_steps) || undefined,
   };
 }

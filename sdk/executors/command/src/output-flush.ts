@@ -46,7 +46,8 @@ const NOT_FLUSHABLE =
   /(?:Invalid (?:argument|input)|not (?:supported|implemented|permitted)|Permission denied|Bad file descriptor)$/i;
 
 /** @throws TaskError `flush_failed`, or the reason of the job's signal */
-export async function flushRun(run: FinishedRun, job: TaskContext, scripts: ScriptPool): Promise<void> {
+export async function flushRun(finished: FinishedRun, job: TaskContext, scripts: ScriptPool): Promise<void> {
+  const run = { ...finished, outputs: outputsToFlush(finished, job) };
   if (run.outputs?.length === 0) return;
   const shown = setTimeout(() => job.progress({ stage: 'flushing to disk' }), SHOWN_AFTER_MS);
   const late = new AbortController();
@@ -63,6 +64,12 @@ export async function flushRun(run: FinishedRun, job: TaskContext, scripts: Scri
     clearTimeout(shown);
     job.signal.removeEventListener('abort', onAbort);
   }
+}
+
+/** The op of an offered task flushes the files in its session one by one, so no file system has to be flushed for them. */
+function outputsToFlush({ outputs }: FinishedRun, { stepRules, terms }: TaskContext): FinishedRun['outputs'] {
+  if (stepRules?.session_flushed !== true) return outputs;
+  return (outputs ?? []).filter((path) => !path.startsWith(`${terms.sessionsDir}/`));
 }
 
 async function flush(
