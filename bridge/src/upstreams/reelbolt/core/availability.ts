@@ -10,7 +10,7 @@ import { isOwnGateway } from './gateway-kind.js';
 import { beginHandover } from './handover.js';
 import { beat } from './leases.js';
 import { modelsChangedAt } from './relay/model-offer.js';
-import { isBoundToReplica, waitsForOps } from './replica.js';
+import { isBoundToReplica } from './replica.js';
 import type { BridgeState, Obstacle, OpenLink } from './state.js';
 import { freeSlots, hasCalls, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
 
@@ -93,7 +93,7 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   if (link.successor !== null || now < link.renewAfter) return;
   const isRecovered = now >= recoveredAt(state, link);
   const isNeeded = isRecovered || now >= outdatedAt(state, link);
-  if ((!isNeeded && now < modelsOutdatedAt(state, link)) || waitsForOps(turn)) {
+  if (!isNeeded && now < modelsOutdatedAt(state, link)) {
     link.renewalWaitsSince = null;
     return;
   }

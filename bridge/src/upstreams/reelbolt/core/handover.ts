@@ -16,7 +16,7 @@ import { awaitWelcome, DIAL_MS, detach, WELCOME_MS } from './connection.js';
 import { declaredOf, sayHello } from './hello.js';
 import { declineAll } from './offers.js';
 import { answerDeferred } from './ops.js';
-import { isBoundToReplica, isCloseDeferred, waitsForOps } from './replica.js';
+import { isBoundToReplica, isCloseDeferred } from './replica.js';
 import type { OpenLink, Successor } from './state.js';
 import { hasCalls, log, openLink, type Turn } from './turn.js';
 
@@ -55,7 +55,7 @@ export function handOverWhenDue(turn: Turn): void {
   const { at, auth } = link.successor.upgrade;
   if (state.drain !== null) return successorFailed(turn, link, 'this runner is shutting down');
   if (now >= giveUpAt) return dropSuccessor(turn, link, MIN_RETRY_MS);
-  if (waitsForOps(turn) || !isGap(turn, link.successor, at)) return;
+  if (!isGap(turn, link.successor, at)) return;
   declineAll(turn, { reason: 'busy', message: 'this runner reconnects' });
   const failure = sayHello(turn, auth, generation);
   if (failure !== null) return successorFailed(turn, link, failure);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { statusOf } from './index.js';
-import { JOB, Rig } from './rig.test-kit.js';
+import { JOB, media, Rig } from './rig.test-kit.js';
 
 const HELD = [{ jobId: JOB, leaseEpoch: 1 }];
 const OTHER = { gatewayInstance: 'gw-b' };
@@ -10,7 +10,7 @@ function resumed(): Rig {
   const rig = new Rig({ slots: 2 }).atReelBolt().answered().held().running('op-1');
   return rig.input({ kind: 'pauseChanged', paused: true }).mark().input({ kind: 'pauseChanged', paused: false });
 }
-const idle = (): Rig => resumed().settled('op-1').advance(2_000);
+const idle = (): Rig => resumed().settled('op-1');
 const closing = (): Rig => resumed().settled('op-1').running('c', 'close').settled('c', '{}');
 /** The connections on which the op was answered. */
 const answers = ({ sent }: Rig, opId: string): number[] =>
@@ -18,17 +18,26 @@ const answers = ({ sent }: Rig, opId: string): number[] =>
     .filter(({ message }) => message.type === 'op.response' && message.payload.opId === opId)
     .map((one) => one.generation);
 
-it('a resume dials only when the session is idle, and the status says so', () => {
-  const rig = resumed().advance(5_000);
+it('a resume during an op frees the other slot at once, and the op is answered on the new connection', () => {
+  const rig = resumed();
+  expect(rig.did('dial')).toHaveLength(1);
   expect(statusOf(rig.state, rig.now).reason).toContain('sees it as paused until');
-  expect(rig.settled('op-1').advance(1_900).did('dial')).toEqual([]);
-  expect(answers(rig, 'op-1')).toEqual([1]);
-  expect(rig.advance(100).did('dial')).toHaveLength(1);
   expect(statusOf(rig.welcome(HELD).state, rig.now)).toMatchObject({ freeSlots: 1, reason: null });
+  expect(answers(rig.op('op-1').settled('op-1'), 'op-1')).toEqual([2]);
 });
 
-it('an op that arrives during the dial delays the hello', () => {
-  expect(idle().running('op-2').input(upgraded).advance(5_000).of('hello')).toHaveLength(1);
+it('a job type whose executor is lost is withdrawn during the op of another job', () => {
+  const attributes = { container: 'docker', runtimeImageDigest: `sha256:${'0'.repeat(64)}`, maxOutputBytes: 1_000 };
+  const rig = new Rig({ slots: 2 });
+  rig.gatewayKind = 'reelbolt';
+  rig.brokerUp([media(), { tasks: { 'reelbolt.remotion.workspace-session.v1': { attributes } } }]).welcome();
+  rig.answered().held().running('op-1');
+  rig
+    .input({ kind: 'runtimesChanged', runtimes: [media()] })
+    .advance(5_000)
+    .input(upgraded);
+  const offersRemotion = ({ payload }) => payload.capabilities.jobTypes.includes('remotion.workspace-session');
+  expect(rig.of('hello').map(offersRemotion)).toEqual([true, false]);
 });
 
 it('the 4409 of the same replica may come before its welcome', () => {

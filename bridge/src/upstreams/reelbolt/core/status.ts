@@ -88,7 +88,7 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (link.isPausedByOperator) return ['connected', "paused by the gateway's operator"];
   if (drainsForCancel(state)) return ['connected', 'takes no jobs for 2 minutes after a cancel'];
   if (isDrainOutdated(state) && isBoundToReplica(state))
-    return ['connected', 'the gateway sees it as paused until its jobs are idle or done'];
+    return ['connected', 'the gateway sees it as paused until it has reconnected'];
   if (state.capabilities.jobTypes.length === 0)
     return ['connected', 'no executor serves a job type of the gateway: no work can be taken'];
   return ['connected', link.gatewayDrains ? 'the gateway drains this connection' : null];
