@@ -15,7 +15,7 @@ import { suspendClock, systemClocks } from './link/suspend-clock.js';
 import { ModelServer } from './model/model-server.js';
 import type { BridgeOptions } from './options.js';
 import { pollOwnerCancels } from './owner-cancels.js';
-import { pauseDetails } from './pause-details.js';
+import { coreTime, pauseDetails } from './pause-details.js';
 import { openStatusFile } from './status-file.js';
 import { BrokerLink } from './work/broker-link.js';
 
@@ -44,6 +44,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
       holdsRunning: state.holdsRunning,
       isPausedNow: isPausedNow(state),
       details,
+      leavesBy: coreTime(state.leavesBy, clock.now()) ?? undefined,
     });
     // Not at the next tick: a job may be accepted before it, while the file still says "paused, and no jobs".
     statusFile.update();

@@ -6,17 +6,19 @@ import type { PauseDetails } from './core/upstream.js';
 /** Undefined while the gate is open. `now` is the time of the core's clock, which the result uses too. */
 export function pauseDetails(stateDir: string, gate: WorkGate, now: number): PauseDetails | undefined {
   if (gate.isOpen || gate.code === null) return undefined;
-  const coreTime = (wallTime: string | null | undefined): number | null => {
-    const at = Date.parse(wallTime ?? '');
-    return Number.isNaN(at) ? null : now + at - Date.now();
-  };
   const isOwner = gate.code === 'owner';
   return {
     code: gate.code,
     note: isOwner ? gate.note : null,
-    since: isOwner ? coreTime(requestedAt(stateDir)) : null,
-    until: coreTime(gate.until),
+    since: isOwner ? coreTime(requestedAt(stateDir), now) : null,
+    until: coreTime(gate.until, now),
   };
+}
+
+/** Converts an RFC 3339 time to the core's clock, which shows `now`. */
+export function coreTime(wallTime: string | null | undefined, now: number): number | null {
+  const at = Date.parse(wallTime ?? '');
+  return Number.isNaN(at) ? null : now + at - Date.now();
 }
 
 function requestedAt(stateDir: string): string | undefined {

@@ -30,6 +30,8 @@ export type UpstreamInput =
       readonly isPausedNow?: boolean;
       readonly details?: PauseDetails | undefined;
       readonly holdsRunning?: boolean;
+      /** Until then `reelhost leave` waits for the jobs. */
+      readonly leavesBy?: number | undefined;
     }
   | { readonly kind: 'ownerCancelled'; readonly jobId: string; readonly epoch: number }
   /** A signal asked the process to end. The second one means: at once. */

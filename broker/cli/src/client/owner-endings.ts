@@ -1,5 +1,6 @@
 /** What it costs a gateway's job when the host's owner takes the host back, from the facts that the bridge records. */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
+import { isPausedNow, type WorkGate } from '@reelhost/daemon/work-gate';
 import { count, formatMoment } from '../terminal/amounts.js';
 
 /** The reasons with which the bridge closes the job's session. */
@@ -27,6 +28,10 @@ export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
   ...FAILED_RUNS,
   [HANDED_BACK_REASON, 'handed back to the gateway'],
   ['workspace_expired', 'its lease expired, so its workflow run failed unless the gateway replayed it'],
+  [
+    'workspace_timed_out',
+    'its session ended during a pause, so its workflow run failed unless the gateway replayed it',
+  ],
   ['lease_lost', 'this host lost its lease'],
 ]);
 
@@ -37,18 +42,30 @@ export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine 
 export const OLDER_BRIDGE =
   'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
 
-export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> & Pick<BridgeJob, 'continuesAt'>;
+export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> &
+  Pick<BridgeJob, 'continuesAt' | 'isReplayed'>;
 
-/** The jobs that `pause --now` suspends, the most urgent first. */
+/** The jobs that `pause --now` keeps, the most urgent first. */
 export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
   return jobs
     .filter((job): job is Job & PauseLimits => job.resumeBy !== undefined && job.finishBy !== undefined)
     .sort((a, b) => a.resumeBy.localeCompare(b.resumeBy));
 }
 
+/** Those of them that `pause --now` suspends, which are all but Remotion sessions. */
+export function withSuspendLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
+  return withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed !== true);
+}
+
+/** Those for which this pause is a risk. Any pause keeps the engine from rebuilding a Remotion session here. */
+export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJob & PauseLimits)[] {
+  return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
+}
+
 /** `resume and finish by 10:42, or its workflow run fails`. Only a bridge of 0.5.0 reports two different times. */
-export function describePauseLimits({ resumeBy, finishBy }: PauseLimits): string {
+export function describePauseLimits({ resumeBy, finishBy, isReplayed }: PauseLimits): string {
   const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
+  if (isReplayed === true) return `its session ends at ${finish}; resume earlier, or its workspace is lost`;
   return `resume ${resume === finish ? '' : `by ${resume} `}and finish by ${finish}, or its workflow run fails`;
 }
 
@@ -81,12 +98,13 @@ export function runPriceLines(remote: readonly BridgeJob[]): string[] {
   ];
 }
 
-/** The price of ending the bridge while the host runs on. Nothing continues suspended jobs for that. */
+/** The price of ending the bridge while the host runs on. */
 export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
   const runs = endedNow(remote).failedRuns.length;
-  if (runs === 0) return [];
+  const hasSession = endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length > 0;
   return [
-    `${count(runs, 'job')} must finish within drain_limit_sec, or the workflow run fails`,
-    ...(isSuspended ? ['suspended jobs cannot finish until "reelhost resume"'] : []),
+    ...(runs === 0 ? [] : [`${count(runs, 'job')} must finish within drain_limit_sec, or the workflow run fails`]),
+    ...(runs > 0 && isSuspended ? ["the gateway's suspended jobs continue, so that they can finish"] : []),
+    ...(hasSession ? [`if this ends a Remotion session, its ${NEEDS_ANOTHER_MACHINE}`] : []),
   ];
 }

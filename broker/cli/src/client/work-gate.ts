@@ -36,6 +36,14 @@ export function writePause(stateDir: string, change: PauseChange | null): void {
   writeHostFile(stateDir, 'bridgeControl', control);
 }
 
+/** Records in the pause in force until when `leave` waits for the gateway's jobs. Undefined removes that time. */
+export function writeLeavesBy(stateDir: string, leavesBy: string | undefined): void {
+  const gate = readGate(stateDir);
+  if (gate.code !== 'owner' || gate.leavesBy === leavesBy) return;
+  const { leavesBy: _, ...pause } = JSON.parse(readHostFile(stateDir, 'bridgeControl')) as BridgeControlFile;
+  writeHostFile(stateDir, 'bridgeControl', { ...pause, ...(leavesBy !== undefined && { leavesBy }) });
+}
+
 type PauseFields = Pick<BridgeControlFile, 'now' | 'note' | 'until' | 'untilUptimeSec'>;
 
 function fieldsOf(change: PauseChange, earlier: PauseFields): PauseFields {

@@ -81,6 +81,15 @@ it('says how long a job that nobody replays can wait, and warns of a longer paus
   expect(effectOf(work, { jobs: [], modelRequests: 0 }, [], 0).handedBack).toEqual([]);
 });
 
+it('says when an idle Remotion session ends, and does not call it suspended', () => {
+  const work = { jobs: [{ ...compile, resumeBy: at(42), isReplayed: true, staysInPause: true }], modelRequests: 0 };
+  const effect = effectOf(work, work, [], 0);
+  expect(effect).toMatchObject({ suspended: [], notSuspended: [{ resumeBy: at(42), finishBy: at(42) }] });
+  const text = describeEffect(effect, false, at(43)).join('\n');
+  expect(text).toMatch(/its session ends at .*10:42; resume earlier.*This pause ends too late/s);
+  expect(text).not.toMatch(/compile|Transfers/);
+});
+
 it('says what the next bridge will do while none runs', () => {
   const jobs = [{ ...remote('b', 'gateway', 'Trailer'), isReplayed: true }];
   const work = { jobs, modelRequests: 0, isBridgeDown: true };

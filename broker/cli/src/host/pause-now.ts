@@ -14,6 +14,7 @@ import {
   PAUSE_TOO_LONG_REASON,
   type PauseLimits,
   withPauseLimits,
+  withSuspendLimits,
 } from '../client/owner-endings.js';
 import type { RunningHost } from '../config/paths.js';
 import { count } from '../terminal/amounts.js';
@@ -29,6 +30,7 @@ const MAX_JOBS_SHOWN = 10;
 const NAME_CHARS = 64;
 const SOME_OPS_RUN = 'Transfers and short ops run on, and a long op continues before it times out.';
 const REMOTION_RUNS_ON = `Remotion runs on. If you cancel it, its ${NEEDS_ANOTHER_MACHINE}`;
+const BRIDGE_DRAINS = 'It runs on, because the bridge is stopping and waits for it.';
 const CANCEL_FAILS_RUN = 'Cancelling an analysis or a compile fails its workflow run.';
 const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
 const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
@@ -46,12 +48,8 @@ interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<Pause
   readonly staysInPause?: true;
 }
 
-interface RemoteJob extends NamedJob {
-  readonly isReplayed?: boolean | undefined;
-}
-
 export interface RemoteWork {
-  readonly jobs: readonly RemoteJob[];
+  readonly jobs: readonly NamedJob[];
   /** The gateway's bridge is down, and `jobs` has those whose leases it left for the next one. */
   readonly isBridgeDown?: boolean;
   readonly modelRequests: number;
@@ -75,12 +73,13 @@ export interface PauseEffect {
 }
 
 export async function readRemoteWork(host: RunningHost): Promise<RemoteWork> {
-  const jobs: RemoteJob[] = [];
+  const jobs: NamedJob[] = [];
   let modelRequests = 0;
   let isBridgeDown = false;
   for (const bridge of BRIDGES) {
     const status = await readBridgeStatus(host.stateDir, Date.now(), bridge);
     const from = bridge === 'bencher' ? bridge : 'gateway';
+    const isDraining = status.alive && status.state === 'draining';
     for (const job of status.jobs) {
       const { jobId, jobType, name, ending, isReplayed, staysInPause, resumeBy, finishBy, continuesAt } = job;
       if (ending || !(status.alive || (from === 'gateway' && isLeased(status, job)))) continue;
@@ -92,6 +91,7 @@ export async function readRemoteWork(host: RunningHost): Promise<RemoteWork> {
         ...(resumeBy && finishBy && { resumeBy, finishBy }),
         ...(continuesAt && { continuesAt }),
         ...(staysInPause && { staysInPause }),
+        ...(staysInPause && isDraining && { reason: BRIDGE_DRAINS }),
         ...(staysInPause && isReplayed && { reason: REMOTION_RUNS_ON }),
       });
     }
@@ -154,7 +154,7 @@ export function effectOf(
   const gone = before.jobs.filter((job) => !isAmong(now.jobs, job));
   const own = running.filter((job) => !isAmong([...before.jobs, ...now.jobs], job));
   const working = running.filter(({ suspended, isIdle }) => !suspended && !isIdle);
-  const kept = withPauseLimits(now.jobs).filter((job) => !isAmong(working, job));
+  const kept = withSuspendLimits(now.jobs).filter((job) => !isAmong(working, job));
   const rest = now.jobs.filter((job) => !isAmong(kept, job));
   const forNextBridge = rest.filter(
     (job) => now.isBridgeDown && job.from === 'gateway' && !job.staysInPause && !isAmong(working, job),
@@ -176,8 +176,9 @@ export function effectOf(
   };
 }
 
-function listed({ isReplayed: _, ...job }: RemoteJob): NamedJob {
-  return job;
+/** Only the limits of a Remotion session need `isReplayed`. */
+function listed({ isReplayed, ...job }: NamedJob): NamedJob {
+  return { ...job, ...(isReplayed && job.staysInPause && { isReplayed }) };
 }
 
 function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry): NamedJob {
@@ -215,14 +216,14 @@ export function describeEffect(
     ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
     ...(first !== undefined && until !== null && until > first.resumeBy ? [ENDS_TOO_LATE] : []),
-    ...(first?.staysInPause ? [SOME_OPS_RUN] : []),
+    ...(withSuspendLimits([...suspended, ...notSuspended])[0]?.staysInPause ? [SOME_OPS_RUN] : []),
     ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
   if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
   if (isStopping) return [...lines, HOST_IS_STOPPING];
   return [
     ...lines,
-    ...(withPauseLimits(notSuspended).length > 0 ? [CANCEL_FAILS_RUN] : []),
+    ...(withSuspendLimits(notSuspended).length > 0 ? [CANCEL_FAILS_RUN] : []),
     ...(notSuspended.some(({ resumeBy, staysInPause }) => resumeBy === undefined && !staysInPause)
       ? ['Containers, third-party executors and tasks with ignore_pause are not suspended.']
       : []),

@@ -2,9 +2,10 @@
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
-import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
+import { GATEWAY_PAUSE, readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { versionWarnings } from '../client/host-version.js';
-import { OLDER_BRIDGE } from '../client/owner-endings.js';
+import { shortId } from '../client/job-ids.js';
+import { describePauseLimits, limitedBy, OLDER_BRIDGE } from '../client/owner-endings.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
 import { describeGate, LEAVE_NOTE, type PauseChange } from '../client/work-gate.js';
 import type { PathOptions, RunningHost } from '../config/paths.js';
@@ -74,6 +75,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   }
   const code = answer(options, { paused: true, heard, until }, `no new work ${untilText(until)}`);
   print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
+  print(...(await sessionLines(host, gate)));
   print(...holdLines(host, gate, isPausedNow(earlier)));
   if (waits) await untilNothingRuns(host);
   const { jobs, first } = await workLeft(host);
@@ -148,6 +150,13 @@ function droppedEndLines(earlier: WorkGate, until: string | null): string[] {
 async function workflowLines({ stateDir }: RunningHost): Promise<string[]> {
   const { isOtherGateway, jobs } = await readBridgeStatus(stateDir);
   return isOtherGateway || jobs.some(({ staysInPause }) => staysInPause) ? [NEXT_JOB_FAILS] : [];
+}
+
+/** When each Remotion session ends. `--now` says that in its list of jobs. */
+async function sessionLines({ stateDir }: RunningHost, gate: WorkGate): Promise<string[]> {
+  return limitedBy(gate, await readRemoteJobs(stateDir)).map(
+    (job) => `${shortId({ id: job.jobId, from: 'gateway' })}: ${describePauseLimits(job)}`,
+  );
 }
 
 /** What a pause without `--now` means for suspended jobs. */

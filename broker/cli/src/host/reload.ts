@@ -1,7 +1,7 @@
 /** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
@@ -81,7 +81,7 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
 
 function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
   if (request.type !== 'restart' || request.patience !== 'none')
-    return drainPriceLines(remote, isPausedNow(readGate(stateDir)));
+    return drainPriceLines(remote, readGate(stateDir).holdsRunning);
   return runPriceLines(remote);
 }
 

@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { endedNow, runPriceLines, withPauseLimits } from '../client/owner-endings.js';
+import { endedNow, runPriceLines, withSuspendLimits } from '../client/owner-endings.js';
 import { awaitedJobs, mayEndWithScript, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
@@ -35,7 +35,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const [remote, local] = await Promise.all([readRemoteJobs(stateDir), localJobs({ stateDir, socket }, up, patience)]);
   const { awaited, limited } = local ?? { awaited: 0, limited: 0 };
   const jobs = remote.length + awaited;
-  const continues = awaited + limited + withPauseLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
+  const continues = awaited + limited + withSuspendLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
   const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
   let wasStopping = isUpStopping(readUpStatus(stateDir));
   if (patience !== 'none') wasStopping = !(await askToStop(stateDir, up, request));
@@ -111,7 +111,7 @@ async function localJobs(
 async function deadlineLines(stateDir: string, heardBy: number): Promise<string[]> {
   for (;;) {
     const { alive, state, jobs } = await readBridgeStatus(stateDir);
-    const last = Math.max(...withPauseLimits(jobs).map(({ finishBy }) => Date.parse(finishBy)));
+    const last = Math.max(...withSuspendLimits(jobs).map(({ finishBy }) => Date.parse(finishBy)));
     const runs = endedNow(jobs).failedRuns.length;
     if (!alive || runs === 0) return [];
     if (state === 'draining' || Date.now() >= heardBy) {

@@ -1,6 +1,6 @@
 /** `reelhost jobs ID`: everything about one job. */
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
-import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
@@ -8,7 +8,7 @@ import { findJob, isSingleJob, shortId, withoutDashes } from '../client/job-ids.
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
-import { continuationLines, describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
+import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
 import { describeStep, readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -173,10 +173,10 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
   if (step !== undefined) print(step.replace(/\s+/g, ' '));
 }
 
-/** How long a gateway's job can wait during `pause --now`. */
+/** How long a gateway's job can wait for the end of the pause. */
 async function deadlineLines({ id, from }: JobEntry, stateDir: string): Promise<string[]> {
-  if (from !== 'gateway' || !isPausedNow(readGate(stateDir))) return [];
-  const held = withPauseLimits(await readRemoteJobs(stateDir));
+  if (from !== 'gateway') return [];
+  const held = limitedBy(readGate(stateDir), await readRemoteJobs(stateDir));
   const job = held.find(({ jobId }) => withoutDashes(jobId) === withoutDashes(id));
   return job === undefined ? [] : [describePauseLimits(job), ...continuationLines(job)];
 }

@@ -3,12 +3,12 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { isPausedNow, readGate } from '@reelhost/daemon/work-gate';
+import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus } from '../client/bridge-status.js';
 import { drainPriceLines } from '../client/owner-endings.js';
 import { askUp } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
-import { LEAVE_NOTE, writePause } from '../client/work-gate.js';
+import { LEAVE_NOTE, writeLeavesBy, writePause } from '../client/work-gate.js';
 import type { UpConfig } from '../config/config.js';
 import { CommandError } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
@@ -25,9 +25,10 @@ const PAUSE_MARGIN_MS = 30_000;
 export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
   if (!(await readBridgeStatus(stateDir)).alive) return await work();
   const deadline = Date.now() + limitSec * 1_000;
-  const resume = readGate(stateDir).code === 'owner' ? () => undefined : pause(stateDir, deadline + PAUSE_MARGIN_MS);
+  if (readGate(stateDir).code !== 'owner')
+    writePause(stateDir, { note: LEAVE_NOTE, forMs: limitSec * 1_000 + PAUSE_MARGIN_MS });
   const interrupt = (): void => {
-    resume();
+    restorePause(stateDir);
     process.kill(process.pid, 'SIGINT');
   };
   process.once('SIGINT', interrupt);
@@ -37,25 +38,25 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       const relayed = model?.active ?? 0;
       if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;
+      // At each poll, because a new pause of the owner replaces the file.
+      if (running > 0 && readGate(stateDir).holdsRunning) writeLeavesBy(stateDir, new Date(deadline).toISOString());
       if (isTold || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
       remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
-      for (const line of drainPriceLines(jobs, isPausedNow(readGate(stateDir)))) remark(line);
+      for (const line of drainPriceLines(jobs, readGate(stateDir).holdsRunning)) remark(line);
       isTold = true;
     }
     return await work();
   } finally {
     process.off('SIGINT', interrupt);
-    resume();
+    restorePause(stateDir);
   }
 }
 
-/** @returns a function that ends the pause, unless the owner has set another one since */
-function pause(stateDir: string, until: number): () => void {
-  writePause(stateDir, { note: LEAVE_NOTE, forMs: until - Date.now() });
-  return () => {
-    if (readGate(stateDir).note === LEAVE_NOTE) writePause(stateDir, null);
-  };
+/** Ends the pause that `leave` has set. The owner's own pause stays, and suspends the gateway's jobs again. */
+function restorePause(stateDir: string): void {
+  if (readGate(stateDir).note === LEAVE_NOTE) writePause(stateDir, null);
+  else writeLeavesBy(stateDir, undefined);
 }
 
 /** With the last status of a bridge on disk, `status` would report that it is missing. */

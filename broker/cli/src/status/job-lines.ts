@@ -1,11 +1,10 @@
 /** The work of a host in a few lines: whose it is, how far, how long still, what next, is there room. */
 
-import { isPausedNow } from '@reelhost/daemon/work-gate';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
 import { ID_SHOWN, shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName, stepName } from '../client/job-names.js';
-import { continuationLines, describePauseLimits, withPauseLimits } from '../client/owner-endings.js';
+import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
 import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
@@ -45,10 +44,10 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
   return ['', ...lines, ...limits, failedToday > 0 && withHint.length <= columns ? withHint : `  ${facts}`];
 }
 
-/** During `pause --now`: how long each of the gateway's jobs can wait, the most urgent first. */
+/** How long each of the gateway's jobs can wait for the end of the pause, the most urgent first. */
 export function pauseLimitLines({ work, bridge }: HostStatus): string[] {
-  if (!bridge.alive || !isPausedNow(work)) return [];
-  return withPauseLimits(bridge.jobs).flatMap((job) =>
+  if (!bridge.alive) return [];
+  return limitedBy(work, bridge.jobs).flatMap((job) =>
     [describePauseLimits(job), ...continuationLines(job)].map(
       (line) => `${plain(shortId({ id: job.jobId, from: 'gateway' }))}: ${line}`,
     ),

@@ -13,8 +13,10 @@ export function pauseQuestion(host: HostStatus): string {
     : '';
   const [first] = withPauseLimits(held);
   const effect = moved === 0 ? 'Jobs are suspended' : `It hands ${count(moved, 'job')} back and suspends the others`;
-  const price =
-    first && ` A workflow run fails unless you resume and finish by ${formatMoment(new Date(first.resumeBy))}.`;
+  const risk = first?.isReplayed
+    ? 'A workspace is lost unless you resume'
+    : 'A workflow run fails unless you resume and finish';
+  const price = first && ` ${risk} by ${formatMoment(new Date(first.resumeBy))}.`;
   return `Pause now? ${effect}${except}.${price ?? ''}`;
 }
 

@@ -109,7 +109,7 @@ export interface BridgeJob {
   readonly isReplayed?: boolean | undefined;
   /** After a cancel of it, the host takes no job of the gateway for 2 minutes. */
   readonly drainsAfterCancel?: boolean;
-  /** Only if `pause --now` suspends it: it fails unless the pause, and the job itself, are over by then. */
+  /** Only if `pause --now` keeps it: it fails, or its Remotion workspace is lost, unless the pause is over by then. */
   readonly resumeBy?: string;
   /** When the job's token ends. The job fails unless it is over by then. */
   readonly finishBy?: string;
@@ -142,6 +142,8 @@ export interface BridgeControlFile {
   readonly until?: string;
   /** It also ends at this uptime of the host. Since 0.5.0. */
   readonly untilUptimeSec?: number;
+  /** Until then `reelhost leave` waits for the gateway's jobs, so the bridge lets them run. Since 0.7.0. */
+  readonly leavesBy?: string;
   readonly requestedAt: string;
 }
 

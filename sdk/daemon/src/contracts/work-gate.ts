@@ -33,6 +33,8 @@ export interface WorkGate {
   readonly holdsRunning: boolean;
   /** The rule that holds running work during a pause of the owner that would let it finish. Since 0.5.0. */
   readonly heldBy?: GuestCode;
+  /** Until then `reelhost leave` waits for the gateway's jobs, which are not suspended. Since 0.7.0. */
+  readonly leavesBy?: string;
 }
 
 export const OPEN_GATE: WorkGate = { isOpen: true, code: null, note: null, until: null, holdsRunning: false };
@@ -45,7 +47,8 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
   const until = typeof value['until'] === 'string' ? value['until'] : null;
   const isOver = until !== null && Date.parse(until) <= wallMs;
   if (!value['paused'] || isOver) return OPEN_GATE;
-  return { isOpen: false, code: 'owner', note, until, holdsRunning: value['now'] === true };
+  const leaving = typeof value['leavesBy'] === 'string' && { leavesBy: value['leavesBy'] };
+  return { isOpen: false, code: 'owner', note, until, holdsRunning: value['now'] === true, ...leaving };
 }
 
 /** The owner wants the CPUs at once (`reelhost pause --now`): running jobs are suspended or handed back. */

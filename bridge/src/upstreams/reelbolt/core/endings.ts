@@ -15,7 +15,7 @@ import { isOwnGateway } from './gateway-kind.js';
 import { ageLimitOf, BACKSTOP_MS, tokenLimitOf } from './gateway-limits.js';
 import { loseJob, lossReasonOf } from './leases.js';
 import { noise } from './noise.js';
-import { isReplayed, isTearingDown, phaseOf } from './phase.js';
+import { cannotBeRebuilt, isReplayed, isTearingDown, phaseOf } from './phase.js';
 import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
 import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
 
@@ -207,10 +207,10 @@ export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, nu
 /** Ends sessions over their age or idle limit. */
 export function endOverdue(turn: Turn): void {
   for (const job of turn.state.jobs.values()) {
-    if (job.ending !== null || turn.now < overdueAt(job)) continue;
+    if (job.ending !== null || turn.now < overdueAt(turn, job)) continue;
     const idle = turn.now < tooOldAt(job);
     const failsRun = isReplayed(job) === false;
-    if (!idle && job.wasSuspended === true) {
+    if (!idle && failsRun && job.wasSuspended === true) {
       const terminal = failure(
         'shutting_down',
         "the host's owner paused the host for longer than the job can wait",
@@ -221,14 +221,19 @@ export function endOverdue(turn: Turn): void {
     }
     const text = idle ? `no op for ${job.idleTimeoutSec} s` : `the session is older than ${job.timeoutSec} s`;
     const limits = { answerMs: CANCEL_GRACE_SEC * 1_000, killMs: MAX_KILL_GRACE_MS };
-    endJob(turn, job, failure('timeout', text, false), { ...limits, ...(failsRun && { closeReason: 'timed_out' }) });
+    const workspaceReason = cannotBeRebuilt(turn.state, job) ? 'workspace_timed_out' : undefined;
+    endJob(turn, job, failure('timeout', text, false), {
+      ...limits,
+      closeReason: failsRun ? 'timed_out' : workspaceReason,
+    });
   }
 }
 
 /** When {@link endOverdue} ends the job. */
-function overdueAt(job: Assignment): number {
+function overdueAt({ state }: Turn, job: Assignment): number {
   const age = tooOldAt(job);
-  return job.op === null ? Math.min(age, job.lastOpAt + job.idleTimeoutSec * 1_000 + BACKSTOP_MS) : age;
+  if (job.op !== null || cannotBeRebuilt(state, job)) return age;
+  return Math.min(age, job.lastOpAt + job.idleTimeoutSec * 1_000 + BACKSTOP_MS);
 }
 
 function tooOldAt(job: Assignment): number {

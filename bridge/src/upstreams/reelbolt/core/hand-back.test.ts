@@ -147,6 +147,41 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.did('closeSession')).toEqual([]);
   });
 
+  // ReelBolt's token lasts 300 s longer than `timeoutSec`, and the bridge needs 15 s to end a job.
+  const session = () =>
+    desktop().held({ jobType, timeoutSec: 100, idleTimeoutSec: 100 }).running('op-1', 'exec').settled('op-1');
+
+  it.each([
+    ['pause --now', pauseNow],
+    ['a plain pause', { kind: 'pauseChanged', paused: true } as const],
+  ])('during %s an idle Remotion session lasts until the stated end of its token', (_, pause) => {
+    const rig = session().input(pause);
+    expect(statusOf(rig.state, rig.now).jobs[0].pauseLimits).toEqual({ finishBy: rig.now + 385_000 });
+    expect(rig.advance(384_900).did('closeSession')).toEqual([]);
+    expect(rig.advance(100).did('closeSession')).toMatchObject([{ reason: 'workspace_timed_out' }]);
+  });
+
+  it('a resume after its age limit does not end a Remotion session that the engine still uses', () => {
+    const rig = session().input(pauseNow).advance(200_000).running('op-2', 'exec').settled('op-2');
+    rig.input({ kind: 'pauseChanged', paused: false }).welcome([{ jobId: JOB, leaseEpoch: 1 }]);
+    expect(rig.advance(100_000).running('op-3', 'exec').settled('op-3').advance(84_900).did('closeSession')).toEqual(
+      [],
+    );
+    expect(
+      rig
+        .advance(100)
+        .did('closeSession')
+        .map(({ reason }) => reason),
+    ).toEqual([undefined]);
+  });
+
+  it('a Remotion session on a host that never drained ends at its age limit', () => {
+    const rig = session().advance(60_000).running('op-2', 'exec').settled('op-2');
+    expect([rig.advance(54_900).did('closeSession').length, rig.advance(100).did('closeSession').length]).toEqual([
+      0, 1,
+    ]);
+  });
+
   it.each([
     ['video.compile', 'lease_expired'],
     [jobType, 'workspace_expired'],

@@ -134,7 +134,10 @@ export type Assignment = {
   /** Whose gateway assigned it. Absent in rows up to 0.4.0. */
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
-  /** It was held through `pause --now`. Such a job, like one with `suspendedMs`, may outlast its timeout. */
+  /**
+   * It was held through `pause --now`, or as a Remotion session through any `drain`. Such a job, like one with
+   * `suspendedMs`, may outlast its timeout.
+   */
   wasSuspended?: boolean;
   /** The sum of its suspensions up to `suspendedAt`, which is set during one. */
   suspendedMs?: number;
@@ -248,6 +251,8 @@ export class BridgeState {
   isPausedNow = false;
   /** `pause --now` or a `[guest]` rule suspends running work. */
   holdsRunning = false;
+  /** Until then `reelhost leave` waits for the jobs. */
+  leavesBy = Number.NEGATIVE_INFINITY;
   /** Until when work that the owner cancelled is rejected, by `workId`. */
   readonly cancelledWork = new Map<string, number>();
   readonly availability: Availability;

@@ -101,6 +101,7 @@ function apply(turn: Turn, input: Input): void {
       state.availability.pause = input.details;
       state.isPausedNow = input.isPausedNow === true;
       state.holdsRunning = input.holdsRunning === true;
+      state.leavesBy = input.leavesBy ?? Number.NEGATIVE_INFINITY;
       return;
     case 'hostChanged':
       state.isHostTaken = input.isHostTaken;

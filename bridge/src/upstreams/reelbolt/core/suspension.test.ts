@@ -109,6 +109,21 @@ it("a bridge that stops during the pause reports its drain's limit", () => {
   expect(limits(rig.input({ kind: 'stopRequested', reason: 'shutdown' }))).toEqual([120, 120]);
 });
 
+it.each([
+  ['pause --now', pauseNow, compile],
+  ['a guest rule', guestRule, compile],
+  ['a guest rule at our own gateway', guestRule, () => new Rig().connected().answered().held()],
+])('a bridge that drains continues the op that %s has suspended', (_, pause, held) => {
+  const rig = held().running('op-1', 'ffmpeg', { timeoutSec: 600 }).input(pause).advance(1_000);
+  expect([runsOn(rig), runsOn(rig.input({ kind: 'stopRequested', reason: 'shutdown' }))]).toEqual([false, true]);
+});
+
+it('an op runs while leave waits for it, and is suspended again if that command was killed', () => {
+  const rig = compile().running('op-1', 'ffmpeg', { timeoutSec: 600 });
+  rig.input({ ...pauseNow, leavesBy: rig.now + 120_000 });
+  expect([runsOn(rig.advance(119_900)), runsOn(rig.advance(100))]).toEqual([true, false]);
+});
+
 it('a stop waits for a compile between two ops until its limit, and records that the run failed', () => {
   const rig = compile().running('op-1').settled('op-1').input({ kind: 'stopRequested', reason: 'shutdown' });
   expect(rig.advance(119_000).did('closeSession')).toEqual([]);

@@ -6,12 +6,15 @@
  *   all the time that it was given.
  * - The job token. The gateway discards every later message, so the job must end within it (endings.ts). The owner is
  *   told that time. Nobody watches a `[guest]` rule, so it uses only the time by which the token outlasts the job.
+ *
+ * A Remotion session is never suspended, but the engine cannot rebuild it on a host that has sent `drain`. So it too is
+ * kept until its token ends.
  */
 import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import type { JobView } from '../../../core/upstream.js';
 import { ageLimitOf, tokenLimitOf } from './gateway-limits.js';
 import { TIMEOUT_BACKSTOP_MS } from './ops.js';
-import { hasWorkLeft, isReplayed } from './phase.js';
+import { cannotBeRebuilt, hasWorkLeft } from './phase.js';
 import type { Assignment, BridgeState } from './state.js';
 import { keepJob, log, type Turn } from './turn.js';
 
@@ -25,6 +28,8 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   const { op, wait, suspendedMs = 0 } = job;
   // Remotion's own timers do not survive a suspension.
   if (job.jobType === CONTAINER_JOB_TYPE) return true;
+  // The job would otherwise fail at the limit of the drain.
+  if (state.drain !== null || now < state.leavesBy) return true;
   if (op === null || wait === undefined) return false;
   if (LIGHT_OPS.has(op.op)) return true;
   const isByRule = state.holdsRunning && !state.isPausedNow;
@@ -34,9 +39,9 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   return isByRule && suspendedMs >= tokenLimitOf(job) - ageLimitOf(job);
 }
 
-/** Undefined unless `pause --now` suspends this job. */
+/** Undefined unless the host keeps this job through `pause --now`. */
 export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
-  if (isReplayed(job) !== false || !hasWorkLeft(job)) return undefined;
+  if (job.atOwnGateway !== false || !hasWorkLeft(job)) return undefined;
   const finishBy = Math.min(tokenLimitOf(job), state.drain?.deadline ?? Number.POSITIVE_INFINITY);
   const until = job.op === null || runsOn(state, job, now) ? finishBy : (job.wait?.until ?? finishBy);
   return { finishBy, ...(until < finishBy && { continuesAt: until }) };
@@ -50,7 +55,8 @@ export function trackSuspensions(turn: Turn): void {
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
     job.suspendedAt = undefined;
     // The owner is told the token's end even if no op is suspended.
-    if (state.isPausedNow && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
+    const isExtended = state.isPausedNow || cannotBeRebuilt(state, job);
+    if (isExtended && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
       job.wasSuspended = true;
       keepJob(turn, job);
     }
