@@ -194,6 +194,40 @@ describe('an executor on standby', () => {
   });
 });
 
+describe('an executor that may go on standby while it is watched', () => {
+  const WATCHED = { ...IDLE, standby_when_watched: true };
+  const watched = () => {
+    const h = new Host();
+    h.reload({ executors: { t: WATCHED } });
+    return h;
+  };
+
+  it('stops beside a subscriber and a client of its own name, and no new subscriber starts it', () => {
+    const h = watched();
+    h.request(h.client({ runtime_id: 't' }), 'watch_registry');
+    const { runtimes } = h.stopped().ask('watch_registry');
+    expect(runtimes).toMatchObject([{ standby: 'stopped', tasks: { t: { attributes: { version: 7 } } } }]);
+  });
+
+  it('is started for a subscriber if it has never run', () => {
+    const h = new Host();
+    h.policy = { executors: { t: { ...WATCHED, standby_tasks: ['t'] } } };
+    h.crash();
+    h.ask('watch_registry');
+    expect(h.phases).toBe('starting');
+  });
+
+  it.each([
+    ['starting', 't', watched],
+    ['stopped', 'other', watched],
+    ['stopped', 't', () => new Host()],
+  ])('is %s after a session of %s has opened', (phase, task, host) => {
+    const h = host().stopped();
+    h.ask('open_session', { session_id: 's', task });
+    expect(h.phases).toBe(phase);
+  });
+});
+
 describe('a job that waits only for the start of its executor', () => {
   const pause = (h) => {
     h.paused = true;

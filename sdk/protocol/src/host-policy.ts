@@ -57,11 +57,13 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly idle_stop_ms?: number | undefined;
   /** It is on standby from the broker's start, with these tasks. */
   readonly standby_tasks?: readonly string[] | undefined;
+  /** Subscribers of the registry, such as a bridge, do not keep it from standby. A new session of its tasks starts it. */
+  readonly standby_when_watched?: boolean | undefined;
   /** It flushes what the steps of its ops write into the session. The broker only passes this on to those steps. */
   readonly flushes_steps?: boolean | undefined;
 }
 
-/** The runtime id with which the supervisor watches the registry. Any other subscriber keeps executors running. */
+/** The runtime id with which the supervisor watches the registry. By default any other subscriber keeps executors running. */
 export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
 
 /** The content of a policy file. */
@@ -157,6 +159,7 @@ const KEYS = {
     'draining',
     'idle_stop_ms',
     'standby_tasks',
+    'standby_when_watched',
     'flushes_steps',
   ],
 };

@@ -14,6 +14,7 @@ import { isFinal } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { isBusy, Session, sessionText, unusableSession } from '../model/session.js';
 import { refuseNewWork } from '../new-work.js';
+import { startForSession } from '../sharing/standby.js';
 import { after, type Core, isDead, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 
 /** `open_session`. Opening an open session again is not an error. Its directory is there before it is durable. */
@@ -44,6 +45,7 @@ export function openSession(core: Core, peer: Peer, request: RequestOf<'open_ses
   if (known === null) {
     core.sessions.set(id, session);
     core.records.sessions.add(session);
+    startForSession(core, task);
   }
   reply(core, peer, 'session_opened', request.request_id, `,"session":${sessionText(session, core.identity)}`);
 }

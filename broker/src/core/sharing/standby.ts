@@ -45,9 +45,10 @@ function mayStop(core: Core, peer: Peer): boolean {
   // One that cannot work has to notice when it can again.
   if (hasFault(peer)) return false;
   // The supervisor stops it by its name.
-  if ([...core.peers.values()].some((other) => other !== peer && other.name === peer.name)) return false;
+  const isTwin = (other: Peer): boolean => other !== peer && other.name === peer.name && other.mode !== 'client';
+  if ([...core.peers.values()].some(isTwin)) return false;
   if ([...core.sessions.values()].some(({ state, task }) => state === 'open' && tasks.has(task))) return false;
-  return ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
+  return rules.standby_when_watched === true || ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
 }
 
 function hasFault({ tasks }: Peer): boolean {
@@ -93,7 +94,17 @@ export function requestStart(core: Core, { name }: Peer): void {
 /** Call it for each new subscriber of the registry. */
 export function startForSubscriber(core: Core, subscriber: Peer): void {
   if (!needsLiveRegistry(subscriber)) return;
-  for (const { placeholder } of core.standby.values()) requestStart(core, placeholder);
+  for (const { placeholder, retired } of core.standby.values()) {
+    // One that has never run has no attributes to show.
+    if (retired === null || placeholder.rules.standby_when_watched !== true) requestStart(core, placeholder);
+  }
+}
+
+/** Call it for each new session. Its ops may need several executors, which would otherwise start one after the other. */
+export function startForSession(core: Core, task: string): void {
+  for (const { placeholder } of core.standby.values()) {
+    if (placeholder.rules.standby_when_watched === true && placeholder.tasks.has(task)) requestStart(core, placeholder);
+  }
 }
 
 /** Call it when the policy has changed, and when a retired executor has disconnected. */
