@@ -31,6 +31,9 @@ export type Progress = { readonly stage: string; readonly percent?: number; read
 
 /** An executor that is connected to the broker: its task keys with their attributes, and the ops if it lists them. */
 export type RegisteredRuntime = {
+  readonly name?: string | undefined;
+  /** Set while it is on standby. */
+  readonly standby?: string | undefined;
   readonly tasks: Readonly<
     Record<string, { readonly attributes?: Readonly<Record<string, unknown>>; readonly ops?: readonly string[] }>
   >;

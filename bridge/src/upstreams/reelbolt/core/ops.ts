@@ -16,11 +16,14 @@ import { noise } from './noise.js';
 import { isBoundToReplica, isDrainOutdated } from './replica.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
+import { hasSleeper } from './standby.js';
 import type { Assignment, OpRequest, RunningOp, Session } from './state.js';
 import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
 export const TIMEOUT_BACKSTOP_MS = 15_000;
+/** An op's timeout counts from its start. So the backstop is this much later while its executor has to leave standby. */
+const WAKE_MS = 45_000;
 /** `close` computes nothing, so it gets no more time than this. */
 const CLOSE_TIMEOUT_MS = 30_000;
 /** How long the answer to `close` waits for a new connection. */
@@ -136,6 +139,7 @@ function start(turn: Turn, job: Assignment, message: OpRequest): void {
   }
   const { text, secrets } = withheld;
   const timeoutMs = timeoutOf(job, message);
+  const wakeMs = hasSleeper(turn.state.sleepers, job.jobType, 'standby') ? WAKE_MS : 0;
   const running: RunningOp = {
     opId,
     op,
@@ -143,7 +147,7 @@ function start(turn: Turn, job: Assignment, message: OpRequest): void {
     mayRunTask: op.startsWith(TASK_OP_PREFIX) && openLink(turn.state)?.gatewayKind === 'own',
     secrets,
     timeoutMs,
-    backstopAt: turn.now + timeoutMs + TIMEOUT_BACKSTOP_MS,
+    backstopAt: turn.now + wakeMs + timeoutMs + TIMEOUT_BACKSTOP_MS,
     refused: 0,
     pending: null,
     progressSentAt: turn.now - PROGRESS_INTERVAL_MS,

@@ -10,6 +10,7 @@ import type { OpOutcome, Progress } from '../../../core/work.js';
 import { NO_CAPABILITIES } from './capabilities.js';
 import type { Link } from './link-state.js';
 import { Relay, type RelaySettings } from './relay/relay-state.js';
+import type { Sleeper } from './standby.js';
 
 export * from './link-state.js';
 
@@ -271,6 +272,7 @@ export class BridgeState {
   /** Those in the last `hello`, to compare them with the present ones. */
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
+  sleepers: readonly Sleeper[] = [];
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
   notOffered: StatusView['notOffered'] = [];

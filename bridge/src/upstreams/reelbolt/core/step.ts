@@ -22,6 +22,7 @@ import * as ops from './ops.js';
 import { relayInput, relayOn } from './relay/relay.js';
 import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
+import { sleepersOf } from './standby.js';
 import type { BridgeState } from './state.js';
 import { trackSuspensions } from './suspension.js';
 import { log, openLink, type Turn } from './turn.js';
@@ -134,6 +135,7 @@ function apply(turn: Turn, input: Input): void {
 function runtimesChanged({ state, now }: Turn, runtimes: readonly RegisteredRuntime[]): void {
   const capabilities = capabilitiesOf(runtimes, state.settings.jobTypes);
   state.notOffered = unofferedOf(runtimes, capabilities);
+  state.sleepers = sleepersOf(runtimes, state.sleepers);
   if (!sameCapabilities(state.capabilities, capabilities)) {
     state.capabilities = capabilities;
     state.capabilitiesSince = now;

@@ -3,11 +3,14 @@ import { problem } from './answers.js';
 import { endJob, failure } from './endings.js';
 import { opSettled } from './ops.js';
 import { isReplayed } from './phase.js';
+import { hasSleeper } from './standby.js';
 import type { Assignment } from './state.js';
 import type { Turn } from './turn.js';
 
 /** Long enough for an executor to restart. */
 const EXECUTOR_AWAY_MS = 30_000;
+/** An executor that has come out of standby with a fault has done nothing for the job. It retries after 1 s. */
+const FAILED_WAKE_MS = 2_000;
 /** Executors keep working while their broker is away, so this wait can save an encode. */
 const BROKER_AWAY_MS = 120_000;
 const ANSWER_MS = 2_000;
@@ -23,14 +26,24 @@ export function endUnserved(turn: Turn): void {
     const known = state.unserved.get(job);
     // After the broker's return, executors need time to register again.
     if (known?.hasBroker !== hasBroker) state.unserved.set(job, { since: now, hasBroker });
-    else if (now >= known.since + (hasBroker ? EXECUTOR_AWAY_MS : BROKER_AWAY_MS)) giveUp(turn, job, hasBroker);
+    else if (now >= known.since + limitOf(turn, job).ms) giveUp(turn, job);
   }
 }
 
-function giveUp(turn: Turn, job: Assignment, hasBroker: boolean): void {
-  const [code, what] = hasBroker
-    ? ['executor_unavailable', `no executor has served ${job.jobType} for ${EXECUTOR_AWAY_MS / 1_000} s`]
-    : ['broker_unavailable', `the broker has been ${turn.state.broker} for ${BROKER_AWAY_MS / 1_000} s`];
+/** How long an unserved job waits, and its error after that. */
+function limitOf({ state }: Turn, { jobType }: Assignment): { ms: number; code: string; what: string } {
+  if (state.broker !== 'ready') {
+    const what = `the broker has been ${state.broker} for ${BROKER_AWAY_MS / 1_000} s`;
+    return { ms: BROKER_AWAY_MS, code: 'broker_unavailable', what };
+  }
+  const code = 'executor_unavailable';
+  return hasSleeper(state.sleepers, jobType, 'failed')
+    ? { ms: FAILED_WAKE_MS, code, what: `the executor of ${jobType} could not start after standby` }
+    : { ms: EXECUTOR_AWAY_MS, code, what: `no executor has served ${jobType} for ${EXECUTOR_AWAY_MS / 1_000} s` };
+}
+
+function giveUp(turn: Turn, job: Assignment): void {
+  const { code, what } = limitOf(turn, job);
   const message = `${what}; see "reelhost health" on this host`;
   const { jobId, epoch, op, session } = job;
   // The work is done, and the bridge can close a session without an executor.

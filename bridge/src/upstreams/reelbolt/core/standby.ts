@@ -1,0 +1,24 @@
+/** Follows the executors on standby. The host offers their job types, and a job waits while they start. */
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import { jobTypeOfTask } from '@reelhost/protocol';
+import type { RegisteredRuntime } from '../../../core/work.js';
+
+/** An executor on standby, or one that has had a fault ever since it left standby. */
+export interface Sleeper {
+  readonly name: string | undefined;
+  readonly jobTypes: readonly string[];
+  readonly phase: 'standby' | 'failed';
+}
+
+export function sleepersOf(runtimes: readonly RegisteredRuntime[], before: readonly Sleeper[]): Sleeper[] {
+  return runtimes.flatMap(({ name, standby, tasks }): Sleeper | [] => {
+    if (standby !== undefined)
+      return { name, jobTypes: Object.keys(tasks).flatMap((key) => jobTypeOfTask(key) ?? []), phase: 'standby' };
+    const known = before.find((each) => each.name === name);
+    return known !== undefined && EXECUTOR_FAULT_TASK in tasks ? { ...known, phase: 'failed' } : [];
+  });
+}
+
+export function hasSleeper(sleepers: readonly Sleeper[], jobType: string, phase: Sleeper['phase']): boolean {
+  return sleepers.some((each) => each.phase === phase && each.jobTypes.includes(jobType));
+}
