@@ -31,6 +31,8 @@ const Bridge = z
     ca_file: z.string().optional(),
     /** The gateway serves films itself, at an address that is not public. */
     serves_files: z.boolean().default(false),
+    /** `idle_stop_sec` applies although the host works for a gateway. */
+    standby: z.boolean().default(false),
     drain_limit_sec: z.int().min(1).max(3_600).default(120),
     args: z.array(z.string()).default([]),
   })

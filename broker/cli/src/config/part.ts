@@ -25,6 +25,8 @@ export interface PartPlan {
   readonly isShared?: boolean;
   /** The tasks of a built-in executor, if they are known before it has run. */
   readonly knownTasks?: readonly string[] | undefined;
+  /** A built-in executor that never goes on standby while the host works for a gateway. */
+  readonly staysReady?: boolean;
   /** Missing: that of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */

@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { parse } from 'smol-toml';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import type { HostPaths } from '../config/paths.js';
@@ -17,7 +18,7 @@ import { type Values, withKeys, withoutTable, withTopKey } from './toml-edit.js'
 
 const NEW_CONFIG = `# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.
 
-# Without remote work, idle executors stop after this time, and start again for a job. 0 keeps them running.
+# Idle executors stop after this time, and start again for a job. 0 keeps them running.
 idle_stop_sec = ${IDLE_STOP_SEC}
 
 ${LOCAL_HOST_CONFIG}`;
@@ -69,7 +70,7 @@ export async function writeConfig(
 ): Promise<boolean> {
   const old = existsSync(places.config) ? readFileSync(places.config, 'utf8') : undefined;
   const before = old === undefined || replace ? NEW_CONFIG : asMeant(old);
-  let text = gateway === undefined ? before : withKeys(before, 'bridge', gateway);
+  let text = gateway === undefined ? before : withKeys(before, 'bridge', { ...gateway, ...defaultsFor(before) });
   const allowed = checkConfig(text, places).allow_stores;
   if (stores.some((store) => !allowed.includes(store))) {
     text = withTopKey(text, 'allow_stores', [...new Set([...allowed, ...stores])]);
@@ -78,6 +79,11 @@ export async function writeConfig(
   await refuseUnstartable(checkConfig(text, places));
   save(places.config, text, replace ? old : undefined);
   return true;
+}
+
+/** A `[bridge]` that is there already keeps its behaviour. */
+function defaultsFor(text: string): Values {
+  return parse(text)['bridge'] === undefined ? { standby: true } : {};
 }
 
 /** Removes `[bridge]` from a valid file, and keeps the old file beside it. */

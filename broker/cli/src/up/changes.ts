@@ -37,7 +37,7 @@ function fixedSettings({ config }: HostPlan): Settings {
 }
 
 function liveSettings({
-  config: { resources, guest, restart, notify, task, idle_stop_sec },
+  config: { resources, guest, restart, notify, task, idle_stop_sec, bridge },
   parts,
 }: HostPlan): Settings {
   return {
@@ -46,6 +46,7 @@ function liveSettings({
     restart,
     notify,
     idle_stop_sec,
+    'bridge.standby': bridge?.standby ?? false,
     ...Object.fromEntries(parts.map(({ name, rules }) => [name, rules])),
     ...Object.fromEntries(
       task.map(({ name, uses, exclusive, retries }) => [`task ${name}`, { uses, exclusive, retries }]),

@@ -229,6 +229,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     env: absoluteVariables(env, block.working_dir),
     isOurs: true,
     knownTasks,
+    // It follows the container engine and the platform's runtime image, on which the host's offer depends.
+    ...(block.name === 'remotion' && { staysReady: true }),
   };
 }
 

@@ -4,9 +4,11 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { sandboxStrength } from '@reelhost/daemon/executor-fault';
+import { OFFERS_TASK, type Offer, offerStates } from '@reelhost/daemon/internal';
 import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect } from '../client/connection.js';
+import { OFFER_PARTS } from '../config/part.js';
 
 /** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
 const FIRST_RETRY_MS = 50;
@@ -24,10 +26,11 @@ export class StandbyWatch {
     void this.#follow(socket, onUpdate);
   }
 
-  wishFor(executor: string): Wish {
+  wishFor(executor: string, offers: readonly Offer[] = []): Wish {
     if (this.#runtimes === undefined) return 'stay';
-    const standby = this.#runtimes.find(({ name, standby }) => name === executor && standby !== undefined)?.standby;
-    return standby === 'stopping' ? 'stop' : standby === 'stopped' ? 'stay' : 'run';
+    const standby = placeholderOf(executor, this.#runtimes)?.standby;
+    if (standby === 'stopping') return 'stop';
+    return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
   }
 
   /** Of the sandbox that the executor has declared. */
@@ -66,4 +69,20 @@ export class StandbyWatch {
       await wait(retryMs, undefined, { ref: false });
     }
   }
+}
+
+function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): RuntimeInfo | undefined {
+  return runtimes.find(({ name, standby }) => name === executor && standby !== undefined);
+}
+
+/**
+ * The broker does not know how `offers` and the offered tasks belong together. They start at the same time, and `offers`
+ * also starts when what it has declared no longer holds, for example because an offered executor has died.
+ */
+function isNeededForOffers(executor: string, offers: readonly Offer[], runtimes: readonly RuntimeInfo[]): boolean {
+  const server = placeholderOf(OFFER_PARTS.offers, runtimes);
+  if (executor !== OFFER_PARTS.offers)
+    return server?.standby === 'starting' && offers.some(({ executors }) => executors.includes(executor));
+  const declared = server?.tasks[OFFERS_TASK]?.attributes['offers'];
+  return JSON.stringify(declared) !== JSON.stringify(offerStates(offers, runtimes));
 }

@@ -17,6 +17,23 @@ export interface OfferState extends Pick<Offer, 'task' | 'args'> {
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
 
+/** What {@link offerStates} reads of an entry of the broker's registry. */
+interface Server {
+  readonly name?: string | undefined;
+  readonly tasks: Readonly<Record<string, { readonly idempotent?: boolean | undefined }>>;
+}
+
+/** Which offers the executors in this registry can fulfil. One on standby counts. */
+export function offerStates(offers: readonly Offer[], runtimes: readonly Server[]): OfferState[] {
+  return offers.map((offer) => ({ task: offer.task, args: offer.args, problem: problemOf(offer, runtimes) }));
+}
+
+function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly Server[]): OfferState['problem'] {
+  const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
+  if (!servers.some(({ name = '' }) => executors.includes(name))) return 'unserved';
+  return isIdempotent || servers.every(({ tasks }) => tasks[task]?.idempotent) ? null : 'not_idempotent';
+}
+
 /** A task without jobs. Its attribute `offers` lists each {@link OfferState}. */
 export const OFFERS_TASK = 'reelhost.offers.v1';
 

@@ -1,8 +1,8 @@
 /** Adds an op to the gateway's sessions for each offered task, for as long as its executor serves it. */
 import type { Logger } from '@reelhost/daemon';
-import { OFFERS_TASK, type Offer, type OfferState, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { OFFERS_TASK, type Offer, offerStates, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { BrokerClient, createExecutor, type Executor, type RuntimeInfo, sessionTaskKey } from '@reelhost/sdk';
+import { BrokerClient, createExecutor, type Executor, sessionTaskKey } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import { list } from '@reelhost/session-ops/ops/file-ops';
 import { describeOptions, type OptionValues, readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
@@ -61,9 +61,7 @@ async function followExecutors(offers: readonly Offer[], executor: Executor, cli
   const key = sessionTaskKey(JOB_TYPE);
   let declared = '';
   for await (const runtimes of client.watchRegistry()) {
-    const states = offers.map(
-      (offer): OfferState => ({ task: offer.task, args: offer.args, problem: problemOf(offer, runtimes) }),
-    );
+    const states = offerStates(offers, runtimes);
     if (JSON.stringify(states) === declared || executor.state === 'stopping') continue;
     declared = JSON.stringify(states);
     const served = offers.filter((_, at) => states[at]?.problem === null);
@@ -72,10 +70,4 @@ async function followExecutors(offers: readonly Offer[], executor: Executor, cli
     else executor.setTask(key, { ops, handler: (order, job) => runOffered(served, client, order, job) });
     executor.setTask(OFFERS_TASK, { attributes: { offers: JSON.parse(declared) }, handler: () => null });
   }
-}
-
-function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly RuntimeInfo[]): OfferState['problem'] {
-  const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
-  if (!servers.some(({ name = '' }) => executors.includes(name))) return 'unserved';
-  return isIdempotent || servers.every(({ tasks }) => tasks[task]?.idempotent) ? null : 'not_idempotent';
 }
