@@ -24,7 +24,10 @@ export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSi
   const trust = ca === undefined ? {} : { ca: [...ca] };
   const proxy = url.protocol === 'wss:' ? proxyFor(host, Number(url.port || 443), environment) : undefined;
   if (proxy === undefined) return { name: 'direct', options: trust };
-  const { hostname, port } = new URL(proxy);
+  const { protocol, hostname, port } = new URL(proxy);
   const agent = new HttpsProxyAgent(proxy, { ...trust, headers: USER_AGENT, signal });
-  return { name: `proxy ${hostname}:${port || 80}`, options: { ...trust, agent, ...verifiedAs(host) } };
+  return {
+    name: `proxy ${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`,
+    options: { ...trust, agent, ...verifiedAs(host) },
+  };
 }

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isTransientStoreAnswer } from '@reelhost/media';
 import { AwsV4Signer } from 'aws4fetch';
-import { send } from '../outgoing.js';
+import { sendToStore } from '../outgoing.js';
 import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
 import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE_SEC } from './file-store.js';
 
@@ -73,10 +73,9 @@ export function openBucket(options: BucketOptions): FileStore {
 
   const attempt = async (method: string, url: string, headers: Record<string, string>): Promise<Reply> => {
     const signed = await sign({ method, url, headers });
-    // The signal must go to `fetch` itself: one inside a Request is lost at a garbage collection.
-    const signal = AbortSignal.timeout(timeoutMs * (method === 'PUT' ? COPY_TIMEOUT_FACTOR : 1));
+    const limit = { timeoutMs: timeoutMs * (method === 'PUT' ? COPY_TIMEOUT_FACTOR : 1) };
     try {
-      const response = await send(signed.url, { method, headers: signed.headers, signal, redirect: 'manual' });
+      const response = await sendToStore(signed.url, { method, headers: signed.headers, ...limit, redirect: 'manual' });
       const text = await response.text();
       // A copy that fails late answers 200 with an error inside.
       const code = text.includes('<Error>') ? /<Code>(\w+)</.exec(text)?.[1] : undefined;

@@ -24,8 +24,10 @@ export function openTunnel(
       ...(user === ':' ? {} : { 'proxy-authorization': `Basic ${Buffer.from(user).toString('base64')}` }),
     };
     const { protocol, hostname, port: proxyPort } = proxy;
-    const [start, own] = protocol === 'https:' ? [https.request, tls] : [http.request, {}];
     const at = { protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
+    // Node would otherwise take the name from the Host header, and check the proxy's certificate against the server's name.
+    const servername = isIP(at.host) === 0 ? at.host : '';
+    const [start, own] = protocol === 'https:' ? [https.request, { ...tls, servername }] : [http.request, {}];
     const sent = start({ ...own, ...at, method: 'CONNECT', path, headers, agent: false, signal });
     const refuse = ({ statusCode = 0 }: http.IncomingMessage, socket?: Duplex): void => {
       socket?.destroy();

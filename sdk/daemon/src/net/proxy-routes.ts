@@ -1,14 +1,13 @@
 /**
  * Sends https requests through the proxy of the environment. A server that the proxy cannot reach, such as a gateway on
- * the LAN, is reached directly: releases up to 0.5.0 ignored the proxy, so their users have no entry in NO_PROXY.
+ * the LAN, is reached directly: earlier releases ignored the proxy, so their users have no entry in NO_PROXY.
  */
 import { once } from 'node:events';
 import { Agent, type RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
-import { openTunnel, proxyFor } from '@reelhost/daemon/proxy-choice';
-import { USER_AGENT } from './user-agent.js';
+import { openTunnel, proxyFor } from './proxy-choice.js';
 
 /** For the tunnel and its TLS handshake together. */
 const CONNECT_WITHIN_MS = 10_000;
@@ -20,11 +19,12 @@ export class ProxyRoutes {
   constructor(private readonly secureContext?: SecureContext) {}
 
   /** Calls `request` with the proxy's agent, or with undefined for a direct connection. */
-  async send(url: URL, request: (agent: Agent | undefined) => Promise<Response>): Promise<Response> {
+  async send(url: URL, userAgent: string, request: (agent: Agent | undefined) => Promise<Response>): Promise<Response> {
     const [host, port] = [url.hostname.replace(/^\[|\]$/g, ''), Number(url.port || 443)];
     const proxy = proxyFor(host, port, process.env);
     if (proxy === undefined) return await request(undefined);
-    const chosen = this.#routes.get(url.origin) ?? new TunnelAgent(proxy, host, port, this.secureContext).probe();
+    const chosen =
+      this.#routes.get(url.origin) ?? new TunnelAgent(proxy, host, port, this.secureContext, userAgent).probe();
     this.#routes.set(url.origin, chosen);
     const route = await chosen;
     try {
@@ -46,6 +46,7 @@ class TunnelAgent extends Agent {
     private readonly host: string,
     private readonly port: number,
     private readonly secureContext: SecureContext | undefined,
+    private readonly userAgent: string,
   ) {
     // The timeout closes idle tunnels. A running request has its own.
     super({ keepAlive: true, timeout: CONNECT_WITHIN_MS });
@@ -78,7 +79,7 @@ class TunnelAgent extends Agent {
     let secure: TLSSocket | undefined;
     try {
       const socket = await openTunnel(new URL(this.proxy), host, port, { secureContext } as RequestOptions, {
-        userAgent: USER_AGENT,
+        userAgent: this.userAgent,
         signal: deadline.signal,
       });
       secure = connect({ socket, host, secureContext, ...(isIP(host) === 0 && { servername: host }) });

@@ -1,0 +1,85 @@
+/**
+ * The requests of the engine client and of a bucket: `fetch` with the proxy of the environment, and with a private CA for
+ * some work only. Node's `fetch` takes a CA only for the whole process, and only at its start.
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe } from 'node:diagnostics_channel';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import type { Socket } from 'node:net';
+import { pipeline, Readable } from 'node:stream';
+import tls from 'node:tls';
+import { ProxyRoutes } from './proxy-routes.js';
+
+export interface RoutedInit extends RequestInit {
+  /** Replaces `signal`. It begins once the route is chosen, so that a silent proxy does not use it up. */
+  readonly timeoutMs?: number;
+}
+
+/** As in `fetch`. */
+const SILENCE_MS = 300_000;
+const agents = new AsyncLocalStorage<{ readonly direct: Agent; readonly proxies: ProxyRoutes }>();
+const defaultProxies = new ProxyRoutes();
+
+subscribe('undici:client:connected', repeatMissedClose);
+
+/**
+ * The `fetch` of Node 20 never settles if its first connection closes while the HTTP parser still loads: nobody
+ * listens for `close` yet. So the event is sent again.
+ */
+function repeatMissedClose(message: unknown): void {
+  const { socket } = message as { readonly socket: Socket };
+  if (!socket.destroyed) return;
+  const timer = setTimeout(() => socket.emit('close', false), 1);
+  socket.once('close', () => clearTimeout(timer));
+}
+
+/** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
+export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {
+  if (ca === undefined) return work();
+  // Since Node 22.15. Unlike the bundled list, it includes NODE_EXTRA_CA_CERTS and --use-system-ca.
+  const trusted = (tls as { getCACertificates?: () => string[] }).getCACertificates?.() ?? tls.rootCertificates;
+  const secureContext = tls.createSecureContext({ ca: [...trusted, ca] });
+  const direct = new Agent({ keepAlive: true, secureContext });
+  return agents.run({ direct, proxies: new ProxyRoutes(secureContext) }, work).finally(() => direct.destroy());
+}
+
+/** `fetch`, for a body that is text or a stream. Inside {@link withCa} and through a proxy it follows no redirect. */
+export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent: string): Promise<Response> {
+  const sendThrough = (agent: Agent | undefined): Promise<Response> =>
+    sendBy(agent, url, timeoutMs === undefined ? init : { ...init, signal: AbortSignal.timeout(timeoutMs) }, userAgent);
+  if (!url.startsWith('https:')) return sendThrough(undefined);
+  const { direct, proxies = defaultProxies } = agents.getStore() ?? {};
+  return proxies.send(new URL(url), userAgent, (agent) => sendThrough(agent ?? direct));
+}
+
+/** `fetch` that always settles, for a server that is never behind a proxy. */
+export function sendDirectly(url: string, init: RequestInit, userAgent: string): Promise<Response> {
+  return sendBy(undefined, url, init, userAgent);
+}
+
+function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAgent: string): Promise<Response> {
+  const headers: Record<string, string> = {
+    'user-agent': userAgent,
+    ...Object.fromEntries(new Headers(init.headers)),
+  };
+  if (agent === undefined) return fetch(url, { ...init, headers });
+  const { method, body, signal } = init;
+  if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body));
+  return new Promise<IncomingMessage>((resolve, reject) => {
+    const call = request(url, { agent, method, headers, signal: signal ?? undefined, timeout: SILENCE_MS }, resolve);
+    call.on('error', reject).on('timeout', () => call.destroy(new Error('it does not answer')));
+    if (body instanceof ReadableStream) pipeline(Readable.from(body), call, () => undefined);
+    else call.end(body);
+  }).then((answer) => responseOf(url, answer));
+}
+
+function responseOf(url: string, answer: IncomingMessage): Response {
+  const { statusCode: status = 500 } = answer;
+  const headers = Object.entries(answer.headers).map(([name, value]): [string, string] => [name, String(value)]);
+  const isEmpty = [204, 205, 304].includes(status);
+  if (isEmpty) answer.resume();
+  const response = new Response(isEmpty ? null : ReadableStream.from<Uint8Array>(answer), { status, headers });
+  return Object.defineProperty(response, 'url', { value: url });
+}
