@@ -1,8 +1,9 @@
-/** Jobs belong together if their executions are `GROUP:…` and their names `TITLE / PART`, with the same group and title. */
+/** Jobs belong together if their executions are `GROUP:…` and their names `TITLE / PART`, with the same sender, group and title. */
 
 export interface Member {
   readonly name: string | null;
   readonly executionId: string;
+  readonly sender?: string | undefined;
 }
 
 export interface Group<T> {
@@ -14,11 +15,19 @@ export interface Group<T> {
 
 const SEPARATOR = ' / ';
 
-export function membershipOf({ name, executionId }: Member): { key: string; title: string; part: string } | undefined {
+export function membershipOf({
+  name,
+  executionId,
+  sender = '',
+}: Member): { key: string; title: string; part: string } | undefined {
   const [colon, slash] = [executionId.lastIndexOf(':'), name?.lastIndexOf(SEPARATOR) ?? -1];
   if (name === null || colon <= 0 || slash <= 0) return undefined;
   const title = name.slice(0, slash);
-  return { key: `${executionId.slice(0, colon)}\n${title}`, title, part: name.slice(slash + SEPARATOR.length) };
+  return {
+    key: `${sender}\n${executionId.slice(0, colon)}\n${title}`,
+    title,
+    part: name.slice(slash + SEPARATOR.length),
+  };
 }
 
 /** Each group stands where its first row stood. */

@@ -8,7 +8,7 @@ import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
 import { reasonOf, stateOf } from './words.ts';
 
-type Named = Pick<JobSummary, 'id' | 'name' | 'jobType' | 'executionId'>;
+type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'>;
 type Detailed = JobSummary & { readonly requires: object; readonly failures: readonly FailureDetail[] };
 
 const OpenJob = createContext<(job: Named) => void>(() => undefined);
@@ -35,6 +35,7 @@ export function JobName({ job }: { job: Named }): JSX.Element {
       </button>
       <small title={job.id}>
         {job.id.slice(0, 8)} {job.jobType}
+        {job.sender !== undefined && ` from ${job.sender}`}
       </small>
     </div>
   );
@@ -95,6 +96,7 @@ function factsOf(job: Detailed): Record<string, string | null> {
     Job: job.id,
     Execution: job.executionId,
     Type: job.jobType,
+    Sender: job.sender ?? null,
     Organisation: job.orgId,
     Requires: Object.keys(job.requires).length === 0 ? null : JSON.stringify(job.requires),
     Runner: job.runnerName,

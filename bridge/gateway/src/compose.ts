@@ -18,6 +18,7 @@ import { Ops } from './jobs/ops.js';
 import { Renewals } from './jobs/renewals.js';
 import type { GatewayOptions } from './options.js';
 import { Runners } from './runners/runners.js';
+import { Senders } from './senders/senders.js';
 import { Availability } from './store/availability.js';
 import { SparedDatabase } from './store/spared.js';
 import { Store } from './store/store.js';
@@ -59,8 +60,9 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const jobsInHand = new JobsInHand({ ...context, runners, availability, assigner, ops, watch, tokens, tally, health });
   const renewals = new Renewals({ ...context, runners, availability, jobsInHand });
   const fleet = new FleetWatch({ ...context, runners, ops, peers, health });
+  const senders = new Senders({ ...context, jobsInHand });
 
-  const access = { publicUrl, addressOf, fingerprint, pool, tokens, peers };
+  const access = { publicUrl, addressOf, fingerprint, pool, tokens, peers, senders };
   const jobs = { assigner, ops, jobsInHand, renewals, watch };
   return { ...context, ...access, ...jobs, runners, availability, fleet, tally, failedOps, health };
 }

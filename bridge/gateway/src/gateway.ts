@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { RetentionClock } from '@reelhost/daemon/internal';
+import { RetentionClock, SENDER_PAIR_PATH } from '@reelhost/daemon/internal';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
@@ -30,6 +30,7 @@ import { Connection, type Stranger, type Surroundings } from './runners/connecti
 import { Conversation } from './runners/conversation.js';
 import { Greeter } from './runners/greeting.js';
 import { Silence } from './runners/silence.js';
+import { senderRoute } from './senders/sender-api.js';
 
 const OPEN_API = new URL('../openapi.json', import.meta.url);
 /** A stopping gateway sends its runners away over this time, so that they do not dial the next one all at once. */
@@ -101,9 +102,14 @@ export class Gateway {
         options.files !== undefined && /^\/files(?:\/|$)/.test(path)
           ? await answerFilesCall(options.files, { ...request, path })
           : await internalRoute(parts, request, path),
+      senders: {
+        identify: (token) => parts.senders.identify(token),
+        answer: (sender, request, path) => senderRoute({ parts, files: options.files, sender, request, path }),
+      },
       files: options.files?.handle ?? (() => false),
       open: {
         [PAIR_PATH]: (request, response) => pairing.answer(request, response),
+        [SENDER_PAIR_PATH]: (request, response) => pairing.answerSender(request, response),
         [PROOF_PATH]: (request, response) => parts.peers.answer(request, response),
         '/metrics': async () => ({
           status: 200,

@@ -11,6 +11,7 @@ export { pauseEndIn } from './contracts/pause-end.js';
 export * from './contracts/pins.js';
 export { RetentionClock } from './contracts/retention-clock.js';
 export { passedVariables } from './contracts/run-variables.js';
+export * from './contracts/senders.js';
 export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';

@@ -14,6 +14,7 @@ const CANARY = SHARED.secret;
 
 /** Lines with a secret in them. The last ones are found in a log only. */
 const SECRETS: readonly (readonly [string, string])[] = [
+  ["a sender's token", `cannot read /home/a/rh-sender.abcdefghjkmnpqrs.${CANARY}`],
   ...SHARED.hidden.map(({ what, text }) => [what, text] as const),
   ['a URL with its ampersands escaped', `"u":"https://s.example/o?a=b\\u0026sig=${CANARY}"`],
   ['a URL with its question mark escaped', `https://s.example/o\\u003fsig=${CANARY}`],

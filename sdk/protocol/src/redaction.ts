@@ -2,8 +2,8 @@
  * Removes secrets from one log line. This is the last step before a line leaves the process. It does not replace care:
  * no code may log a secret.
  *
- * It finds the query and the user in URLs, Authorization headers, JSON Web Tokens and PEM private keys. It also finds
- * the values of names such as `jobToken`, `sig`, `credential` or `password`, in JSON and as `name=value`.
+ * It finds the query and the user in URLs, Authorization headers, JSON Web Tokens, senders' tokens and PEM private keys. It also
+ * finds the values of names such as `jobToken`, `sig`, `credential` or `password`, in JSON and as `name=value`.
  *
  * It reads JSON inside JSON strings at any depth. A line of JSON stays JSON. Ordinary text about tokens stays readable.
  * The time grows with the length of the line only.
@@ -11,7 +11,7 @@
 import { stringEnd } from './json/text.js';
 
 const SUSPICIOUS =
-  /:\\*\/\\*\/|eyJ|-----BEGIN|token|secret|passw|passphrase|credential|sig|authorization|bearer|api[-_]?key|cookie|private[-_]?key|access[-_]?key/i;
+  /:\\*\/\\*\/|eyJ|rh-sender|-----BEGIN|token|secret|passw|passphrase|credential|sig|authorization|bearer|api[-_]?key|cookie|private[-_]?key|access[-_]?key/i;
 
 const MARK = '[redacted]';
 
@@ -23,6 +23,7 @@ const URL_WITH_SECRETS = new RegExp(
   'gi',
 );
 const JWT = /\beyJ[A-Za-z0-9_-]{5,}\.[A-Za-z0-9_-]{4,}(?:\.[A-Za-z0-9_-]*)+/g;
+const SENDER_TOKEN = /(rh-sender\.[a-z2-9]{16}\.)[\w-]+/g;
 const PEM =
   /-----BEGIN ([A-Z0-9 ]*)PRIVATE KEY-----(?! \[redacted\])(?:[^"-]|-(?!----))*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|(?=\\*")|$)/g;
 
@@ -45,6 +46,7 @@ export function redactLine(text: string): string {
   const plain = text
     .replace(PEM, (_all, kind: string) => `-----BEGIN ${kind}PRIVATE KEY----- ${MARK}`)
     .replace(JWT, '[redacted-jwt]')
+    .replace(SENDER_TOKEN, (_all, head: string) => head + MARK)
     .replace(URL_WITH_SECRETS, redactUrl);
   return redactMembers(plain)
     .replace(AUTHORIZATION_DIGEST, (_all, head: string) => head + MARK)

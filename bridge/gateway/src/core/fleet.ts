@@ -70,6 +70,8 @@ export interface Machine {
 export interface Work extends Doing {
   readonly jobId: string;
   readonly name: string | null;
+  /** Absent for a job of the operator. */
+  readonly sender?: string | undefined;
   readonly jobType: string;
   readonly orgId: string;
   readonly executionId: string;
@@ -83,6 +85,8 @@ export interface Work extends Doing {
 export interface Failure {
   readonly jobId: string;
   readonly name: string | null;
+  /** Absent for a job of the operator. */
+  readonly sender?: string | undefined;
   readonly jobType: string;
   readonly orgId: string;
   readonly executionId: string;

@@ -15,6 +15,8 @@ export const STATE_FILTERS: ReadonlyMap<string, readonly JobState[]> = new Map<s
 export interface JobSummary {
   readonly id: string;
   readonly name: string | null;
+  /** Absent for a job of the operator. */
+  readonly sender?: string | undefined;
   readonly state: JobState;
   readonly jobType: string;
   readonly target: string;

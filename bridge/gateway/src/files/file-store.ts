@@ -55,6 +55,16 @@ export const URL_LIFE_SEC = { GET: 15 * 60, PUT: 30 * 60 } as const;
 /** The organisation of those who have only one. */
 export const ONLY_ORG = 'default';
 
+/** The folder that holds all files of a sender. */
+export function senderRoot(senderId: string): string {
+  return `senders/${senderId}/`;
+}
+
+/** Whether a key is where runners leave their results, for the operator or below a {@link senderRoot}. */
+export function isStagingKey(key: string): boolean {
+  return /^(?:senders\/[a-z2-9]{16}\/)?runner-staging\//.test(key);
+}
+
 /** Files of one page of a listing. */
 export const PAGE_FILES = 1_000;
 
@@ -102,7 +112,7 @@ export function checkKey(key: unknown): string {
   return key;
 }
 
-function isKey(key: string): boolean {
+export function isKey(key: string): boolean {
   if (key.length > 1_024 || Buffer.byteLength(key) > 1_024 || /[\0-\x1f\x7f\\]|\p{Surrogate}/u.test(key)) return false;
   return key.split('/').every((segment) => !/^\.{0,2}$/.test(segment));
 }

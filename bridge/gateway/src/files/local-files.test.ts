@@ -310,6 +310,7 @@ it('a file can be moved and removed, and is removed when its time is over', asyn
   // What no engine has taken goes early.
   await put('runner-staging/job/1', 'film');
   await put('runner-staging/job/2', 'nobody wants it');
+  await put('senders/abcdefghjkmnpqrs/runner-staging/job/3', 'nor this one');
   await files.move('runner-staging/job/1', 'taken');
   passHours(4);
   expect((await files.list('')).map(({ key }) => key)).toEqual(['final', 'taken']);

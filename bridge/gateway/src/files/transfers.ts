@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex } from './file-index.js';
-import { FileError, type Usage } from './file-store.js';
+import { FileError, isStagingKey, type Usage } from './file-store.js';
 import { Room } from './room.js';
 import { type Grant, grantOf } from './signed-url.js';
 
@@ -42,7 +42,6 @@ export interface TransferOptions {
 const STAGED_LIFE_SEC = 4 * 3600;
 /** Long enough for a night's queue. */
 const EVICTABLE_LIFE_SEC = 24 * 3600;
-const STAGED = 'runner-staging/';
 /** Simultaneous GETs of one URL. Each runner has its own, so none can keep the others from a file that all need. */
 const MAX_READERS = 64;
 /** How long a refused upload may go on, so that its client can read the answer. */
@@ -102,7 +101,7 @@ export class Transfers {
       throw new FileError('file_too_large', `this URL takes at most ${grant.maxBytes} bytes`);
     }
     const { now, lifeSec } = this.options;
-    const isStaged = key.startsWith(STAGED);
+    const isStaged = isStagingKey(key);
     const life = Math.min(
       lifeSec,
       isStaged ? STAGED_LIFE_SEC : grant.evictable !== undefined ? EVICTABLE_LIFE_SEC : lifeSec,

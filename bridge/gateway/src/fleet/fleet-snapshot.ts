@@ -175,6 +175,7 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
   return {
     jobId,
     name: row.name ?? null,
+    sender: row.sender ?? undefined,
     jobType,
     orgId,
     executionId,
@@ -200,6 +201,7 @@ function failureOf(row: FailedRow, machine: string | null): Failure {
   return {
     jobId,
     name: row.name ?? null,
+    sender: row.sender ?? undefined,
     jobType,
     orgId,
     executionId,
@@ -225,6 +227,7 @@ function failedOpOf(
     {
       jobId,
       name: job.name ?? null,
+      sender: job.sender ?? undefined,
       jobType,
       orgId,
       executionId,

@@ -30,6 +30,7 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   return {
     id: job.id,
     name: job.name ?? null,
+    sender: job.sender ?? undefined,
     state: job.state,
     sessionId: job.sessionId ?? undefined,
     jobType: job.jobType,

@@ -13,9 +13,18 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import type { Mount } from '../options.js';
 import { meterBy } from '../runners/channel.js';
 import type { Stranger } from '../runners/connection.js';
+import type { Caller } from '../senders/senders.js';
 import { DatabaseAway } from '../store/database.js';
 import { type AddressOf, ownerOf } from './client-address.js';
-import { type HttpAnswer, HttpError, type HttpRequest, readRequest, requireToken, writeAnswer } from './http-answer.js';
+import {
+  bearerOf,
+  type HttpAnswer,
+  HttpError,
+  type HttpRequest,
+  readRequest,
+  requireToken,
+  writeAnswer,
+} from './http-answer.js';
 import { Newcomers } from './newcomers.js';
 import { listenForOwner } from './owner-socket.js';
 
@@ -35,6 +44,11 @@ export interface FrontParts {
   /** Takes a new socket. */
   readonly connected: (socket: WebSocket, stranger: Stranger) => void;
   readonly internal: (request: HttpRequest, path: string) => Promise<HttpAnswer>;
+  /** Without it, only the internal token opens the internal API. */
+  readonly senders?: {
+    readonly identify: (token: string) => Promise<Caller | undefined>;
+    readonly answer: (sender: Caller, request: HttpRequest, path: string) => Promise<HttpAnswer>;
+  };
   readonly open: Readonly<Record<string, (request: IncomingMessage, response: ServerResponse) => Promise<HttpAnswer>>>;
   readonly mounts: Readonly<Record<string, Mount>>;
   /** Answers the requests of signed URLs. Returns false for all others. */
@@ -216,10 +230,17 @@ export class Front {
       );
     }
     if (!path.startsWith(`${INTERNAL}/`)) throw new HttpError(404, 'not_found', 'there is no such route');
-    if (!isOwner) requireToken(request.headers, this.parts.internalToken);
+    const { senders, internalToken } = this.parts;
+    const token = bearerOf(request.headers);
+    // Replicas forward ops with the internal token, so without one the API is closed to senders too.
+    const invited = isOwner || !internalToken ? undefined : await senders?.identify(token);
+    if (!isOwner && invited === undefined) requireToken(request.headers, internalToken);
     this.#newcomers.trust(request.socket);
     const read = await readRequest(request, response);
-    return await this.parts.internal(read, read.path.slice(INTERNAL.length));
+    const route = read.path.slice(INTERNAL.length);
+    if (senders === undefined || invited === undefined) return await this.parts.internal(read, route);
+    // The sender may have been revoked while its body arrived.
+    return await senders.answer((await senders.identify(token)) ?? invited, read, route);
   }
 }
 

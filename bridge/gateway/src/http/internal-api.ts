@@ -19,6 +19,8 @@ import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
 import type { OpAsk, OpOutcome } from '../jobs/ops.js';
 import { listDevices, revokeDevice } from '../pairing/devices-api.js';
 import { type InviteParts, invite } from '../pairing/pairing.js';
+import { listSenders, revokeSender } from '../pairing/senders-api.js';
+import type { Senders } from '../senders/senders.js';
 import type { NewFailure } from '../store/failures.js';
 import type { Job } from '../store/rows.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from './http-answer.js';
@@ -33,9 +35,10 @@ export interface ApiParts extends ForwardingParts, InviteParts {
   readonly fleet: FleetWatch;
   readonly failedOps: FailedOps;
   readonly health: Health;
+  readonly senders: Senders;
 }
 
-/** Handles a request under `/internal/v1` whose token was checked. @throws {HttpError} */
+/** Handles a request under `/internal/v1` of the operator, whose token was checked. @throws {HttpError} */
 export async function internalRoute(parts: ApiParts, request: HttpRequest, path: string): Promise<HttpAnswer> {
   const { method } = request;
   const job = /^\/jobs\/([^/]+)$/.exec(path)?.[1];
@@ -56,6 +59,10 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
   if (execution !== undefined) return method === 'DELETE' ? await endExecution(parts, execution) : notAllowed('DELETE');
   if (path === '/invitations') return method === 'POST' ? await invite(parts, request) : notAllowed('POST');
   if (path === '/devices') return method === 'GET' ? await listDevices(parts) : notAllowed('GET');
+  if (path === '/senders') return method === 'GET' ? await listSenders(parts) : notAllowed('GET');
+  const sender = /^\/senders\/([^/]+)$/.exec(path)?.[1];
+  if (sender !== undefined) return method === 'DELETE' ? await revokeSender(parts, sender) : notAllowed('DELETE');
+  if (path === '/sender') return method === 'GET' ? notASender() : notAllowed('GET');
   const paused = /^\/runners\/([^/]+)\/pause$/.exec(path)?.[1];
   if (paused !== undefined) {
     if (method !== 'PUT' && method !== 'DELETE') return notAllowed('PUT, DELETE');
@@ -77,9 +84,21 @@ function notAllowed(allowed: string): never {
   throw new HttpError(405, 'method_not_allowed', `this route allows only ${allowed}`);
 }
 
+function notASender(): never {
+  throw new HttpError(404, 'sender_not_found', 'the internal token belongs to no sender');
+}
+
 async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer> {
-  const { store, assigner, limits, clock, runners, log } = parts;
-  const wanted = jobRequestOf(request, limits, clock.now());
+  const view = await createJob(parts, jobRequestOf(request, parts.limits, parts.clock.now()));
+  return json(view.created ? 201 : 200, view);
+}
+
+/** Stores a checked job, or finds the one with its key. Returns its view. */
+export async function createJob(
+  parts: ApiParts,
+  wanted: ReturnType<typeof jobRequestOf>,
+): Promise<Record<string, unknown> & { readonly created: boolean }> {
+  const { store, assigner, clock, runners, log } = parts;
   await store.queue.addLane(wanted.lane);
   const { job: stored, created } = await store.jobs.create(wanted.job);
   const isMoved = stored.state === 'Queued' && stored.target !== wanted.job.target;
@@ -90,7 +109,7 @@ async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer
     void assigner.assign();
   }
   if (!created && job.abandonAfterSec != null) await store.jobs.keepAlive([job.id], clock.now());
-  return json(created ? 201 : 200, Object.assign(jobView(job, runners), { created }));
+  return Object.assign(jobView(job, runners), { created });
 }
 
 /** The key of a job does not name its target, so an engine that has changed its mind repeats the request. */
@@ -128,8 +147,12 @@ async function read(parts: ApiParts, jobId: string, { query, signal }: HttpReque
 }
 
 function known<T extends Job>(job: T | undefined): T {
-  if (job === undefined) throw new HttpError(404, 'job_not_found', 'there is no such job');
+  if (job === undefined) throw noSuchJob();
   return job;
+}
+
+export function noSuchJob(): HttpError {
+  return new HttpError(404, 'job_not_found', 'there is no such job');
 }
 
 async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?: NewFailure): Promise<HttpAnswer> {

@@ -24,17 +24,28 @@ interface JobsParts extends Context {
 const DEFAULT_PAGE_SIZE = 50;
 const MAX_PAGE_SIZE = 500;
 const MAX_KEEPALIVE_IDS = 1_000;
-const LIST_PARAMETERS = ['state', 'name', 'executionId', 'runner', 'orgId', 'jobType', 'find', 'limit', 'cursor'];
+const LIST_PARAMETERS = [
+  'state',
+  'name',
+  'executionId',
+  'runner',
+  'orgId',
+  'jobType',
+  'sender',
+  'find',
+  'limit',
+  'cursor',
+];
 
-/** `GET /jobs` */
-export async function listJobs(parts: JobsParts, query: URLSearchParams): Promise<HttpAnswer> {
+/** `GET /jobs`. With `senderId` it lists only the jobs of that sender. */
+export async function listJobs(parts: JobsParts, query: URLSearchParams, senderId?: string): Promise<HttpAnswer> {
   const limit = Number(query.get('limit') ?? DEFAULT_PAGE_SIZE);
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE_SIZE) {
     throw bad(`limit must be an integer from 1 to ${MAX_PAGE_SIZE}`);
   }
   const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
-  const { jobs, next } = await parts.store.history.page(filterOf(query), before, limit);
+  const { jobs, next } = await parts.store.history.page({ ...filterOf(query), senderId }, before, limit);
   const reasons = new Map<string, Waiting | null>();
   const summaries: JobSummary[] = [];
   for (const job of jobs) {
@@ -63,6 +74,7 @@ function filterOf(query: URLSearchParams): JobFilter {
     runnerKey,
     orgId: text('orgId'),
     jobType: text('jobType'),
+    sender: text('sender'),
     find: text('find'),
   };
 }
@@ -78,6 +90,7 @@ function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
   return {
     id: job.id,
     name: job.name ?? null,
+    sender: job.sender ?? undefined,
     state: job.state,
     jobType: job.jobType,
     target: job.target,
@@ -123,10 +136,14 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = f
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 
-/** `POST /jobs/keepalive` */
-export async function keepAlive({ store, clock }: JobsParts, { body = {} }: HttpRequest): Promise<HttpAnswer> {
+/** `POST /jobs/keepalive`. With `senderId`, the jobs of others count as unknown. */
+export async function keepAlive(
+  { store, clock }: JobsParts,
+  { body = {} }: HttpRequest,
+  senderId?: string,
+): Promise<HttpAnswer> {
   const ids = textsOf(body, 'ids', MAX_KEEPALIVE_IDS);
-  const open = await store.jobs.keepAlive(ids, clock.now());
+  const open = await store.jobs.keepAlive(ids, clock.now(), senderId);
   return json(200, { ended: ids.filter((id) => !open.has(id)) });
 }
 

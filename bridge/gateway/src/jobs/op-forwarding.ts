@@ -43,9 +43,7 @@ export async function runWhereItIs(
     }
     const [session] = await store.sessions.routes([ask.sessionId]);
     const route = routeOf(session, store.instance, availability.leasesOverAt);
-    if (route.kind === 'unknown' || session === undefined) {
-      throw new HttpError(404, 'session_not_found', 'no such session was ever opened; do not retry');
-    }
+    if (route.kind === 'unknown' || session === undefined) throw noSuchSession();
     if (route.kind === 'lost') return route;
     if (route.kind === 'here') {
       // The runner is away, or just back. Two looks at once would tell the same.
@@ -67,6 +65,10 @@ export async function runWhereItIs(
     }
     await pause(parts, ask.signal);
   }
+}
+
+export function noSuchSession(): HttpError {
+  return new HttpError(404, 'session_not_found', 'no such session was ever opened; do not retry');
 }
 
 async function pause({ clock }: ForwardingParts, signal: AbortSignal): Promise<void> {

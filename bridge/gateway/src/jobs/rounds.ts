@@ -11,6 +11,7 @@ import { DAY_MS } from '../core/limits.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import type { Runners } from '../runners/runners.js';
+import type { Senders } from '../senders/senders.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 import { NONCE_KEPT_MS, type Standing } from '../store/links.js';
@@ -35,6 +36,7 @@ interface RoundsParts extends Context {
   readonly pool: PoolCredentials;
   readonly health: Health;
   readonly fleet: FleetWatch;
+  readonly senders: Senders;
 }
 
 export class Rounds {
@@ -81,10 +83,11 @@ export class Rounds {
   }
 
   async #look(): Promise<void> {
-    const { assigner, ops, watch, store, jobsInHand, runners, health } = this.parts;
+    const { assigner, ops, watch, store, jobsInHand, runners, health, senders } = this.parts;
     this.#noteOutage();
     await this.#unlessAway(async () => {
       runners.pause(await store.fleet.paused());
+      await senders.look();
       await health.look();
       await assigner.look();
       await ops.lookForRunners();

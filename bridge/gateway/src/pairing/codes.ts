@@ -1,6 +1,7 @@
 /** The codes of invitations, and the ids of the computers that used them. */
 import { createHash, randomBytes } from 'node:crypto';
 import { CODE_LENGTH, lettersOf, readInvitation } from '@reelhost/daemon/pairing';
+import { HttpError } from '../http/http-answer.js';
 
 /** A new code. */
 export function newCode(): string {
@@ -16,6 +17,11 @@ export function inGroups(letters: string): string {
 export function hashOfCode(typed: string): string | undefined {
   const code = readInvitation(typed)?.code;
   return code === undefined ? undefined : createHash('sha256').update(code).digest('hex');
+}
+
+export function unknownCode(): HttpError {
+  const message = 'there is no invitation with this code; check it for typos, or ask for a new one';
+  return new HttpError(404, 'unknown_code', message);
 }
 
 /** The id of a key in an organisation. It is always the same, so a repeated request makes no second device. */

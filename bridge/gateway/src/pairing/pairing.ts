@@ -3,6 +3,7 @@
  * form, name, clock, signature, and only then the database.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { SENDER_PAIR_PATH } from '@reelhost/daemon/internal';
 import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/pairing';
 import { gatewayHostOf, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { isSigned, publicKeyOf } from '../auth/credentials.js';
@@ -12,7 +13,8 @@ import { time } from '../fleet/views.js';
 import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, readRequest } from '../http/http-answer.js';
 import { textOf } from '../jobs/job-requests.js';
-import { deviceIdOf, hashOfCode, inGroups, newCode } from './codes.js';
+import { deviceIdOf, hashOfCode, inGroups, newCode, unknownCode } from './codes.js';
+import { inviteSender, pairSender } from './senders-api.js';
 import { Tries } from './tries.js';
 
 /** The organisation of those who have only one. */
@@ -31,22 +33,23 @@ export interface InviteParts extends Context {
   readonly fingerprint: string;
 }
 
-/** `POST /invitations` of the internal API. */
-export async function invite(
-  { store, clock, limits, publicUrl, fingerprint }: InviteParts,
-  { body = {} }: HttpRequest,
-): Promise<HttpAnswer> {
+/** `POST /invitations` of the internal API. It invites a runner, or with `sender` a sender of that name. */
+export async function invite(parts: InviteParts, { body = {} }: HttpRequest): Promise<HttpAnswer> {
+  const { store, clock, limits, publicUrl, fingerprint } = parts;
+  const { sender } = body;
   const orgId = body['orgId'] === undefined ? ONLY_ORG : textOf(body, 'orgId');
   const code = newCode();
   const expiresAt = clock.now() + limits.invitationMs;
-  await store.devices.invite(hashOfCode(code) ?? '', orgId, expiresAt);
+  const codeHash = hashOfCode(code) ?? '';
+  if (sender === undefined) await store.devices.invite(codeHash, orgId, expiresAt);
+  else await inviteSender(parts, sender, { codeHash, orgId, expiresAt });
   const gateway = publicUrl();
   const joinCode = inGroups(code + fingerprint);
   const command = `reelhost join ${gateway} ${joinCode}`;
-  return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command });
+  return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command, sender });
 }
 
-/** The public route. */
+/** The public routes. */
 export class Pairing {
   readonly #tries: Tries;
 
@@ -59,16 +62,40 @@ export class Pairing {
 
   /** Pairs the computer that asks. @throws {HttpError} */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
+    return await this.#counted(PAIR_PATH, request, response, async (read, address) => {
+      const answer = await this.#pair(read, request.headers.host ?? '');
+      this.parts.log('info', 'device.paired', { ...answer, address });
+      return json(200, answer);
+    });
+  }
+
+  /** Tells whether a code invites a sender, and pairs that sender. @throws {HttpError} */
+  async answerSender(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
+    return await this.#counted(SENDER_PAIR_PATH, request, response, async (read, address) => {
+      const answer = await pairSender(this.parts, read);
+      // `join` asks here first with every code, so a runner's code is no failed try.
+      if (answer === undefined) return new HttpError(409, 'runner_invitation', 'this code invites a runner').answer;
+      if ('name' in answer) this.parts.log('info', 'sender.paired', { ...answer, address });
+      return json(200, answer);
+    });
+  }
+
+  /** Runs one try at a code. It counts against the limits if it throws an {@link HttpError}. */
+  async #counted(
+    path: string,
+    request: IncomingMessage,
+    response: ServerResponse,
+    attempt: (read: HttpRequest, address: string) => Promise<HttpAnswer>,
+  ): Promise<HttpAnswer> {
     const { clock, log } = this.parts;
-    if (request.method !== 'POST') throw new HttpError(405, 'method_not_allowed', `${PAIR_PATH} takes POST`);
+    if (request.method !== 'POST') throw new HttpError(405, 'method_not_allowed', `${path} takes POST`);
     const address = this.parts.addressOf(request);
     const forget = this.#tries.take(address, clock.now());
     const read = await readRequest(request, response, MAX_BODY_BYTES);
     try {
-      const answer = await this.#pair(read, request.headers.host ?? '');
+      const answer = await attempt(read, address);
       forget();
-      log('info', 'device.paired', { ...answer, address });
-      return json(200, answer);
+      return answer;
     } catch (cause) {
       if (cause instanceof HttpError) log('warn', 'pairing.refused', { code: cause.code, address });
       else forget();
@@ -93,11 +120,9 @@ export class Pairing {
     const hash = hashOfCode(typed);
     const orgId = hash === undefined ? undefined : await store.devices.invitedTo(hash);
     if (hash === undefined || orgId === undefined) {
-      throw new HttpError(
-        404,
-        'unknown_code',
-        'there is no invitation with this code; check it for typos, or ask for a new one',
-      );
+      if ((await store.senders.invitedBy(hash ?? '')) === undefined) throw unknownCode();
+      const advice = 'update reelhost on this host to 0.7.0 or later, and run the command again';
+      throw new HttpError(409, 'sender_invitation', `this code invites a sender, not a runner; ${advice}`);
     }
     const device = { deviceId: deviceIdOf(publicKey, orgId), publicKey, name };
     const outcome = await store.devices.accept(hash, device, clock.now());

@@ -64,6 +64,7 @@ export class DutyTable {
       ['DELETE FROM ended_executions WHERE ended_at < :day', { day }],
       ['UPDATE runner_links SET shared_key_at = NULL WHERE shared_key_at < :day', { day }],
       ['DELETE FROM invitations WHERE expires_at < :day', { day }],
+      ['DELETE FROM senders WHERE token_hash IS NULL AND expires_at < :day', { day }],
       [
         `DELETE FROM runner_links WHERE runner_key LIKE 'pool:%' AND connected_at < :day
            AND (gateway_instance IS NULL OR gateway_instance NOT IN (SELECT id FROM gateway_instances))

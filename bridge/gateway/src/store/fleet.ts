@@ -33,15 +33,15 @@ export interface MachineRow {
 
 export type HeldRow = Pick<
   Job,
-  'id' | 'name' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
+  'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
 > & { readonly runnerKey: string };
 
 export type FailedRow = Pick<
   Job,
-  'id' | 'name' | 'jobType' | 'orgId' | 'executionId' | 'runnerKey' | 'finishedAt' | 'state' | 'failure'
+  'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId' | 'runnerKey' | 'finishedAt' | 'state' | 'failure'
 >;
 
-export type NamedRow = Pick<Job, 'id' | 'name' | 'jobType' | 'orgId' | 'executionId'>;
+export type NamedRow = Pick<Job, 'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId'>;
 
 const MOST_MACHINES = 5_000;
 const MOST_HELD = 5_000;
@@ -88,15 +88,15 @@ export class FleetTable {
       ],
       // A sum is in no index. So the database finds the few held jobs first, and does not read all jobs in their order.
       [
-        `SELECT id, name, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress
+        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
       ],
       [
-        `SELECT id, name, job_type, org_id, execution_id, runner_key, finished_at, state, failure FROM runner_jobs
+        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure FROM runner_jobs
          WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
       ],
       [
-        `SELECT id, name, job_type, org_id, execution_id FROM runner_jobs
+        `SELECT id, name, sender, job_type, org_id, execution_id FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,
         { jobs: JSON.stringify(jobs.map((id) => ({ id }))) },
       ],

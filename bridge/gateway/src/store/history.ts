@@ -9,9 +9,9 @@ import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';
 import { fromRow, HELD, type Job } from './rows.js';
 
-const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType'] as const;
+const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'senderId', 'sender'] as const;
 
-export interface JobFilter extends Readonly<Record<(typeof EXACT)[number], string | undefined>> {
+export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number], string | undefined>>> {
   readonly states: readonly JobState[];
   /** Part of a name, id, job type, runner or error, in any case. */
   readonly find: string | undefined;
@@ -36,13 +36,16 @@ export type ListedJob = Pick<
   | 'cancelReason'
   | 'cancelWhy'
   | 'failure'
+  | 'senderId'
+  | 'sender'
 > & { readonly runnerName: string | null };
 
 const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
-  created_at, started_at, finished_at, cancel_reason, cancel_why, failure`;
-/** Filters with an index, the most selective first. */
+  created_at, started_at, finished_at, cancel_reason, cancel_why, failure, sender_id, sender`;
+/** Filters with an index, the most selective first. A sender's page must read no job of another, or its cursor would tell. */
 const INDEXED = [
   ['executionId', 'execution_id'],
+  ['senderId', 'sender_id'],
   ['name', 'name'],
   ['runnerKey', 'runner_key'],
 ] as const;
@@ -114,6 +117,7 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
     job.id,
     job.executionId,
     job.jobType,
+    job.sender,
     job.runnerName,
     job.runnerKey,
     job.cancelWhy,

@@ -40,10 +40,10 @@ const ENDING = ', failure = coalesce(failure, :failure), result = :result, metri
 /** Texts that each job needs are made once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
-    spec, name, avoid_runners, abandon_after_sec, state, attempt, lease_epoch)
+    spec, name, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
   VALUES (:id, :idempotencyKey, :lane, :executionId, :stepId, :iteration, :purpose, :jobType, :target,
     :orgId, :priority, :timeoutSec, :idleTimeoutSec, :maxOutputBytes, :isOneShot, :maxAttempts, :createdAt, :requires,
-    :spec, :name, :avoidRunners, :abandonAfterSec, 'Queued', 0, 0)
+    :spec, :name, :avoidRunners, :abandonAfterSec, :senderId, :sender, 'Queued', 0, 0)
   ON CONFLICT (idempotency_key) DO NOTHING RETURNING seq`;
 const READ_DETAILED = `SELECT runner_jobs.*, (SELECT count(*) FROM job_failures WHERE job_id = :id) AS failure_count,
     (SELECT name FROM runner_devices WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name
@@ -91,6 +91,8 @@ function created(job: NewJob, seq: number): Job {
     name: job.name ?? null,
     avoidRunners: job.avoidRunners ?? null,
     abandonAfterSec: job.abandonAfterSec ?? null,
+    senderId: job.senderId ?? null,
+    sender: job.sender ?? null,
     seq,
     state: 'Queued',
     attempt: 0,
@@ -130,8 +132,8 @@ export class JobTable {
 
   /** Creates a job, or finds the one with the same key (Idempotency, jobs). */
   async create(job: NewJob): Promise<{ job: Job; created: boolean }> {
-    const { name = null, avoidRunners = null, abandonAfterSec = null } = job;
-    const [rows] = await this.database.run([CREATE, { ...job, name, avoidRunners, abandonAfterSec }]);
+    const { name = null, avoidRunners = null, abandonAfterSec = null, senderId = null, sender = null } = job;
+    const [rows] = await this.database.run([CREATE, { ...job, name, avoidRunners, abandonAfterSec, senderId, sender }]);
     if (rows?.[0] !== undefined) return { job: created(job, Number(rows[0]['seq'])), created: true };
     const key = job.idempotencyKey;
     const [known] = await this.database.run(['SELECT * FROM runner_jobs WHERE idempotency_key = :key', { key }]);
@@ -160,12 +162,13 @@ export class JobTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** Notes that these jobs are still wanted. Returns those that have not ended. */
-  async keepAlive(ids: readonly string[], now: number): Promise<Set<string>> {
+  /** Notes that these jobs are still wanted. Returns those that have not ended. `senderId` leaves out the jobs of others. */
+  async keepAlive(ids: readonly string[], now: number, senderId?: string): Promise<Set<string>> {
+    const isOwn = senderId === undefined ? '' : 'AND sender_id = :senderId';
     const [rows = []] = await this.database.run([
       `UPDATE runner_jobs SET wanted_at = :now
-       WHERE id ${this.database.dialect.oneOf(':ids', 'id')} AND finished_at IS NULL RETURNING id`,
-      { ids: JSON.stringify(ids.map((id) => ({ id }))), now },
+       WHERE id ${this.database.dialect.oneOf(':ids', 'id')} AND finished_at IS NULL ${isOwn} RETURNING id`,
+      { ids: JSON.stringify(ids.map((id) => ({ id }))), now, senderId: senderId ?? null },
       'unflushed',
     ]);
     return new Set(rows.map((row) => String(row['id'])));
@@ -263,6 +266,11 @@ export class JobTable {
     );
     const row = results.at(-1)?.[0];
     return row === undefined ? undefined : fromRow(row);
+  }
+
+  /** Cancels all jobs of a sender. Returns those that were queued, and so have ended. */
+  async cancelAllOf(senderId: string, cause: CancelCause, now: number): Promise<Moved[]> {
+    return moved(await this.database.run(...this.#cancelling('sender_id = :senderId', cause, { now, senderId })));
   }
 
   /** Ends an execution: the reaper cancels its jobs. */

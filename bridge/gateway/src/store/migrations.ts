@@ -93,6 +93,19 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
       (column) => `CREATE INDEX history_waiting_by_${column} ON runner_jobs (${column}, (-seq))
         WHERE state = 'Queued' AND ${column} IS NOT NULL`,
     ),
+  () => [
+    `CREATE TABLE senders (
+       id TEXT PRIMARY KEY, name TEXT NOT NULL, org_id TEXT NOT NULL, code_hash TEXT NOT NULL UNIQUE,
+       expires_at BIGINT NOT NULL, token_hash TEXT, joined_at BIGINT, revoked_at BIGINT)`,
+    'CREATE UNIQUE INDEX active_senders ON senders (name) WHERE revoked_at IS NULL',
+    'ALTER TABLE runner_jobs ADD COLUMN sender_id TEXT',
+    // The sender's name, which never changes.
+    'ALTER TABLE runner_jobs ADD COLUMN sender TEXT',
+    `CREATE INDEX history_by_sender_id ON runner_jobs (sender_id, state, (-seq))
+       WHERE finished_at IS NOT NULL AND sender_id IS NOT NULL`,
+    `CREATE INDEX history_waiting_by_sender_id ON runner_jobs (sender_id, (-seq))
+       WHERE state = 'Queued' AND sender_id IS NOT NULL`,
+  ],
 ];
 
 /** Brings the tables to this version. @throws {Error} when a newer gateway made them */

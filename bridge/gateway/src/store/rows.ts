@@ -34,6 +34,9 @@ export interface NewJob {
   readonly avoidRunners?: string | null;
   /** The job is cancelled after this long without a keepalive. See also {@link ONLY_FOR_WAITING_WORK}. */
   readonly abandonAfterSec?: number | null;
+  /** The id and the name of its sender. A job of the operator has neither. */
+  readonly senderId?: string | null;
+  readonly sender?: string | null;
 }
 
 /** As `abandonAfterSec`: a job without keepalives ends only if other work waits. Older replicas read it as "never". */

@@ -14,6 +14,7 @@ import { LinkTable } from './links.js';
 import { migrate } from './migrations.js';
 import { PageSessionTable } from './page-sessions.js';
 import { sharedKey } from './secrets.js';
+import { SenderTable } from './senders.js';
 import { SessionTable } from './sessions.js';
 
 /** One gateway's view of the database. */
@@ -23,6 +24,7 @@ export class Store {
   readonly queue: Queue;
   readonly links: LinkTable;
   readonly devices: DeviceTable;
+  readonly senders: SenderTable;
   readonly duties: DutyTable;
   readonly fleet: FleetTable;
   readonly failures: FailureTable;
@@ -41,6 +43,7 @@ export class Store {
     this.queue = new Queue(database, instance, slotsPerOrg);
     this.links = new LinkTable(database, instance);
     this.devices = new DeviceTable(database);
+    this.senders = new SenderTable(database);
     this.duties = new DutyTable(database, instance);
     this.fleet = new FleetTable(database);
     this.failures = new FailureTable(database, instance);

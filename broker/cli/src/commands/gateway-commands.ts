@@ -16,12 +16,12 @@ export function declareGatewayCommands(maker: CommandMaker): void {
   maker
     .command(
       'join',
-      'Make this host a runner of a ReelBolt platform, or of a gateway that invited it.',
+      'Make this host a runner of a ReelBolt platform, or a runner or sender of a gateway that invited it.',
       '  $ reelhost join https://reelbolt.example.com\n  $ reelhost join https://gateway.example.com K7WM-2QXR --service',
     )
     .argument('<url>', 'the https:// address of the platform or gateway')
     .argument('[code...]', 'the code that "reelhost gateway invite" printed; none for a platform')
-    .option('--name <name>', 'the name that the gateway shows (default: the hostname)')
+    .option('--name <name>', 'the name that the gateway shows for a runner (default: the hostname)')
     .option('--ca-file <file>', 'CA certificate (PEM) of the gateway')
     .option(
       '--allow-store <entry>',
@@ -57,10 +57,11 @@ export function declareGatewayCommands(maker: CommandMaker): void {
       .option('--json', 'print JSON');
   own('invite', 'Invite a host: print the command to run on it.')
     .option('--org <id>', 'the organisation that the host will work for (default: "default")')
-    .action(async (options: Flags & { org?: string }) => {
+    .option('--sender <name>', 'invite a sender of this name, which submits jobs and runs none')
+    .action(async (options: Flags & { org?: string; sender?: string }) => {
       maker.end(await (await import('../gateway/invite.js')).invite(options));
     });
-  own('devices', 'List the hosts that joined, and their state.').action(async (options: Flags) => {
+  own('devices', 'List the runners and senders that joined.').action(async (options: Flags) => {
     maker.end(await (await import('../gateway/devices.js')).devices({ ...options, color: maker.color }));
   });
   own('jobs', 'List, show or cancel its jobs, newest first.')
@@ -71,6 +72,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--runner <name>', 'jobs of this runner')
     .option('--execution <id>', 'jobs of this execution')
     .option('--org <id>', 'jobs of this organisation')
+    .option('--sender <name>', 'jobs of this sender')
     .option('--type <type>', 'jobs of this type')
     .option('--limit <number>', 'how many to list (default: 50; all with --cancel)', parseInteger)
     .option('--cursor <cursor>', 'continue an earlier list')
@@ -98,7 +100,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .action(async (file: string, options: Flags) => {
       maker.end(await (await import('../gateway/backup.js')).restore(file, options));
     });
-  own('revoke', 'Revoke access for a host.')
+  own('revoke', 'Revoke access for a runner or a sender.')
     .argument('<device>', 'its name, or a prefix of its id')
     .action(async (device: string, options: Flags) => {
       maker.end(await (await import('../gateway/devices.js')).revoke(device, options));

@@ -15,10 +15,11 @@ import { withAbsolutePaths } from './bencher-table.js';
 import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
 import { expandHome, type HostPaths } from './paths.js';
+import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
 import { asMeant } from './typed-text.js';
 import type { ProcessConfig, WatchConfig } from './work-tables.js';
 
-type GatewayFiles = Pick<WatchConfig, 'token_file' | 'ca_file'>;
+type GatewayKeys = Pick<WatchConfig, 'gateway' | 'token_file' | 'ca_file'>;
 
 /** The file, checked, with absolute paths and all defaults filled in. */
 export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
@@ -79,6 +80,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     const lines = parsed.error.issues.map((issue) => `  ${describe(issue)}`);
     throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n${lines.join('\n')}`);
   }
+  requireTokens(parsed.data, file);
   const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
   const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
@@ -86,10 +88,13 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
   const placed = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
-  const gatewayFiles = ({ token_file, ca_file }: GatewayFiles): GatewayFiles => ({
-    token_file: token_file && absolute(token_file),
-    ca_file: ca_file && absolute(ca_file),
-  });
+  const gatewayFiles = ({ gateway, token_file, ca_file }: GatewayKeys): Omit<GatewayKeys, 'gateway'> => {
+    const stored = storedCredential(file, gateway);
+    return {
+      token_file: token_file === undefined ? stored.tokenFile : absolute(token_file),
+      ca_file: ca_file === undefined ? stored.caFile : absolute(ca_file),
+    };
+  };
   return {
     ...rest,
     file,
@@ -117,6 +122,18 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     executor: executor.map((block) => ({ ...placed(block), command: block.command?.map(withHome) })),
     task: task.map((block) => ({ ...placed(block), ...gatewayFiles(block) })),
   };
+}
+
+/** @throws CommandError badConfig for blocks with a gateway for which this host has no token */
+function requireTokens(config: Record<'task' | 'watch', readonly GatewayKeys[]>, file: string): void {
+  const lines = (['task', 'watch'] as const).flatMap((table) =>
+    config[table].flatMap(({ gateway, token_file }, at) => {
+      if (gateway === undefined || (token_file ?? storedCredential(file, gateway).tokenFile) !== undefined) return [];
+      const message = `is missing, and this host is no sender of ${gateway}; ${HOW_TO_JOIN}, or name a file with a token`;
+      return `  ${describe({ code: 'custom', path: [table, at, 'token_file'], message })}`;
+    }),
+  );
+  if (lines.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n${lines.join('\n')}`);
 }
 
 function usableSocket(path: string, file: string): string {

@@ -41,5 +41,6 @@ test('refuses a generated token in place of its file, and does not repeat it', (
   const check = (value: string) => () => checkConfig(sent.replace('"token"', `"${value}"`), places);
   expect(check(token)).toThrow('token_file: looks like a token');
   expect(check(token)).not.toThrow(token);
+  expect(check(`rh-sender.abcdefghjkmnpqrs.${token}`)).toThrow('token_file: looks like a token');
   expect(check(`./${token}`)).not.toThrow();
 });

@@ -21,8 +21,8 @@ const PROGRAM_KEYS = [
   'cpu_priority',
   'offer',
 ] as const;
-/** As a gateway generates it. The value of `token_file` goes on a command line, which other users can read. */
-const GENERATED_TOKEN = /^[\w-]{43}$/;
+/** As a gateway or a sender generates it. The value of `token_file` goes on a command line, which other users can read. */
+const GENERATED_TOKEN = /^(?:rh-sender\.\w{16}\.)?[\w-]{43}$/;
 const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'max_output_bytes'] as const;
 
 export const OfferArgs = z.record(
@@ -90,9 +90,7 @@ function* sentProblems(task: TaskKeys, gateway: string): Generator<Problem> {
   if (/[@?#]/.test(gateway)) yield ['gateway', 'must have no password or query'];
   if (task.idempotent === false)
     yield ['idempotent', 'must not be false with gateway: a job runs again if its host is lost'];
-  if (task.token_file === undefined)
-    yield ['token_file', "is missing; name the file with the gateway's internal token"];
-  else if (GENERATED_TOKEN.test(String(task.token_file)))
+  if (GENERATED_TOKEN.test(String(task.token_file)))
     yield ['token_file', 'looks like a token; put it in a file and name that, or begin a name like this with "./"'];
 }
 

@@ -30,13 +30,18 @@ export interface PathOptions {
  * @throws CommandError for an impossible socket path: usage when it was an option, else badConfig
  */
 export function hostPaths(options: PathOptions = {}, env: NodeJS.ProcessEnv = process.env): HostPaths {
-  const configDir = baseFolder(env, 'config', env['XDG_CONFIG_HOME'], '.config', '/etc/reelhost');
   return {
     mode: isSystem() ? 'system' : 'user',
-    config: expandHome(options.config ?? env['REELHOST_CONFIG'] ?? join(configDir, 'config.toml')),
+    config: configPath(options.config, env),
     stateDir: options.stateDir === undefined ? defaultStateDir(env) : expandHome(options.stateDir),
     socket: socketPath(options.socket, env),
   };
+}
+
+/** The path of the configuration; absolute. */
+export function configPath(option?: string, env: NodeJS.ProcessEnv = process.env): string {
+  const configDir = baseFolder(env, 'config', env['XDG_CONFIG_HOME'], '.config', '/etc/reelhost');
+  return expandHome(option ?? env['REELHOST_CONFIG'] ?? join(configDir, 'config.toml'));
 }
 
 /**

@@ -161,8 +161,6 @@ export const Watch = z
       if (task !== undefined && rest[key] !== undefined) refuse(context, [key], 'does not apply to a task');
     for (const key of ['token_file', 'ca_file', 'org'] as const)
       if (rest.gateway === undefined && rest[key] !== undefined) refuse(context, [key], 'needs gateway');
-    if (rest.gateway !== undefined && rest.token_file === undefined)
-      refuse(context, ['token_file'], "is missing; name the file with the gateway's internal token");
   });
 
 export type ProcessConfig = z.infer<typeof Process>;

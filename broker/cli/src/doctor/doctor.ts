@@ -1,6 +1,6 @@
 /**
  * `reelhost doctor`: shows whether this computer is ready, and what repairs it. Ends with exit code 10 when a check
- * failed. The only credential that it sends is the key of a Bencher runner. Changes nothing, but starts short-lived
+ * failed. It sends only a Bencher runner's key and a sender's tokens. Changes nothing, but starts short-lived
  * containers for a configured Remotion executor or Bencher runner.
  */
 
@@ -27,6 +27,7 @@ import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-che
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 import { checkOffers } from './offer-checks.js';
+import { checkSenders } from './sender-checks.js';
 import { checkSharedSocket } from './shared-socket-check.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
 import { checkTimeZones } from './zone-checks.js';
@@ -64,6 +65,7 @@ export async function doctor(
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
     ...offers,
+    ...(await checkSenders(config, places.config)),
     ...(await checkModel(config, host.bridge)),
     ...bencher,
     checkService(places.mode),

@@ -33,8 +33,8 @@ export async function restore(path: string, { stateDir, json }: Options): Promis
     print(`Restored ${file} (jobs: ${jobs}, devices: ${devices}).`);
     if (replaced !== null) print(`The previous database is in ${replaced}.`);
   }
-  remark('! A host that was revoked after the backup has access again: revoke it once more.');
-  remark('! A host that joined after the backup must join again.');
+  remark('! A host or sender that was revoked after the backup has access again: revoke it once more.');
+  remark('! A host or sender that joined after the backup must join again.');
   if (unfinishedJobs > 0) remark(`! Jobs that were unfinished at the backup (${unfinishedJobs}) may run again.`);
   return ExitCode.done;
 }

@@ -1,10 +1,11 @@
-/** `reelhost gateway devices` and `revoke`: the computers that joined, and the end of one. */
+/** `reelhost gateway devices` and `revoke`: the runners and senders that joined, and the end of one. */
 
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
+import { readSenders, revokeSender, type Sender, senderTable } from './senders.js';
 
 const MAX_NAME_WIDTH = 30;
 const MAX_STATE_WIDTH = 80;
@@ -45,11 +46,12 @@ async function readDevices(options: GatewayPlace): Promise<readonly Device[]> {
 /** Lists them. */
 export async function devices(options: GatewayPlace & { json?: boolean; color: ColorFlag }): Promise<number> {
   const found = await readDevices(options);
+  const senders = (await readSenders(options)) ?? [];
   if (options.json === true) {
-    printJson({ schema: 'reelhost.devices/1', devices: found });
+    printJson({ schema: 'reelhost.devices/1', devices: found, senders });
     return ExitCode.done;
   }
-  if (found.length === 0) {
+  if (found.length + senders.length === 0) {
     print('no host has joined yet; invite one: reelhost gateway invite');
     return ExitCode.done;
   }
@@ -59,7 +61,10 @@ export async function devices(options: GatewayPlace & { json?: boolean; color: C
     return [name, cut(one.orgId, MAX_NAME_WIDTH), when(one.pairedAt), stateOf(one), one.deviceId];
   });
   const [head = '', ...lines] = table(['name', 'organisation', 'joined', 'state', 'device'], rows, MAX_STATE_WIDTH);
-  print(colors.dim(head), ...lines, ...found.flatMap(detailsOf), ...found.flatMap(warningsOf).map(colors.red));
+  if (found.length > 0)
+    print(colors.dim(head), ...lines, ...found.flatMap(detailsOf), ...found.flatMap(warningsOf).map(colors.red));
+  const [senderHead = '', ...senderLines] = senderTable(senders);
+  if (senders.length > 0) print(...(found.length > 0 ? [''] : []), colors.dim(senderHead), ...senderLines);
   return ExitCode.done;
 }
 
@@ -88,8 +93,10 @@ function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[]
   });
 }
 
-/** Revokes one. @param wanted its id, the beginning of its id, or its name */
+/** Revokes a runner or a sender. @param wanted its id, the beginning of its id, or its name */
 export async function revoke(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
+  const sender = await findSender(wanted, options);
+  if (sender !== undefined) return await revokeSender(sender, options);
   const device = await findDevice(wanted, options);
   const path = `/devices/${encodeURIComponent(device.deviceId)}`;
   const revoked = await askGateway<Device>(options, 'DELETE', path);
@@ -115,15 +122,35 @@ function warningsOf({ name, deviceId, revokedAt, quarantine, sharedKeyAt }: Devi
 
 /** @param wanted its id, the beginning of its id, or its name @throws CommandError unless exactly one matches */
 export async function findDevice(wanted: string, place: GatewayPlace): Promise<Device> {
-  const all = await readDevices(place);
-  const exact = all.filter(({ deviceId }) => deviceId === wanted);
-  const similar = all.filter(
-    ({ deviceId, name, revokedAt }) => revokedAt === null && (name === wanted || deviceId.startsWith(wanted)),
-  );
-  const [device, ...others] = exact.length > 0 ? exact : similar;
+  const [device, ...others] = matching(await readDevices(place), wanted);
   if (device !== undefined && others.length === 0) return device;
   const advice = 'see: reelhost gateway devices';
   if (device === undefined)
     throw new CommandError(ExitCode.usage, `no host "${wanted}" has joined this gateway; ${advice}`);
   throw new CommandError(ExitCode.usage, `several hosts match "${wanted}": give a device id; ${advice}`);
+}
+
+function matching(all: readonly Device[], wanted: string): readonly Device[] {
+  const exact = all.filter(({ deviceId }) => deviceId === wanted);
+  const similar = all.filter(
+    ({ deviceId, name, revokedAt }) => revokedAt === null && (name === wanted || deviceId.startsWith(wanted)),
+  );
+  return exact.length > 0 ? exact : similar;
+}
+
+/** Undefined unless a sender is meant. @throws CommandError if a runner or another sender matches as well */
+async function findSender(wanted: string, place: GatewayPlace): Promise<Sender | undefined> {
+  const senders = ((await readSenders(place)) ?? []).filter(
+    ({ senderId, name, revokedAt }) =>
+      senderId === wanted ||
+      (revokedAt === null && (name === wanted || (wanted !== '' && senderId.startsWith(wanted)))),
+  );
+  if (senders.length === 0) return undefined;
+  const runners = matching(await readDevices(place), wanted);
+  if (senders.length + runners.length === 1) return senders[0];
+  const ids = [
+    ...runners.map(({ deviceId }) => `${deviceId} (runner)`),
+    ...senders.map(({ senderId }) => `${senderId} (sender)`),
+  ];
+  throw new CommandError(ExitCode.usage, `several hosts match "${wanted}": give one of the ids ${ids.join(', ')}`);
 }

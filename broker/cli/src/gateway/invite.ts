@@ -1,9 +1,10 @@
 /** `reelhost gateway invite`: a code that lets one other computer join, and the line to type there. */
 import { isLoopback } from '@reelhost/daemon/loopback';
-import { ExitCode } from '../exit-codes.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
+import { readSenders } from './senders.js';
 
 interface Invitation extends Readonly<Record<string, unknown>> {
   readonly orgId: string;
@@ -14,19 +15,30 @@ interface Invitation extends Readonly<Record<string, unknown>> {
   readonly gateway: string;
   /** The whole `reelhost join` line for the other host. */
   readonly command: string;
+  /** The name of the invited sender. Absent if it invites a runner. */
+  readonly sender?: string;
 }
 
 /** Makes an invitation and prints it. */
-export async function invite(options: GatewayPlace & { org?: string; json?: boolean }): Promise<number> {
-  const body = options.org === undefined ? {} : { orgId: options.org };
+export async function invite(
+  options: GatewayPlace & { org?: string; sender?: string; json?: boolean },
+): Promise<number> {
+  const { org, sender } = options;
+  // Such a gateway would ignore the name, and invite a runner.
+  if (sender !== undefined && (await readSenders(options)) === undefined) {
+    throw new CommandError(
+      ExitCode.unexpected,
+      'the running gateway is too old for senders; restart it with this release',
+    );
+  }
+  const body = { orgId: org, sender };
   const invitation = await askGateway<Invitation>(options, 'POST', '/invitations', body);
   const { orgId, expiresAt, gateway, command } = invitation;
   if (options.json === true) printJson({ schema: 'reelhost.invitation/1', ...invitation });
   else {
     print('Run this on the other host:', '', `  ${command}`, '');
-    print(
-      `It works once, until ${formatMoment(new Date(expiresAt))}. The host will run jobs of organisation "${orgId}".`,
-    );
+    const role = sender === undefined ? 'run jobs of' : `send jobs as "${sender}", in`;
+    print(`It works once, until ${formatMoment(new Date(expiresAt))}. The host will ${role} organisation "${orgId}".`);
   }
   const fault = reachFault(gateway);
   if (fault !== undefined) remark(`! ${fault}`);

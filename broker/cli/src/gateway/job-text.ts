@@ -11,6 +11,8 @@ interface Problem {
 export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly id: string;
   readonly name: string | null;
+  /** The name of its sender. Absent for a job of the operator. */
+  readonly sender?: string;
   /** `Queued`, `Assigned`, `Running`, `Succeeded`, `Failed`, `Expired` or `Cancelled`. */
   readonly state: string;
   readonly jobType: string;
@@ -25,7 +27,7 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly finishedAt: string | null;
   /** Null unless its end was requested. */
   readonly cancel: {
-    /** `cancelled`, `failed`, `abandoned`, `execution_ended`, `session_timeout` or `idle_timeout`. */
+    /** `cancelled`, `failed`, `abandoned`, `execution_ended`, `session_timeout`, `idle_timeout` or `sender_revoked`. */
     readonly why: string;
   } | null;
   readonly error: Problem | null;
@@ -43,25 +45,27 @@ const HANDED_BACK = 'handed_back';
 const MAX_NAME_WIDTH = 40;
 const MAX_REASON_WIDTH = 120;
 
-/** The first line has the heads. */
+/** The first line has the heads. The column of senders appears only if a job has one. */
 export function jobTable(jobs: readonly GatewayJob[]): string[] {
+  const hasSenders = jobs.some(({ sender }) => sender !== undefined);
   const rows = jobs.map((job) => [
     job.id.slice(0, 8),
     cut(job.name ?? job.executionId, MAX_NAME_WIDTH),
+    ...(hasSenders ? [cut(job.sender ?? '', MAX_NAME_WIDTH)] : []),
     stateOf(job),
     when(job.createdAt),
     cut(job.runnerName ?? '', MAX_NAME_WIDTH),
     reasonOf(job),
   ]);
-  return table(['job', 'name', 'state', 'created', 'runner', 'reason'], rows, MAX_REASON_WIDTH).map((line) =>
-    line.trimEnd(),
-  );
+  const heads = ['job', 'name', ...(hasSenders ? ['sender'] : []), 'state', 'created', 'runner', 'reason'];
+  return table(heads, rows, MAX_REASON_WIDTH).map((line) => line.trimEnd());
 }
 
 export function jobLines(job: DetailedJob): string[] {
   const facts = {
     job: job.id,
     name: job.name,
+    sender: job.sender,
     state: stateOf(job),
     reason: reasonOf(job),
     type: job.jobType,

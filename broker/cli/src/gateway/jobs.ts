@@ -14,6 +14,7 @@ const FILTERS = {
   runner: 'runner',
   execution: 'executionId',
   org: 'orgId',
+  sender: 'sender',
   type: 'jobType',
 } as const;
 

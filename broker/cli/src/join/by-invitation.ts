@@ -16,10 +16,9 @@ import { findAuthority, type Paired, pair } from './pair.js';
 
 /** @param words the code, which people may type with a blank in it @throws CommandError that says what to do */
 export async function joinByInvitation(request: JoinRequest, words: readonly string[]): Promise<Joined> {
-  const { places, url: gateway, name, replace } = request;
+  const { places, url: gateway, name } = request;
   const { code, fingerprint } = invitationOf(words);
-  const known = replace ? undefined : await knownDevice(places, gateway);
-  if (known === undefined) await refuseUsedConfig(places, true, replace, connectUrl(gateway));
+  const known = await knownRunner(request);
   const key = await deviceKey(known?.device_key ?? expandHome(defaultKeyFile(places.config)));
   const caFile = await authorityFile(places, gateway, fingerprint, request.caFile ?? known?.ca_file);
   const paired = await pair(gateway, { code, name, key, ca: readAuthority(caFile) });
@@ -43,7 +42,14 @@ export async function joinByInvitation(request: JoinRequest, words: readonly str
   };
 }
 
-function invitationOf(words: readonly string[]): NonNullable<ReturnType<typeof readInvitation>> {
+/** The runner that is configured for this gateway, if any. @throws CommandError if the configuration is in other use */
+export async function knownRunner({ places, url: gateway, replace }: JoinRequest): Promise<Bridge | undefined> {
+  const known = replace ? undefined : await knownDevice(places, gateway);
+  if (known === undefined) await refuseUsedConfig(places, true, replace, connectUrl(gateway));
+  return known;
+}
+
+export function invitationOf(words: readonly string[]): NonNullable<ReturnType<typeof readInvitation>> {
   const invitation = readInvitation(words.join(''));
   if (invitation !== undefined) return invitation;
   const form = 'a code has 8 letters and digits, or 24 if the gateway uses a private CA';

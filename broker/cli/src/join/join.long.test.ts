@@ -24,10 +24,12 @@ it('a lost answer costs nothing: the same line works again, and only for this co
 
   expect(reelhost('join', url)).toMatchObject({ code: 2, err: expect.stringContaining('needs a code') });
 
-  // The gateway hears the request, and nobody hears the gateway.
+  // The gateway pairs the host, and nobody hears its answer.
   const deaf = createServer(async (request, response) => {
-    await fetch(`${url}${request.url}`, { method: 'POST', body: request, duplex: 'half' } as unknown as RequestInit);
-    response.destroy();
+    const init = { method: 'POST', body: request, duplex: 'half' } as unknown as RequestInit;
+    const reply = await fetch(`${url}${request.url}`, init);
+    if (reply.ok) response.destroy();
+    else response.writeHead(reply.status).end(await reply.text());
   }).listen(0, '127.0.0.1');
   scope.defer('deaf', () => void deaf.close());
   await new Promise((resolve) => deaf.once('listening', resolve));

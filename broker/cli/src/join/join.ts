@@ -1,6 +1,6 @@
 /**
  * `reelhost join`: pairs, checks the host, writes the configuration and starts. With a code it pairs with a reelhost
- * gateway, without one with a ReelBolt platform. Every step may be repeated.
+ * gateway, without one with a ReelBolt platform. Every step may be repeated. A sender's code only stores a token.
  */
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/loopback';
@@ -18,6 +18,7 @@ import { checkComputer, tellComputer } from '../setup/setup.js';
 import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { up } from '../up/up.js';
+import { joinAsSender, senderInvitation } from './as-sender.js';
 import { joinByApproval } from './by-approval.js';
 import { joinByInvitation } from './by-invitation.js';
 import { configuredBridge, type Joined, type JoinRequest } from './joining.js';
@@ -50,6 +51,8 @@ export async function joinGateway(address: string, words: readonly string[], opt
     replace: options.replace === true,
     say: options.json === true ? remark : print,
   };
+  const asSender = isInvited ? await senderInvitation(request, words) : undefined;
+  if (asSender !== undefined) return await joinAsSender(request, asSender, options);
   const { places, stores, replace, say } = request;
   const { config } = places;
   const joined = isInvited ? await joinByInvitation(request, words) : await joinByApproval(request);

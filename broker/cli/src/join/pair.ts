@@ -46,7 +46,8 @@ export async function pair(gateway: URL, { code, name, key, ca }: PairOptions): 
   return { ...answer, servesFiles: answer.filesAt === gateway.origin && !to.isPlainHttp && !isOpen };
 }
 
-function refusal({ host }: URL, status: number, said: unknown): CommandError {
+/** The error for a reply that did not pair. */
+export function refusal({ host }: URL, status: number, said: unknown): CommandError {
   const { error, message } = Refusal.safeParse(said).data ?? {};
   if (message === undefined || error === 'not_found') {
     const advice =

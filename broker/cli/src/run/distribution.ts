@@ -2,7 +2,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
-import { expandHome } from '../config/paths.js';
+import { configPath, expandHome } from '../config/paths.js';
+import { HOW_TO_JOIN, storedCredential } from '../config/sender-credential.js';
 import { usage } from '../exit-codes.js';
 
 export interface DistributionFlags {
@@ -35,14 +36,18 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
     `${url.username}${url.password}${url.search}${url.hash}` !== ''
   )
     throw usage('--gateway must be an address such as https://gateway.example.com, without a password or query');
-  const path = tokenFile === undefined ? undefined : resolve(expandHome(tokenFile));
-  const token = (path === undefined ? (process.env['REELHOST_TOKEN'] ?? '') : read(path, '--token-file')).trim();
+  const stored = storedCredential(configPath(), url.origin);
+  const variable = process.env['REELHOST_TOKEN'] ?? '';
+  const path =
+    tokenFile === undefined ? (variable === '' ? stored.tokenFile : undefined) : resolve(expandHome(tokenFile));
+  const token = (path === undefined ? variable : read(path, '--token-file')).trim();
   if (!/^[ -~]+$/.test(token))
     throw usage(
-      "--gateway needs the gateway's internal token, on one line: give --token-file FILE or set REELHOST_TOKEN",
+      `--gateway needs a token, on one line: ${HOW_TO_JOIN}, or give --token-file FILE or set REELHOST_TOKEN`,
     );
-  const ca = caFile === undefined ? undefined : read(expandHome(caFile), '--ca-file').match(CERTIFICATE)?.join('\n');
-  if (caFile !== undefined && ca === undefined) throw usage(`--ca-file: ${caFile} has no PEM certificate`);
+  const caPath = caFile ?? stored.caFile;
+  const ca = caPath === undefined ? undefined : read(expandHome(caPath), '--ca-file').match(CERTIFICATE)?.join('\n');
+  if (caPath !== undefined && ca === undefined) throw usage(`--ca-file: ${caPath} has no PEM certificate`);
   // `<(pass show gateway)` can be read only once, and only here.
   const isLasting = path !== undefined && !/^\/(?:dev|proc)\//.test(path) && statSync(path).isFile();
   const target = { url: url.href.replace(/\/$/, ''), ca, org };

@@ -79,7 +79,11 @@ export class GatewayApi {
         this.outage = undefined;
         const { error } = answer.body;
         if (error === 'internal_api_disabled') throw new NotDeployed(messageOf(answer));
-        if (answer.status === 401) throw new Refused('the gateway does not accept the token', { cause: answer.status });
+        if (answer.status === 401) {
+          const why = String(error).startsWith('sender_') ? `: ${messageOf(answer)}` : '';
+          throw new Refused(`the gateway does not accept the token${why}`, { cause: answer.status });
+        }
+        if (error === 'wrong_organisation') throw new Refused(messageOf(answer), { cause: answer.status });
         if (!AWAY.has(answer.status)) return answer;
         last = `${answer.status} ${messageOf(answer)}`;
       } else last = String((answer.cause as Error | undefined)?.message ?? answer.message);

@@ -174,8 +174,11 @@ function taskErrorOf(cause: unknown, { gateway, tokenFile }: SentTask, host: str
     return new TaskError(reason, `on ${host}: ${message.slice(`${op}: ${reason}: `.length)}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
-    const advice = "copy internal-token from the gateway's state directory, or its --internal-token-file";
-    return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}; ${advice}`, { cause });
+    // Only a sender's token gets a reason, which also says what to do.
+    const advice =
+      /: .*/.exec(cause.message)?.[0] ??
+      "; join as a sender (reelhost gateway invite --sender NAME), or copy internal-token from the gateway's state directory, or its --internal-token-file";
+    return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
   const { code, syscall, message } = cause as NodeJS.ErrnoException;

@@ -108,5 +108,8 @@ function readToken(file: string): string {
     throw new TaskError('token_missing', `token_file cannot be read (${(cause as NodeJS.ErrnoException).code})`);
   }
   if (/^[ -~]+$/.test(token)) return token;
-  throw new TaskError('token_missing', "token_file must hold the gateway's internal token, on one line");
+  throw new TaskError(
+    'token_missing',
+    "token_file must hold a sender's token or the gateway's internal token, on one line",
+  );
 }

@@ -1,0 +1,178 @@
+/**
+ * The internal API as a sender reaches it. {@link SENDER_ROUTES} opens routes one by one, and every other request is
+ * refused, so a new route of the operator stays closed until it is added here.
+ *
+ * Each sender has its own namespace, which it never sees. The gateway stores its execution ids as `<id>@<senderId>`, its
+ * idempotency keys hashed with its id, and its files as sender-files.ts says. So all rules that compare these names,
+ * such as one open session for an execution, hold within a sender.
+ */
+import { hash } from 'node:crypto';
+import type { JsonObject } from '@reelhost/reelbolt-protocol';
+import { MOST_ROWS } from '../core/fleet.js';
+import { ONLY_ORG } from '../files/file-store.js';
+import { answerFilesCall, type FileStore } from '../files/index.js';
+import { runnersView } from '../fleet/views.js';
+import { bad } from '../http/body-fields.js';
+import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from '../http/http-answer.js';
+import { type ApiParts, createJob, internalRoute, noSuchJob } from '../http/internal-api.js';
+import { keepAlive, listJobs, previewRouting } from '../http/jobs-api.js';
+import { idempotencyKeyOf, jobRequestOf, textOf } from '../jobs/job-requests.js';
+import { noSuchSession } from '../jobs/op-forwarding.js';
+import { filesOf } from './sender-files.js';
+import { type Caller, revokedError, SENDER_REVOKED } from './senders.js';
+
+interface Call {
+  readonly parts: ApiParts;
+  readonly files: FileStore | undefined;
+  readonly sender: Caller;
+  readonly request: HttpRequest;
+  readonly path: string;
+  /** The `{id}` of the route, as it stands in the path. */
+  readonly id: string;
+}
+
+/** All that a sender may ask, named as in `openapi.json`. */
+export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<HttpAnswer>>> = {
+  'GET /sender': async ({ sender: { id, name, orgId } }) => json(200, { senderId: id, name, orgId }),
+  'POST /jobs': create,
+  'GET /jobs': list,
+  'POST /jobs/keepalive': ({ parts, request, sender }) => keepAlive(parts, request, sender.id),
+  'GET /jobs/{id}': onOwnJob,
+  'DELETE /jobs/{id}': onOwnJob,
+  'POST /jobs/{id}/fail': onOwnJob,
+  'POST /sessions/{id}/ops': onOwnSession,
+  'DELETE /executions/{id}': endExecution,
+  'POST /routing': ({ parts, request, sender }) => previewRouting(parts, inOwnOrg(request, sender)),
+  'GET /runners': runners,
+  'GET /fleet': absentRunners,
+  'GET /files': onOwnFiles,
+  'DELETE /files': onOwnFiles,
+  'POST /files/url': onOwnFiles,
+  'POST /files/move': onOwnFiles,
+};
+
+const PATTERNS = Object.entries(SENDER_ROUTES).map(([route, answer]) => ({
+  pattern: new RegExp(`^${route.replace('{id}', '([^/]+)')}$`),
+  answer,
+}));
+/** The 256 characters of any execution id, less those of `@<senderId>`. */
+const MAX_EXECUTION_ID_LENGTH = 239;
+
+/** Handles a sender's request under `/internal/v1`. @throws {HttpError} */
+export async function senderRoute(call: Omit<Call, 'id'>): Promise<HttpAnswer> {
+  const line = `${call.request.method} ${call.path}`;
+  for (const { pattern, answer } of PATTERNS) {
+    const match = pattern.exec(line);
+    if (match !== null) return await answer({ ...call, id: match[1] ?? '' });
+  }
+  throw new HttpError(403, 'forbidden', "this route is closed to senders; it needs the gateway's internal token");
+}
+
+async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
+  const { job, lane } = jobRequestOf(inOwnOrg(request, sender), parts.limits, parts.clock.now());
+  Object.assign(job, {
+    executionId: storedExecutionId(job.executionId, sender),
+    // The text of an operator's key always has a `|`, and this one never.
+    idempotencyKey: hash('sha256', `${sender.id}:${job.idempotencyKey}`),
+    senderId: sender.id,
+    sender: sender.name,
+  });
+  const view = await createJob(parts, { job, lane });
+  await parts.senders.confirmJob(sender);
+  return json(view.created ? 201 : 200, withOwnNames(view, sender));
+}
+
+async function list({ parts, request, sender }: Call): Promise<HttpAnswer> {
+  const query = new URLSearchParams(request.query);
+  const executionId = query.get('executionId');
+  if (executionId) query.set('executionId', storedExecutionId(executionId, sender));
+  if (query.get('orgId')) query.set('orgId', ownOrg(query.get('orgId'), sender));
+  const page = JSON.parse((await listJobs(parts, query, sender.id)).text) as { jobs: Record<string, unknown>[] };
+  return json(200, { ...page, jobs: page.jobs.map((job) => withOwnNames(job, sender)) });
+}
+
+async function onOwnJob({ parts, request, path, sender, id }: Call): Promise<HttpAnswer> {
+  if (!(await isOwn(sender, `jobs/${id}`, () => parts.store.senders.hasJob(sender.id, id)))) throw noSuchJob();
+  const { status, text } = await internalRoute(parts, request, path);
+  const job = JSON.parse(text) as { cancel?: { why: string } | null };
+  // A request that has waited, or that reached a replica which does not know yet, must still learn the true reason.
+  if (job.cancel?.why === SENDER_REVOKED) throw revokedError(sender);
+  return json(status, withOwnNames(job, sender));
+}
+
+/** The op may be forwarded with the internal token, so this is the only check of its owner. */
+async function onOwnSession({ parts, request, path, sender, id }: Call): Promise<HttpAnswer> {
+  if (!(await isOwn(sender, `sessions/${id}`, () => parts.store.senders.hasSession(sender.id, id))))
+    throw noSuchSession();
+  return await internalRoute(parts, request, path);
+}
+
+async function isOwn({ owned }: Caller, path: string, ask: () => Promise<boolean>): Promise<boolean> {
+  if (!owned.has(path) && (await ask())) owned.add(path);
+  return owned.has(path);
+}
+
+async function endExecution({ parts: { store, clock }, sender, id }: Call): Promise<HttpAnswer> {
+  const executionId = textOf({ executionId: textOfPath(id) }, 'executionId');
+  await store.jobs.endExecution(storedExecutionId(executionId, sender), clock.now());
+  return json(202, { executionId });
+}
+
+/** What engine clients read of the runners that could serve them. It says nothing about their jobs or their owners. */
+async function runners({ parts, request: { query }, sender }: Call): Promise<HttpAnswer> {
+  const caps = (query.get('caps') ?? '').split(',').filter((cap) => cap !== '');
+  const found = runnersView(parts, ownOrg(query.get('org'), sender), caps).map(
+    ({ runnerId, kind, freeSlots, jobTypes, capabilities: { ffmpegVersion } }) => ({
+      runnerId,
+      kind,
+      freeSlots,
+      jobTypes,
+      capabilities: { ffmpegVersion },
+    }),
+  );
+  return json(200, { online: found.length, runners: found });
+}
+
+/** An engine client waits for a runner that has just left. For that it needs only the times. */
+async function absentRunners({ parts: { fleet, clock }, sender }: Call): Promise<HttpAnswer> {
+  const absent = (await fleet.now()).machines
+    .filter(({ state, orgId }) => state === 'away' && (orgId ?? sender.orgId) === sender.orgId)
+    .map(({ state, since }) => ({ state, since }));
+  const machines = { total: absent.length, list: absent.slice(0, MOST_ROWS) };
+  return json(200, { at: new Date(clock.now()).toISOString(), machines });
+}
+
+async function onOwnFiles({ files, request, path, sender }: Call): Promise<HttpAnswer> {
+  if (files === undefined) throw new HttpError(404, 'not_found', 'there is no such route');
+  const { method, query, body } = inOwnOrg(request, sender);
+  return await answerFilesCall(filesOf(files, sender), { method, path, query, body });
+}
+
+function inOwnOrg(request: HttpRequest, sender: Caller): HttpRequest {
+  const body: JsonObject = { ...request.body, orgId: ownOrg(request.body?.['orgId'], sender) };
+  // Spreading the request would call the getter of its signal.
+  return Object.create(request, { body: { value: body } });
+}
+
+/** An engine client that was given no organisation names `default`, so that stands for the sender's own. */
+function ownOrg(named: unknown, { name, orgId }: Caller): string {
+  if (named == null || named === '' || named === ONLY_ORG || named === orgId) return orgId;
+  const message = `the sender "${name}" belongs to organisation "${orgId}"; name that one, or none`;
+  throw new HttpError(403, 'wrong_organisation', message);
+}
+
+/** The sender's id comes last and has a fixed length, so no text that one sender chooses gives the name of another. */
+function storedExecutionId(executionId: string, { id }: Caller): string {
+  if (executionId.length <= MAX_EXECUTION_ID_LENGTH) return `${executionId}@${id}`;
+  throw bad(`executionId of a sender must have at most ${MAX_EXECUTION_ID_LENGTH} characters`);
+}
+
+function withOwnNames(job: Record<string, unknown>, { id }: Caller): Record<string, unknown> {
+  const { executionId: stored, idempotencyKey, stepId, iteration, purpose } = job;
+  if (typeof stored !== 'string') return job;
+  const executionId = stored.slice(0, -id.length - 1);
+  job['executionId'] = executionId;
+  if (idempotencyKey !== undefined)
+    job['idempotencyKey'] = idempotencyKeyOf(executionId, String(stepId), Number(iteration), String(purpose));
+  return job;
+}

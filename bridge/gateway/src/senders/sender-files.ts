@@ -1,0 +1,24 @@
+/** A sender's part of the file store: the keys below `senders/<id>/`, which the sender sees without that prefix. */
+import { checkKey, FileError, type FileStore, isKey, senderRoot } from '../files/file-store.js';
+import type { Sender } from '../store/senders.js';
+
+/** It has no `usage`, which would name other organisations. */
+export function filesOf(store: FileStore, { id, orgId }: Sender): FileStore {
+  const root = senderRoot(id);
+  const inside = (key: string): string => {
+    const full = root + checkKey(key);
+    if (isKey(full)) return full;
+    throw new FileError('bad_request', `the key of a sender's file has at most ${1_024 - root.length} bytes`);
+  };
+  return {
+    presign: (order) => store.presign({ ...order, key: inside(order.key), orgId }),
+    list: async (prefix, after = '') => {
+      // No key begins with such a prefix, but a bucket that keeps plain files might follow its `..`.
+      if (!isKey(`${root}${prefix}x`)) return [];
+      const files = await store.list(root + prefix, after === '' ? '' : root + after);
+      return files.map((file) => ({ ...file, key: file.key.slice(root.length) }));
+    },
+    move: (from, to) => store.move(inside(from), inside(to)),
+    remove: (keys) => store.remove(keys.map(inside)),
+  };
+}

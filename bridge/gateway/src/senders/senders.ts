@@ -1,0 +1,90 @@
+/**
+ * Decides whom a sender's token stands for, and carries out revocations. A replica remembers a valid token for a few
+ * seconds, so that a request costs no statement. It reads the revocations once a second. If it cannot, what it remembers
+ * expires, and then no token is accepted without the database.
+ */
+import { hashOfToken, SENDER_ID, senderIdOf } from '@reelhost/daemon/internal';
+import { isSameSecret } from '../auth/same-secret.js';
+import type { Context } from '../context.js';
+import { HttpError } from '../http/http-answer.js';
+import type { JobsInHand } from '../jobs/jobs-in-hand.js';
+import type { Sender } from '../store/senders.js';
+
+/** The `cancel.why` of a revoked sender's jobs, and the error code of its requests. */
+export const SENDER_REVOKED = 'sender_revoked';
+const REMEMBERED_MS = 5_000;
+const REMEDY = 'ask for a new invitation (reelhost gateway invite --sender NAME), and join again';
+
+/** A sender whose token was checked a moment ago. */
+export interface Caller extends Sender {
+  /** Paths of jobs and sessions that are known to be its own. The set is dropped with the token's check. */
+  readonly owned: Set<string>;
+}
+
+export class Senders {
+  /** By the hash of the token. */
+  readonly #checked = new Map<string, { readonly caller: Caller; readonly at: number }>();
+  readonly #revoked = new Set<string>();
+  /** Revoked senders whose jobs this replica has cancelled. */
+  readonly #stopped = new Set<string>();
+
+  constructor(private readonly parts: Context & { readonly jobsInHand: JobsInHand }) {}
+
+  /** Undefined for a token that does not claim to be a sender's. @throws {HttpError} 401 @throws {DatabaseAway} */
+  async identify(token: string): Promise<Caller | undefined> {
+    const id = senderIdOf(token);
+    if (id === undefined) return undefined;
+    const hash = hashOfToken(token);
+    const known = this.#checked.get(hash);
+    // The clock may have been set back.
+    const isFresh = known !== undefined && Math.abs(this.parts.clock.now() - known.at) < REMEMBERED_MS;
+    const caller = isFresh ? known.caller : await this.#check(id, hash);
+    if (this.#revoked.has(id)) throw revokedError(caller);
+    return caller;
+  }
+
+  async #check(id: string, hash: string): Promise<Caller> {
+    const { store, clock } = this.parts;
+    const at = clock.now();
+    const stored = SENDER_ID.test(id) ? await store.senders.read(id) : undefined;
+    if (stored?.tokenHash == null || !isSameSecret(hash, stored.tokenHash)) {
+      throw new HttpError(401, 'sender_unknown', `no sender of this gateway has this token; ${REMEDY}`);
+    }
+    if (stored.revokedAt !== null) throw revokedError(stored);
+    const caller = { id, name: stored.name, orgId: stored.orgId, owned: new Set<string>() };
+    this.#checked.set(hash, { caller, at });
+    return caller;
+  }
+
+  /** Learns of revocations at any replica, and cancels the jobs of those senders. @throws {DatabaseAway} */
+  async look(): Promise<void> {
+    const fresh = (await this.parts.store.senders.revokedIds()).filter((id) => !this.#stopped.has(id));
+    for (const id of fresh) this.#revoked.add(id);
+    for (const id of fresh) {
+      await this.#cancelJobs(id);
+      this.#stopped.add(id);
+    }
+  }
+
+  /**
+   * Call this after a job was stored. A revocation that came in between has missed that job, so it is cancelled here.
+   * @throws {HttpError} 401
+   */
+  async confirmJob(sender: Sender): Promise<void> {
+    if (!this.#revoked.has(sender.id)) return;
+    await this.#cancelJobs(sender.id);
+    throw revokedError(sender);
+  }
+
+  /** The reason is `user`, because `revoked` would tell a runner that it was revoked itself. */
+  async #cancelJobs(id: string): Promise<void> {
+    const { store, clock, limits, jobsInHand } = this.parts;
+    const now = clock.now();
+    const cause = { reason: 'user', why: SENDER_REVOKED, deadline: now + limits.cancelGraceMs } as const;
+    jobsInHand.left(await store.jobs.cancelAllOf(id, cause, now));
+  }
+}
+
+export function revokedError({ name }: Sender): HttpError {
+  return new HttpError(401, SENDER_REVOKED, `the sender "${name}" was revoked; ${REMEDY}`);
+}

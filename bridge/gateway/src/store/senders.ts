@@ -1,0 +1,99 @@
+/**
+ * Senders in the database. A row begins as an invitation and gets the hash of a token when somebody joins with it. These
+ * invitations are apart from those of runners, so a replica of 0.6.0 cannot pair a runner with one.
+ */
+import type { Database } from './database.js';
+import { fromRow } from './rows.js';
+
+/** Whom a sender's token stands for. */
+export interface Sender {
+  readonly id: string;
+  readonly name: string;
+  readonly orgId: string;
+}
+
+/** Times are milliseconds since 1970. */
+export interface StoredSender extends Sender {
+  /** The end of its invitation. */
+  readonly expiresAt: number;
+  /** Null until it has joined. */
+  readonly tokenHash: string | null;
+  readonly joinedAt: number | null;
+  readonly revokedAt: number | null;
+}
+
+const COLUMNS = 'id, name, org_id, expires_at, token_hash, joined_at, revoked_at';
+
+export class SenderTable {
+  constructor(private readonly database: Database) {}
+
+  /** Replaces an unused invitation of this name. Returns false if an active sender has the name. */
+  async invite(sender: Sender, codeHash: string, expiresAt: number): Promise<boolean> {
+    const values = { ...sender, codeHash, expiresAt };
+    const [, added = []] = await this.database.run(
+      ['DELETE FROM senders WHERE name = :name AND token_hash IS NULL', values],
+      [
+        `INSERT INTO senders (id, name, org_id, code_hash, expires_at) VALUES (:id, :name, :orgId, :codeHash, :expiresAt)
+         ON CONFLICT DO NOTHING RETURNING id`,
+        values,
+      ],
+    );
+    return added.length > 0;
+  }
+
+  /** The sender of an invitation, also of a used one. */
+  async invitedBy(codeHash: string): Promise<StoredSender | undefined> {
+    const [rows] = await this.database.run([
+      `SELECT ${COLUMNS} FROM senders WHERE code_hash = :codeHash`,
+      { codeHash },
+    ]);
+    return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
+  }
+
+  /** Gives an open invitation its token. Only the first use changes anything. */
+  async accept(codeHash: string, tokenHash: string, now: number): Promise<void> {
+    await this.database.run([
+      `UPDATE senders SET token_hash = :tokenHash, joined_at = :now
+       WHERE code_hash = :codeHash AND token_hash IS NULL AND revoked_at IS NULL AND expires_at > :now`,
+      { codeHash, tokenHash, now },
+    ]);
+  }
+
+  async read(id: string): Promise<StoredSender | undefined> {
+    const [rows] = await this.database.run([`SELECT ${COLUMNS} FROM senders WHERE id = :id`, { id }]);
+    return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
+  }
+
+  /** All of them in the order of their invitations, including the revoked and the invited. */
+  async list(): Promise<StoredSender[]> {
+    const [rows = []] = await this.database.run([`SELECT ${COLUMNS} FROM senders ORDER BY expires_at, name`]);
+    return rows.map((row) => fromRow(row));
+  }
+
+  /** Revokes a sender for good, or withdraws its invitation. Returns undefined if it is unknown. */
+  async revoke(id: string, now: number): Promise<StoredSender | undefined> {
+    const [rows] = await this.database.run([
+      `UPDATE senders SET revoked_at = coalesce(revoked_at, :now) WHERE id = :id RETURNING ${COLUMNS}`,
+      { id, now },
+    ]);
+    return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
+  }
+
+  async revokedIds(): Promise<string[]> {
+    const [rows = []] = await this.database.run(['SELECT id FROM senders WHERE revoked_at IS NOT NULL']);
+    return rows.map((row) => String(row['id']));
+  }
+
+  async hasJob(id: string, job: string): Promise<boolean> {
+    const [rows] = await this.database.run(['SELECT sender_id FROM runner_jobs WHERE id = :job', { job }]);
+    return rows?.[0]?.['sender_id'] === id;
+  }
+
+  async hasSession(id: string, session: string): Promise<boolean> {
+    const [rows] = await this.database.run([
+      'SELECT j.sender_id FROM runner_sessions s JOIN runner_jobs j ON j.id = s.job_id WHERE s.id = :session',
+      { session },
+    ]);
+    return rows?.[0]?.['sender_id'] === id;
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Tries each gateway that this host sends work to, with the address, the CA and the token that a job would use. It only
+ * reads, and it sends a token only where a job would send it.
+ */
+import { readFileSync } from 'node:fs';
+import { readCaFile } from '@reelhost/daemon/extra-ca';
+import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
+import { senderIdOf } from '@reelhost/daemon/internal';
+import { z } from 'zod';
+import { connectionFailure, requestGateway } from '../client/gateway-call.js';
+import type { UpConfig } from '../config/config.js';
+import { HOW_TO_JOIN, joinedGateways, storedCredential } from '../config/sender-credential.js';
+
+const CODE = 'sender';
+const ANSWER_WITHIN_MS = 8_000;
+/** Every gateway has the route of a job, and says that this one does not exist only to a valid token. */
+const NO_JOB = '/jobs/00000000-0000-0000-0000-000000000000';
+const REJOIN = `if this host is a sender, ${HOW_TO_JOIN}`;
+const Identity = z.object({ name: z.string(), orgId: z.string() });
+const Refusal = z.object({ error: z.string(), message: z.string().optional() });
+
+interface Access {
+  readonly gateway: string;
+  readonly tokenFile: string | undefined;
+  readonly caFile: string | undefined;
+  readonly org?: string | undefined;
+}
+
+/** One result for each different use of a gateway. @param file the path of the configuration */
+export function checkSenders(config: UpConfig | undefined, file: string): Promise<CheckResult[]> {
+  const configured = [...(config?.task ?? []), ...(config?.watch ?? [])].flatMap(
+    ({ gateway, token_file: tokenFile, ca_file: caFile, org }): Access[] =>
+      gateway === undefined ? [] : [{ gateway, tokenFile, caFile, org }],
+  );
+  const joined = joinedGateways(file)
+    .map((gateway) => ({ gateway, ...storedCredential(file, gateway) }))
+    .filter((one) => configured.every(({ tokenFile }) => tokenFile !== one.tokenFile));
+  const different = new Map([...configured, ...joined].map((access) => [JSON.stringify(access), access]));
+  return Promise.all([...different.values()].map(checkAccess));
+}
+
+async function checkAccess(access: Access): Promise<CheckResult> {
+  const { gateway, tokenFile = '', caFile } = access;
+  let token: string;
+  let ca: string | undefined;
+  try {
+    token = readFileSync(tokenFile, 'utf8').trim();
+  } catch (error) {
+    // The path is not repeated: it may be the token itself, given by mistake.
+    const { code } = error as NodeJS.ErrnoException;
+    return fail(CODE, `the token for ${gateway} cannot be read (${code})`, `correct token_file, or ${REJOIN}`);
+  }
+  if (!/^[ -~]+$/.test(token)) return fail(CODE, `${tokenFile} does not hold a token on one line`, REJOIN);
+  try {
+    ca = caFile === undefined ? undefined : readCaFile(caFile);
+  } catch (error) {
+    return fail(CODE, (error as Error).message, `correct ca_file, or ${REJOIN}`);
+  }
+  const url = new URL(
+    `${gateway.replace(/\/$/, '')}/internal/v1${senderIdOf(token) === undefined ? NO_JOB : '/sender'}`,
+  );
+  try {
+    const headers = { authorization: `Bearer ${token}` };
+    const reply = await requestGateway(url, { method: 'GET', trust: { ca }, headers, withinMs: ANSWER_WITHIN_MS });
+    return resultOf(access, reply.status, reply.said);
+  } catch (error) {
+    return { ...connectionFailure(url, error as Error), code: CODE };
+  }
+}
+
+function resultOf({ gateway, tokenFile, org }: Access, status: number, said: unknown): CheckResult {
+  const sender = status === 200 ? Identity.safeParse(said).data : undefined;
+  if (sender !== undefined) {
+    const who = `the sender "${sender.name}" of organisation "${sender.orgId}"`;
+    if ([undefined, 'default', sender.orgId].includes(org)) return pass(CODE, `${gateway} accepts this host as ${who}`);
+    return fail(CODE, `org is "${org}", but this host is ${who} at ${gateway}`, 'remove org from the configuration');
+  }
+  const { error, message = `HTTP ${status}` } = Refusal.safeParse(said).data ?? {};
+  if (error === 'job_not_found') return pass(CODE, `${gateway} accepts the internal token in ${tokenFile}`);
+  if (error === 'sender_revoked')
+    return fail(
+      CODE,
+      `${gateway} has revoked the token in ${tokenFile}`,
+      `ask for a new invitation, and ${HOW_TO_JOIN}`,
+    );
+  if (status === 401) {
+    const fix = `${REJOIN}; otherwise copy the gateway's internal-token again`;
+    return fail(CODE, `${gateway} does not accept the token in ${tokenFile}`, fix);
+  }
+  if (status === 503) return fail(CODE, `${gateway} cannot check the token: ${message}`, "read the gateway's log");
+  return fail(CODE, `${gateway} does not answer as a gateway (HTTP ${status})`, 'check the address');
+}

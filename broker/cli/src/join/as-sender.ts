@@ -1,0 +1,120 @@
+/**
+ * `reelhost join URL CODE` with a sender's code: stores a token and the gateway's CA, and changes nothing else. The token
+ * is on the disk before the gateway gets its hash, and replaces an earlier one only after the gateway has accepted it. So
+ * the command may be repeated after any failure, and a wrong code costs no working token.
+ */
+import { existsSync, readFileSync, renameSync } from 'node:fs';
+import { hashOfToken, newSenderToken, SENDER_ID, SENDER_PAIR_PATH, senderIdOf } from '@reelhost/daemon/internal';
+import { flushFolderSync } from '@reelhost/daemon/platform';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { z } from 'zod';
+import { callGateway } from '../client/gateway-call.js';
+import { senderFiles, storedCredential } from '../config/sender-credential.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { printJson, remark } from '../terminal/terminal.js';
+import { invitationOf, knownRunner } from './by-invitation.js';
+import { configuredBridge, type JoinRequest, readAuthority } from './joining.js';
+import { findAuthority, refusal } from './pair.js';
+
+const text = z.string().min(1).max(1_000);
+const Invited = z.object({ senderId: z.string().regex(SENDER_ID) });
+const Paired = Invited.extend({ name: text, orgId: text });
+/** With these, asking as a runner would only use up another try. */
+const FINAL = z.object({
+  error: z.enum(['unknown_code', 'code_expired', 'sender_revoked', 'too_many_tries', 'database_unavailable']),
+});
+
+export interface SenderInvitation {
+  readonly code: string;
+  readonly senderId: string;
+  /** The private CA of the gateway, PEM. */
+  readonly ca: string | undefined;
+}
+
+/**
+ * Asks the gateway what a code is for, which uses nothing up. Undefined for a runner's code, and at a gateway without senders.
+ * @throws CommandError that says what to do
+ */
+export async function senderInvitation(
+  request: JoinRequest,
+  words: readonly string[],
+): Promise<SenderInvitation | undefined> {
+  const { url: gateway } = request;
+  const { code, fingerprint } = invitationOf(words);
+  try {
+    const isPinned = fingerprint !== '' && gateway.protocol === 'https:';
+    const ca = isPinned ? await findAuthority(gateway, fingerprint) : readAuthority(await knownAuthority(request));
+    const { status, said } = await callGateway(new URL(SENDER_PAIR_PATH, gateway), 'POST', { ca }, { code });
+    if (FINAL.safeParse(said).success) throw refusal(gateway, status, said);
+    const senderId = status === 200 ? Invited.safeParse(said).data?.senderId : undefined;
+    return senderId === undefined ? undefined : { code, senderId, ca };
+  } catch (cause) {
+    // A runner's configuration can be wrong without any answer from the gateway, and that has its own exit code.
+    await knownRunner(request).catch((problem: unknown) => {
+      if (!(problem instanceof CommandError)) throw problem;
+      const message = `${(cause as Error).message}\nIf the code invites a runner, also: ${problem.message}`;
+      throw new CommandError(problem.code, message, { cause });
+    });
+    throw cause;
+  }
+}
+
+async function knownAuthority({ caFile, places, url }: JoinRequest): Promise<string | undefined> {
+  if (caFile !== undefined) return caFile;
+  // A configuration that waits for this token is not valid yet.
+  const bridge = await configuredBridge(places).catch(() => undefined);
+  const isSame = bridge?.gateway !== undefined && new URL(bridge.gateway).origin.replace(/^ws/, 'http') === url.origin;
+  return (isSame ? bridge.ca_file : undefined) ?? storedCredential(places.config, url.origin).caFile;
+}
+
+/** @throws CommandError that says what to do */
+export async function joinAsSender(
+  { places, url: gateway, say }: JoinRequest,
+  { code, senderId, ca }: SenderInvitation,
+  options: { readonly json?: boolean; readonly service?: boolean },
+): Promise<number> {
+  const { folder, tokenFile, caFile } = senderFiles(places.config, gateway);
+  const pendingFile = `${tokenFile}.pending`;
+  makePrivateFolder(folder);
+  const stored = tokenOf(senderId, tokenFile);
+  const token = stored ?? tokenOf(senderId, pendingFile) ?? newSenderToken(senderId);
+  if (stored === undefined) writeWhole(pendingFile, `${token}\n`);
+  const body = { code, tokenHash: hashOfToken(token) };
+  const { status, said } = await callGateway(new URL(SENDER_PAIR_PATH, gateway), 'POST', { ca }, body);
+  const paired = status === 200 ? Paired.safeParse(said).data : undefined;
+  if (paired === undefined) throw refusal(gateway, status, said);
+  const isReplaced = stored === undefined && existsSync(tokenFile);
+  if (ca !== undefined) writeWhole(caFile, ca);
+  if (stored === undefined) renameSync(pendingFile, tokenFile);
+  flushFolderSync(folder);
+
+  const { name, orgId } = paired;
+  say(`This host is the sender "${name}" of ${gateway.host}, in organisation "${orgId}".`);
+  say(`Its token is in ${tokenFile}${isReplaced ? ', in place of the earlier one' : ''}. Keep it secret.`);
+  if (ca !== undefined) say(`The gateway's CA is in ${caFile}.`);
+  say(`To send work, write gateway = "${gateway.origin}" in a [[task]] or a [[watch]], or pass --gateway to "run".`);
+  if (options.service === true) remark('! A sender needs no service, so --service installed none.');
+  if (options.json === true) {
+    printJson({
+      schema: 'reelhost.sender-join/1',
+      gateway: gateway.origin,
+      senderId,
+      /** The name that the operator gave in the invitation. */
+      name,
+      /** The organisation whose runners do its work. */
+      orgId,
+      /** The file with the bearer token, for a program that uses the engine client. */
+      tokenFile,
+      /** The gateway's private CA. Null if it needs none. */
+      caFile: ca === undefined ? null : caFile,
+    });
+  }
+  return ExitCode.done;
+}
+
+/** The token in this file, if an earlier run has made it for the same invitation. */
+function tokenOf(senderId: string, file: string): string | undefined {
+  const token = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
+  return senderIdOf(token) === senderId ? token : undefined;
+}
