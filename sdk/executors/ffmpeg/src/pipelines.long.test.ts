@@ -28,6 +28,25 @@ function describePipelines(variables: Record<string, string | undefined>) {
   });
   afterAll(() => kit.close());
 
+  it('an existing output fails the op unless -y allows its replacement', async () => {
+    const session = await kit.session();
+    const write = async (flags, outputs) => {
+      const name = outputs.split(' ').at(-1);
+      await writeFile(join(session.dir, name), 'old');
+      const { exitCode, stderrTail } = await session.ffmpeg(`${flags} -f lavfi -i color=size=16x16:d=0.04 ${outputs}`);
+      return { exitCode, stderrTail, isOld: String(await session.file(name)) === 'old' };
+    };
+    const refused = { exitCode: 1, isOld: true };
+    expect(await write('-v error', 'a.mkv')).toMatchObject({
+      ...refused,
+      stderrTail: expect.stringContaining("'a.mkv' already exists"),
+    });
+    expect(await write('-n', 'a.png')).toMatchObject(refused);
+    expect(await write('-v quiet', 'new.mkv ./b.mkv')).toMatchObject(refused);
+    expect(await write('-y', 'a.mkv')).toMatchObject({ exitCode: 0, isOld: false });
+    expect(await write('-v error', 'a.m3u8')).toMatchObject({ exitCode: 0, isOld: false });
+  });
+
   describe('an analyze.extract session', () => {
     beforeAll(async () => {
       s = await kit.session();

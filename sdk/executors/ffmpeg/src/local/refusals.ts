@@ -6,8 +6,8 @@ import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
-import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import type { CommandModel } from '../core/argv/model.js';
+import { guardedNames } from '../core/argv/overwriting.js';
 import { foldedPath, parentOf } from '../core/argv/path-rules.js';
 import { type Denial, localMessage } from '../core/argv/verdict.js';
 import type { Programs } from '../probe/programs.js';
@@ -64,13 +64,9 @@ function ownWhitelistFix(log: string, argv: readonly string[]): string {
   return isLacking ? `; add ${names[0]} to your ${option}` : '';
 }
 
-/** The outputs that ffmpeg overwrites only with -y. It never asks about playlists, segments and statistics. */
-export function guardedOutputs({ files }: CommandModel, names: LocalNames): string[] {
-  return files
-    .filter(
-      ({ role, kind, name }) => role === 'output' && ['file', 'image'].includes(kind) && !STREAM_OUTPUTS.has(name),
-    )
-    .map(({ name }) => realPath(names, name));
+/** The paths of the outputs that ffmpeg overwrites only with -y. */
+export function guardedOutputs(model: CommandModel, names: LocalNames): string[] {
+  return guardedNames(model).map((name) => realPath(names, name));
 }
 
 /** @throws TaskError output_exists, before any time is spent on encoding */

@@ -2,6 +2,8 @@
  * `ffmpeg` and `ffprobe`: the argv is validated, rebuilt, and run in the session's folder behind the sandbox. The
  * validator looks at the files as they are now, not as they were staged.
  */
+import { lstat } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import { listPins, pinFolderOf } from '@reelhost/daemon/internal';
 import { TaskError, Workspace } from '@reelhost/sdk';
@@ -18,6 +20,8 @@ import {
 import { refusesWrites } from '@reelhost/session-ops/session/disk-usage';
 import { z } from 'zod';
 import { judgeArgv } from '../argv-judge.js';
+import type { CommandModel } from '../core/argv/model.js';
+import { guardedNames } from '../core/argv/overwriting.js';
 import { isDiskFull } from '../core/disk-full.js';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } from '../core/duration.js';
 import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progress.js';
@@ -64,9 +68,15 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const log = followFfmpeg(argv, checked.expectedDurationUs, run, ANALYSIS_TAIL_BYTES);
   const devices = devicesFor(checked.model, run.services.gpu, false);
   const additions = { progress: true, vaapiDevice: devices?.vaapiDevice, qsvDevice: devices?.qsvDevice };
+  const taken = await takenOutput(checked.model, run.sessionDir);
   const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
     execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads, pinFolder: checked.pinFolder }),
   );
+  if (taken !== undefined && outcome.exitCode === 0) {
+    // ffmpeg 9 exits with 0 where older versions exit with 1, and the old file would pass as the result.
+    const refusal = `${log.end(1)}reelhost: ${taken} exists already; add -y to replace it\n`;
+    return { exitCode: 1, stderrTail: fitJson(refusal, TAIL_JSON_BYTES, 'end'), durationMs: outcome.durationMs };
+  }
   const problem = outcome.exitCode === 0 ? undefined : await gpuProblem(checked.model, run.services, false);
   // A line of the log and no error: an engine may fall back to a CPU encoder on the exit code.
   const note = problem === undefined ? '' : `reelhost: ${withoutFolders(problem)}\n`;
@@ -81,6 +91,13 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   }
   return { exitCode: outcome.exitCode, stderrTail, durationMs: outcome.durationMs };
 };
+
+/** An existing output that this command may not replace. */
+async function takenOutput(model: CommandModel, sessionDir: string): Promise<string | undefined> {
+  if (model.global.some(({ name }) => name === 'y')) return undefined;
+  for (const name of guardedNames(model)) if (await lstat(join(sessionDir, name)).catch(() => false)) return name;
+  return undefined;
+}
 
 /** Such a filter would give a wrong result with exit code 0. Another host may run the op. */
 function refuseBrokenFilters(filters: readonly string[], { capabilities, programs }: MediaServices): void {

@@ -1,0 +1,12 @@
+/** Which existing files ffmpeg refuses to replace. It then writes nothing, and ffmpeg 9 exits with 0 all the same. */
+import { STREAM_OUTPUTS } from './local-policy.js';
+import type { CommandModel } from './model.js';
+
+/** The outputs that ffmpeg overwrites only with -y. It never asks about playlists, segments and statistics. */
+export function guardedNames({ files }: CommandModel): string[] {
+  return files
+    .filter(
+      ({ role, kind, name }) => role === 'output' && ['file', 'image'].includes(kind) && !STREAM_OUTPUTS.has(name),
+    )
+    .map(({ name }) => name);
+}
