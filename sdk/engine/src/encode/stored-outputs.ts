@@ -8,7 +8,7 @@ import { dirname, resolve } from 'node:path';
 import { stampOf } from '@reelhost/chunked/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
-import { makeFolder, removePartial } from '../files/local-files.js';
+import { makeFolder } from '../files/local-files.js';
 import { Places } from '../files/places.js';
 import type { Digest } from '../files/transfer.js';
 import type { SessionNames } from './remote-command.js';
@@ -73,7 +73,6 @@ export class StoredOutputs {
     const places = new Places(files, '', this.signal);
     for (const [at, object] of objects.entries()) {
       const path = result.outputs[at] ?? '';
-      await removePartial(path);
       try {
         await places.deliver(object.key, object, path, () => undefined);
       } catch (error) {

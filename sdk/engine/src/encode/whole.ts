@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { MediaError, PRESETS } from '@reelhost/media';
 import { MediaRejected, Refused } from '../errors.js';
-import { removePartial } from '../files/local-files.js';
+import { Leftovers } from '../files/local-files.js';
 import type { MediaSession } from '../media/media-session.js';
 import type { SessionEvent } from '../session/context.js';
 import { type Fleet, JobGroup } from './job-group.js';
@@ -87,7 +87,8 @@ export async function encodeWhole(
         await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
     return result;
   };
-  for (const { path } of outputs) await removePartial(path);
+  // Also if this call fails before its downloads.
+  for (const { path } of outputs) await new Leftovers().remove(path);
   const group = new JobGroup(fleet, basename(title), requires, options);
   const result = await group.run(undefined, work, { onEvent }).finally(() => group.sweep());
   await stored?.forget();

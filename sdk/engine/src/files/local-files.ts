@@ -1,37 +1,77 @@
-/** Writes files and folders on this computer so that they survive a power cut. A path gets a whole file or none. */
+/** Writes files and folders on this computer so that they survive a power cut. A path gets a whole file or keeps its old one. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { flushFolder } from '@reelhost/daemon/internal/flush';
 import { fitStem } from '@reelhost/media/internal';
 
+const PARTIAL = /^(.*)\.[0-9a-f]{8}\.partial$/s;
+const COPY_BYTES = 1024 ** 2;
+
+/** Writes a partial file beside `path`, and renames it when it is whole. */
 export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
-  const partial = join(dirname(path), `${partialStem(path)}.${randomUUID().slice(0, 8)}.partial`);
   // Hours of work must not end with a missing folder.
   await makeFolder(dirname(path));
+  await writeAndRename(path, bytes);
+  // The store's copy is removed next.
+  await flushFolder(dirname(path));
+}
+
+async function writeAndRename(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+  const partial = join(dirname(path), `${partialStem(path)}.${randomUUID().slice(0, 8)}.partial`);
+  const file = await open(partial, 'wx+');
   try {
-    const file = await open(partial, 'wx');
-    await pipeline(bytes, file.createWriteStream({ flush: true }));
-    await rename(partial, path);
-    // The store's copy is removed next.
-    await flushFolder(dirname(path));
+    await writeFile(file, bytes);
+    await file.sync();
+    await rename(partial, path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+      // Another download to this path has taken the partial file for a leftover. The open file still has the content.
+      return writeAndRename(path, contentOf(file));
+    });
   } finally {
-    await rm(partial, { force: true });
+    await file.close().finally(() => rm(partial, { force: true }));
   }
+}
+
+async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
+  for (let position = 0; ; ) {
+    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(COPY_BYTES), 0, COPY_BYTES, position);
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
+}
+
+/**
+ * The partial files of killed downloads. Nothing tells them from those of running ones, so `writeWhole` survives the removal
+ * of its own. Each folder is read once, because it may receive thousands of files.
+ */
+export class Leftovers {
+  readonly #folders = new Map<string, Promise<Map<string, string[]>>>();
+
+  /** Removes those of `path`, where this user may. */
+  async remove(path: string): Promise<void> {
+    const folder = resolve(dirname(path));
+    const found = this.#folders.get(folder) ?? partialsIn(folder);
+    this.#folders.set(folder, found);
+    for (const name of (await found).get(partialStem(path))?.splice(0) ?? [])
+      await rm(join(dirname(path), name)).catch(() => undefined);
+  }
+}
+
+/** The names of the partial files, by their stem. */
+async function partialsIn(folder: string): Promise<Map<string, string[]>> {
+  const partials = new Map<string, string[]>();
+  for (const name of await readdir(folder).catch(() => [])) {
+    const stem = PARTIAL.exec(name)?.[1];
+    if (stem !== undefined) partials.set(stem, [...(partials.get(stem) ?? []), name]);
+  }
+  return partials;
 }
 
 /** The file's name, shortened if the ending of a download would not fit behind it. */
 function partialStem(path: string): string {
   return fitStem(basename(path), '.01234567.partial');
-}
-
-/** Removes what killed downloads to this path have left. None may be running. */
-export async function removePartial(path: string): Promise<void> {
-  for (const name of await readdir(dirname(path)).catch(() => [])) {
-    const isPartial = name.replace(/\.[0-9a-f]{8}\.partial$/, '/') === `${partialStem(path)}/`;
-    if (isPartial) await rm(join(dirname(path), name), { force: true });
-  }
 }
 
 /** Creates a folder with its missing parents, and flushes their names. */

@@ -1,13 +1,14 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import type { FileStore } from './file-store.js';
-import { removePartial } from './local-files.js';
+import { Leftovers, writeWhole } from './local-files.js';
 import { Places } from './places.js';
 
 const scope = new Scope();
@@ -32,9 +33,24 @@ it.each([238, 239, 255])(
     expect(readFileSync(join(dir, nameOf('a')), 'utf8')).toBe('video');
 
     writeFileSync(join(dir, partial), 'of a killed download');
-    await removePartial(join(dir, nameOf('b')));
+    await new Leftovers().remove(join(dir, nameOf('b')));
     expect(readdirSync(dir)).toHaveLength(2);
-    await removePartial(join(dir, nameOf('a')));
+    await new Leftovers().remove(join(dir, nameOf('a')));
     expect(readdirSync(dir)).toEqual([nameOf('a')]);
   },
 );
+
+it('two downloads to one path both succeed, although the second removes the partial file of the first', async () => {
+  const dir = await scope.tempDir('places');
+  const path = join(dir, 'a.wav');
+  const content = randomBytes(2_500_000);
+  const overtaken = async function* () {
+    yield content.subarray(0, 10);
+    await new Leftovers().remove(path);
+    expect(readdirSync(dir)).toEqual([]);
+    await writeWhole(path, Readable.from([Buffer.from('second')]));
+    yield content.subarray(10);
+  };
+  await writeWhole(path, overtaken());
+  expect([readdirSync(dir), readFileSync(path).equals(content)]).toEqual([['a.wav'], true]);
+});

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
-import { writeWhole } from './local-files.js';
+import { Leftovers, writeWhole } from './local-files.js';
 import { type Content, type Digest, download, type Moved, readVersion, upload } from './transfer.js';
 
 /** A file of this computer, bytes, a stream, or an object of the store. */
@@ -31,6 +31,7 @@ export const OP_LOGS = 'op-logs/';
 export class Places {
   readonly #keys: string[] = [];
   readonly #spools: string[] = [];
+  readonly #leftovers = new Leftovers();
 
   constructor(
     readonly store: FileStore,
@@ -69,6 +70,7 @@ export class Places {
   async deliver(key: string, digest: Digest, to: Destination, moved: Moved): Promise<void> {
     const url = (): Promise<string> => this.store.presign({ method: 'GET', key });
     const bytes = download(url, digest, this.signal, moved);
+    await this.removeLeftovers(to);
     if (typeof to === 'string') await writeWhole(to, bytes);
     else if (!('key' in to)) await writeStream(to, bytes);
     else {
@@ -76,6 +78,11 @@ export class Places {
       return await this.#move(key, to.key, digest.bytes);
     }
     await this.store.remove([key]);
+  }
+
+  /** Removes what killed downloads to a destination have left beside it. */
+  async removeLeftovers(to: Destination): Promise<void> {
+    if (typeof to === 'string') await this.#leftovers.remove(to);
   }
 
   isMissing(key: string): Promise<boolean> {

@@ -102,6 +102,7 @@ export abstract class TransferSession extends Session {
       return isDelivered ? { ...uploaded, isDelivered } : await this.#uploadAgain(upload, uploaded);
     });
     if (first.isDelivered) {
+      await this.places.removeLeftovers(to);
       if (delivery.isLast === true) await this.close();
       return digestOf(first.result);
     }
