@@ -144,6 +144,7 @@ const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-pro
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/src/core/': ['model', 'jobs', 'sharing', 'steps', 'dispatch', 'handlers', 'sessions', 'schedules', 'peers'],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
+  'sdk/engine/src/': ['core', 'net', 'gateway', 'files', 'restart', 'session', 'media', 'workspace', 'encode'],
   'sdk/executors/ffmpeg/src/': ['local', 'chunked'],
 };
 

@@ -18,7 +18,9 @@ import { ABANDON_AFTER_SEC, Keepalive } from './gateway/keepalive.js';
 import { Lookahead } from './gateway/lookahead.js';
 import { findRoute } from './gateway/routing.js';
 import { MediaSession } from './media/media-session.js';
-import { hashOf, OpLog } from './restart/op-log.js';
+import { hashOf } from './restart/hash.js';
+import { LogStore } from './restart/log-store.js';
+import { OpLog } from './restart/op-log.js';
 import type { SessionContext } from './session/context.js';
 import { CANCEL_WITHIN_MS, type Session } from './session/session.js';
 import type { WorkOptions } from './work-options.js';
@@ -139,13 +141,14 @@ export class Engine {
     const { onRestart } = options;
     if (![undefined, 'repeat', 'continue'].includes(onRestart))
       throw new Refused(`onRestart must be 'repeat' or 'continue', not ${JSON.stringify(onRestart)}`);
+    const name = `${folderOf(options, 'sources', order.executionId)}${OP_LOGS}${hashOf(order.stepId)}`;
     return new OpLog({
-      store: this.#filesFor(options),
-      key: `${folderOf(options, 'sources', order.executionId)}${OP_LOGS}${hashOf(order.stepId)}.json`,
-      request: hashOf([order.jobType, order.spec, order.orgId, order.requires, order.maxOutputBytes]),
-      onRestart,
-      hasJournal: order.jobType === 'remotion.workspace-session',
-      signal,
+      store: new LogStore(this.#filesFor(options), name, signal),
+      work: {
+        request: hashOf([order.jobType, order.spec, order.orgId, order.requires, order.maxOutputBytes]),
+        onRestart,
+        hasJournal: order.jobType === 'remotion.workspace-session',
+      },
       warn: (why) => {
         onEvent?.({ type: 'warning', why });
         warn(why);

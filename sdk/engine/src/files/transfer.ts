@@ -203,16 +203,28 @@ export function readSmall(url: () => Promise<string>, signal: AbortSignal | unde
   return readWith(url, signal, textOf);
 }
 
-async function readWith(
+/** Like `readSmall`, but undefined at the first 404 or 403, with which a store answers for an absent object. */
+export function readIfPresent(
   url: () => Promise<string>,
   signal: AbortSignal | undefined,
-  read: (answer: Response) => Promise<string>,
-): Promise<string> {
+): Promise<string | undefined> {
+  const read = async (answer: Response): Promise<string | undefined> =>
+    answer.ok ? await textOf(answer) : void (await startOf(answer));
+  return readWith(url, signal, read, [403, 404]);
+}
+
+/** `read` gets a successful answer, or one with a status among `alsoRead`. */
+async function readWith<Text extends string | undefined>(
+  url: () => Promise<string>,
+  signal: AbortSignal | undefined,
+  read: (answer: Response) => Promise<Text>,
+  alsoRead: readonly number[] = [],
+): Promise<Text> {
   for (let tries = 1; ; tries += 1) {
     const answer = await request(await url(), signal, {});
-    if (answer instanceof Response && answer.ok) {
+    if (answer instanceof Response && (answer.ok || alsoRead.includes(answer.status))) {
       const text = await read(answer).catch((error: unknown) => error as Error);
-      if (typeof text === 'string') return text;
+      if (typeof text !== 'object') return text;
       await again(text, tries, signal);
     } else await again(answer, tries, signal);
   }

@@ -6,6 +6,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { posix } from 'node:path';
+import type { Restoration } from '../core/restart-state.js';
 import { ProgramFailed, ResultsDiffer, SessionLost } from '../errors.js';
 import {
   type FolderOptions,
@@ -166,8 +167,8 @@ export class MediaSession extends TransferSession {
     return await this.run(replay ? this.#replayed(step) : step);
   }
 
-  protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    if (this.log.hasTakenSession && !this.log.hasEarlierFiles)
+  protected override async restore(attempt: (step: Step) => Promise<Json>, how: Restoration): Promise<void> {
+    if (how.earlierFiles === 'lost')
       throw new SessionLost("the session with the earlier run's files is lost; run the work again from its start");
     for (const { step, result } of this.#done) {
       const now = await attempt(step);

@@ -1,291 +1,169 @@
 /**
  * Gives each op its id, a hash of the op and of all before it in the job. Work with an `executionId` also writes the ids to
- * the store, each before its op is sent.
- *
- * A restarted program gets either remembered results or the files as they are, never both. One that repeats its calls may
- * use the earlier session only while it follows the log: that session's files are those of the last op that ran, whichever
- * results the runner still remembers. One that continues (first-calls.ts) takes those files, and all its ops run.
+ * the store, each before its op is sent. core/restart.ts makes every decision; this file tells it what has happened, and
+ * carries out its answers.
  */
-import { createHash, randomUUID } from 'node:crypto';
-import { Cancelled, GatewayAway, StoreFailed } from '../errors.js';
+import { randomUUID } from 'node:crypto';
+import { type Answer, decide, type LogWrite, type RestartInput } from '../core/restart.js';
+import {
+  initialState,
+  isSessionAhead,
+  type Outcome,
+  type RestartState,
+  type Restoration,
+  repeats,
+  restorationOf,
+  type Work,
+} from '../core/restart-state.js';
+import { Cancelled, GatewayAway } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
-import { readSmall, writeSmall } from '../files/transfer.js';
-import type { Json } from '../gateway/gateway-api.js';
-import type { WorkOptions } from '../work-options.js';
-import { FirstCalls } from './first-calls.js';
+import { hashOf } from './hash.js';
+import { isRefusal, type LogStore } from './log-store.js';
 
 /** The program does not repeat its earlier run, so it cannot use that run's session. */
 export class Diverged extends Error {}
 
-/** A finished step. `answer` has the runner's `ok`, and `result` or `error`. */
-export interface Outcome {
-  readonly jobId: string;
-  readonly digest: string;
-  readonly answer: Json;
-}
-
-export interface LogLocation {
-  readonly store: FileStore;
-  readonly key: string;
-  /** The digest of the options that decide what a new session is, such as its template. */
-  readonly request: string;
-  readonly onRestart: WorkOptions['onRestart'];
-  /** Whether a new session can get the files that an earlier run wrote. */
-  readonly hasJournal: boolean;
-  readonly signal: AbortSignal | undefined;
+export interface Resumable {
+  readonly work: Work;
+  readonly store: LogStore;
   readonly warn: (text: string) => void;
 }
 
-interface JobLog {
-  readonly jobId: string;
-  readonly isRebuilt: boolean;
-  /** The steps that finished in earlier jobs. This job's runner does not know their answers. */
-  readonly inherited: readonly Outcome[];
-  readonly opIds: string[];
-  /** Whether the two lists are whole. */
-  readonly isRepeatable: boolean;
-  /** Whether the session has been brought to where the program is. */
-  readonly isRestored: boolean;
-}
-
-interface StoredLog extends JobLog {
-  readonly request: string;
-  /** Those of the last run from the top, and of later ones that found nothing to continue with. */
-  readonly firstCalls: readonly string[];
-}
-
-/** The whole log is uploaded for each op. A runner that keeps fewer results answers `op_expired`. */
-const MAX_LOGGED_OPS = 10_000;
-const MAX_INHERITED_BYTES = 1024 ** 2;
-
 export class OpLog {
-  /** Whether every step so far was a repetition of an earlier run. */
-  isRepeating = false;
-  /** Whether this run goes on with the files of an earlier one, instead of repeating its calls. */
-  continues = false;
-  /** Whether it began to do so in the earlier run's own session. */
-  hasTakenSession = false;
-  /** Whether this run has had a session. */
-  hasOpened = false;
-  /** Whether the gateway took the previous job from this run, which was silent but alive. */
-  wasEvicted = false;
-  /** The earlier job that answered the latest step, if the current one did not. */
-  inheritedFrom: string | undefined;
-  readonly firstCalls = new FirstCalls();
-  #job: JobLog = { jobId: '', isRebuilt: false, inherited: [], opIds: [], isRepeatable: true, isRestored: false };
-  /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
-  #earlier: StoredLog | undefined;
-  #isLoaded = false;
-  #keptFirstCalls: readonly string[] = [];
-  #opCount = 0;
-  #lastId = '';
-  #hasNewOps = false;
-  /** What the earlier run did, and this one has not reached. */
-  #expected: { inherited: Outcome[]; opIds: string[] } = { inherited: [], opIds: [] };
-  readonly #outcomes: Outcome[] = [];
-  #outcomeBytes = 0;
-  #mayBeStored = false;
+  #state: RestartState;
 
-  /** Without a `location` nothing is stored, and no later run can resume. */
-  constructor(private readonly location?: LogLocation) {}
+  /** Without `resumable` nothing is stored, and no later run can resume. */
+  constructor(private readonly resumable?: Resumable) {
+    this.#state = initialState(resumable?.work);
+  }
 
   get isResumable(): boolean {
-    return this.location !== undefined;
+    return this.resumable !== undefined;
+  }
+
+  /** Whether every step so far was a repetition of an earlier run. */
+  get isRepeating(): boolean {
+    return repeats(this.#state);
   }
 
   /** Whether the session has seen ops that this run has not reached. */
   get isAhead(): boolean {
-    return this.hasInherited || this.#expected.opIds.length > 0;
+    return isSessionAhead(this.#state);
   }
 
-  get hasInherited(): boolean {
-    return this.#expected.inherited.length > 0;
+  /** The earlier job that answered the latest step, if the current one did not. */
+  get inheritedFrom(): string | undefined {
+    return this.#state.inheritedFrom;
   }
 
-  /** Whether the current job replaces the session of an earlier run, or an evicted one. */
-  get isRebuilt(): boolean {
-    return this.#job.isRebuilt;
-  }
-
+  /** Whether this run has found the log of an earlier one. */
   get isRestart(): boolean {
-    return this.#earlier !== undefined;
+    return this.#state.earlier !== undefined;
   }
 
-  /** Whether the current session is one in which an earlier run has worked. */
-  get hasEarlierFiles(): boolean {
-    return this.#job.jobId === this.#earlier?.jobId && this.#earlier.isRestored;
+  /** Whether this run has had a session. */
+  get hasOpened(): boolean {
+    return this.#state.hasOpened;
+  }
+
+  /** Notes a call of the program, before it has a job. */
+  called(op: string, path: string | undefined): void {
+    this.#tell({ type: 'called', op, name: hashOf([op, path]) });
   }
 
   /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
-    const isFirst = !this.#isLoaded;
-    if (isFirst) await this.#load(isNew);
-    if (!isNew && this.isResumable) return this.#job.jobId === '' && this.#resume(jobId);
-    // Video work has nothing to continue with in a new session.
-    if (this.location?.hasJournal === false && !this.hasTakenSession) this.continues = false;
-    if (isFirst && this.isRestart) this.warnOfFreshStart('its session has ended');
-    const isRebuilt = this.isRepeating || this.wasEvicted;
-    this.#job = { jobId, isRebuilt, inherited: [...this.#outcomes], opIds: [], isRepeatable: true, isRestored: false };
-    this.#expected = { inherited: [], opIds: [] };
-    this.inheritedFrom = undefined;
-    this.#opCount = 0;
-    this.#lastId = '';
-    await (this.continues || this.#outcomeBytes > MAX_INHERITED_BYTES ? this.#stopLogging() : this.#save());
-    return true;
+    const { mode, work } = this.#state;
+    const earlier = mode === 'undecided' ? await this.resumable?.store.read(isNew, work.hasJournal) : undefined;
+    const answer = await this.#ask({ type: 'jobOrdered', jobId, isNew, earlier });
+    if (answer?.type === 'resume') this.resumable?.store.adopt();
+    return answer?.type !== 'startOver';
   }
 
-  /** From now on a later run may continue in this session. It may not repeat the log of one that has continued. */
+  opened(): void {
+    this.#tell({ type: 'sessionOpened' });
+  }
+
+  /**
+   * How to restore the current session. Undefined while earlier jobs answer the steps: the earlier run restored this job
+   * after them, so this run does that at the same point.
+   */
+  get restoration(): Restoration | undefined {
+    return this.#state.ahead.inherited.length > 0 ? undefined : restorationOf(this.#state);
+  }
+
+  /** The journal held files of an earlier run, which this run must not see. */
+  journalDropped(): void {
+    this.#tell({ type: 'journalDropped' });
+  }
+
+  /** From now on a later run may continue in this session. */
   async markRestored(): Promise<void> {
-    this.#job = { ...this.#job, isRestored: true };
-    // Otherwise the next op saves it.
-    if (this.#mayBeStored && (this.continues || !this.#job.isRepeatable)) await this.#stopLogging();
+    await this.#ask({ type: 'sessionRestored' });
   }
 
   /** From now on no later run uses this session. */
   async markClosing(): Promise<void> {
-    this.#job = { ...this.#job, isRestored: false };
-    if (this.#mayBeStored) await this.#stopLogging();
+    await this.#ask({ type: 'closeBegun' });
   }
 
-  /** The outcome of the next step, while `hasInherited`. @throws Diverged */
-  inherit(digest: string): Outcome {
-    const outcome = this.#expected.inherited.shift();
-    if (outcome?.digest !== digest) throw new Diverged();
-    this.inheritedFrom = outcome.jobId;
-    return outcome;
+  /** The id of the next op, which may then be sent, or the outcome that it had in an earlier job. @throws Diverged */
+  async next(digest: string): Promise<string | Outcome> {
+    const answer = await this.#ask({ type: 'stepAsked', digest, hash: hashOf([this.#state.position.lastId, digest]) });
+    if (answer?.type === 'send') return answer.opId ?? randomUUID();
+    if (answer?.type === 'inherit') return structuredClone(answer.outcome);
+    throw new Diverged();
   }
 
-  /** The id of the next op, which may then be sent. @throws Diverged */
-  async next(digest: string): Promise<string> {
-    if (this.continues) return randomUUID();
-    const opId = `${this.#opCount + 1}-${hashOf([this.#lastId, digest])}`;
-    const expected = this.#expected.opIds.shift();
-    if (expected !== undefined && expected !== opId) throw new Diverged();
-    this.inheritedFrom = undefined;
-    this.#opCount += 1;
-    this.#lastId = opId;
-    if (expected !== undefined) return opId;
-    this.#hasNewOps = true;
-    if (!this.#mayBeStored || !this.#job.isRepeatable) return opId;
-    this.#job.opIds.push(opId);
-    await (this.#opCount > MAX_LOGGED_OPS ? this.#stopLogging() : this.#save());
-    return opId;
-  }
-
-  /** Keeps the outcome of one of the program's steps for the log of the next job. */
+  /** Notes the outcome of one of the program's steps. */
   finished(outcome: Outcome): void {
-    this.isRepeating &&= !this.#hasNewOps;
-    if (!this.isResumable || this.#outcomeBytes > MAX_INHERITED_BYTES) return;
-    this.#outcomeBytes += Buffer.byteLength(JSON.stringify(outcome));
+    if (!this.isResumable) return;
+    const bytes = Buffer.byteLength(JSON.stringify(outcome));
     // The program may change the result that it gets.
-    this.#outcomes.push(structuredClone(outcome));
+    this.#tell({ type: 'stepFinished', outcome: structuredClone(outcome), bytes });
   }
 
-  warnOfFreshStart(why: string): void {
-    const isUndeclared = this.location?.onRestart === undefined && !this.continues;
-    const advice = isUndeclared
-      ? ". If it skips finished calls, run it from its start and set onRestart to 'continue'"
-      : '';
-    this.location?.warn(
-      this.continues && this.location.hasJournal
-        ? `the work gets back what its earlier run wrote and staged, but not what commands made: ${why}`
-        : `the work starts over without its earlier run's files: ${why}${advice}`,
-    );
+  /** `isEviction`: the gateway took the job from this run, which was silent but alive. */
+  lost(why: string, isEviction: boolean): void {
+    this.#tell({ type: 'jobLost', why, isEviction });
+  }
+
+  /** This run has ended a job of an earlier run that it cannot use. */
+  gaveUp(why: string): void {
+    this.#tell({ type: 'jobGivenUp', why });
   }
 
   /** From now on a restarted program does not use the current job. */
-  async remove(store?: FileStore): Promise<void> {
-    if (this.location === undefined || !this.#mayBeStored) return;
-    await (store ?? this.location.store).remove([this.location.key]);
-    this.#mayBeStored = false;
+  async remove(store: FileStore): Promise<void> {
+    await this.resumable?.store.remove(store);
   }
 
-  async #load(isNewJob: boolean): Promise<void> {
-    if (this.location === undefined) return;
-    const { onRestart, hasJournal, warn } = this.location;
-    this.#earlier = await readLog(this.location, isNewJob);
-    this.#isLoaded = true;
-    const beginsElsewhere = this.#earlier !== undefined && !this.firstCalls.beginsWithOneOf(this.#earlier.firstCalls);
-    this.continues = onRestart === undefined ? beginsElsewhere : onRestart === 'continue';
-    if (this.continues) this.#keptFirstCalls = this.#earlier?.firstCalls ?? [];
-    if (onRestart === undefined && beginsElsewhere && (hasJournal || !isNewJob))
-      warn(
-        'the work begins with another call than its earlier run, so it continues that run. ' +
-          "Set onRestart to 'continue' if it needs that run's files, or to 'repeat' if it must not see them",
-      );
+  async #ask(input: RestartInput): Promise<Answer | undefined> {
+    const { write, answer } = this.#tell(input);
+    if (write !== undefined) await this.#write(write);
+    return answer;
   }
 
-  #resume(jobId: string): boolean {
-    const stored = this.#earlier;
-    if (stored?.jobId !== jobId || stored.request !== this.location?.request) return false;
-    if (!(this.continues ? stored.isRestored : stored.isRepeatable)) return false;
-    this.#job = stored;
-    this.#mayBeStored = true;
-    this.hasTakenSession = this.continues;
-    this.isRepeating = !this.continues;
-    if (this.isRepeating) this.#expected = structuredClone({ inherited: [...stored.inherited], opIds: stored.opIds });
-    return true;
+  #tell(input: RestartInput): { readonly write?: LogWrite; readonly answer?: Answer } {
+    const { state, warnings = [], ...rest } = decide(this.#state, input);
+    this.#state = state;
+    for (const text of warnings) this.resumable?.warn(text);
+    return rest;
   }
 
-  /** A later run can then continue in this job, but not repeat it. */
-  #stopLogging(): Promise<void> {
-    this.#job = { ...this.#job, inherited: [], opIds: [], isRepeatable: false };
-    return this.#save();
-  }
-
-  async #save(): Promise<void> {
-    if (this.location === undefined) return;
-    const { store, key, request, signal, warn } = this.location;
-    const ownCalls = this.continues && this.isRestart ? [] : this.firstCalls.list();
-    const firstCalls = [...new Set([...this.#keptFirstCalls, ...ownCalls])];
-    const stored: StoredLog = { ...this.#job, request, firstCalls };
-    const content = Buffer.from(JSON.stringify(stored));
-    const url = async (): Promise<string> => {
-      const signed = await store.presign({ method: 'PUT', key, maxBytes: content.length });
-      this.#mayBeStored = true;
-      return signed;
-    };
+  async #write({ log, isNewJob, hasOps }: LogWrite): Promise<void> {
+    if (this.resumable === undefined) return;
+    const { store, warn } = this.resumable;
+    if (!isNewJob && !store.mayHoldLog) return;
     try {
-      await writeSmall(url, content, signal);
+      await store.write(log);
     } catch (error) {
       if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
       // A store that has refused a job's first log holds none, and may refuse the removal too.
-      if (this.#opCount === 0 && !this.hasEarlierFiles && isRefusal(error)) this.#mayBeStored = false;
+      if (!hasOps && isRefusal(error)) store.disown();
       // The work can go on without a log, but not with one that lacks an op.
-      await this.remove();
+      await store.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);
     }
   }
-}
-
-export function hashOf(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
-}
-
-/** Undefined if the store has no usable one, or allows none. @throws at an outage, or if a listed log cannot be signed */
-async function readLog(
-  { store, key, signal, hasJournal }: LogLocation,
-  isNewJob: boolean,
-): Promise<StoredLog | undefined> {
-  const isListed = (): Promise<boolean | undefined> =>
-    store.list(key).then(
-      (found) => found.length > 0,
-      () => undefined,
-    );
-  // A bucket may answer 403 for an absent object, which a download would try again.
-  if (isNewJob && !((await isListed()) ?? hasJournal)) return undefined;
-  try {
-    const log = JSON.parse(await readSmall(() => store.presign({ method: 'GET', key }), signal)) as StoredLog | null;
-    return Array.isArray(log?.firstCalls) ? log : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError || isRefusal(error)) return undefined;
-    const isOutage = error instanceof StoreFailed || error instanceof GatewayAway;
-    // Any other error comes from the caller's own store, which may just refuse this key.
-    if (isOutage || error instanceof Cancelled || (await isListed())) throw error;
-    return undefined;
-  }
-}
-
-function isRefusal(error: unknown): boolean {
-  return error instanceof StoreFailed && (error.status ?? 500) < 500;
 }

@@ -138,13 +138,13 @@ export class Placement {
 
   /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */
   async lose(why: string, cause?: Error): Promise<void> {
-    this.#log.wasEvicted = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
-    const isBlameless = cause instanceof JobHandedBack || this.#log.wasEvicted;
+    const isEviction = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
+    const isBlameless = cause instanceof JobHandedBack || isEviction;
     if (isBlameless && this.#handedBack < MAX_HANDED_BACK) this.#handedBack += 1;
     else await this.#countLoss();
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
-    if (this.#log.isAhead) this.#log.warnOfFreshStart(why);
+    this.#log.lost(why, isEviction);
     if (this.#lostOn.length <= MAX_LOST) return;
     throw new SessionLost(`${this.#lostOn.length} runners were lost during this work, the last because ${why}`, {
       cause,
@@ -158,7 +158,7 @@ export class Placement {
     // Only then may the same execution open another session.
     if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
     this.#context.onEvent?.({ type: 'lost', why });
-    this.#log.warnOfFreshStart(why);
+    this.#log.gaveUp(why);
   }
 
   /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */

@@ -5,17 +5,19 @@
  * what the lost one had, then the op that was interrupted runs. The caller only sees that it took longer.
  *
  * A program that is restarted with the same execution gets its finished ops from the runner's memory. From its first op
- * that differs (op-log.ts), it goes on in a new session, as after a loss. One that continues instead of repeating its calls
+ * that differs (core/restart.ts), it goes on in a new session, as after a loss. One that continues instead of repeating its calls
  * keeps its files.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { faultOf } from '@reelhost/reelbolt-protocol/faults';
+import type { Outcome, Restoration } from '../core/restart-state.js';
 import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed } from '../errors.js';
 import type { Moved } from '../files/transfer.js';
 import { type Json, sleep, throwIfCancelled } from '../gateway/gateway-api.js';
 import { type Failure, JobLost, type OpenJob, readJob } from '../gateway/job.js';
-import { Diverged, hashOf, type OpLog, type Outcome } from '../restart/op-log.js';
+import { hashOf } from '../restart/hash.js';
+import { Diverged, type OpLog } from '../restart/op-log.js';
 import type { SessionContext } from './context.js';
 import { needOf } from './needs.js';
 import { PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
@@ -74,7 +76,7 @@ export abstract class Session {
   }
 
   /** Brings a new and empty session to where the lost one was. */
-  protected abstract restore(attempt: (step: Step) => Promise<Json>): Promise<void>;
+  protected abstract restore(attempt: (step: Step) => Promise<Json>, how: Restoration): Promise<void>;
 
   /** Runs an op after all earlier ones. @throws EngineError */
   protected run(step: Step | Promise<Step>): Promise<Json> {
@@ -173,7 +175,7 @@ export abstract class Session {
     const { op, label } = step;
     let result: Json | undefined;
     let problem: string | undefined;
-    if (this.log.isResumable) this.log.firstCalls.add(op, hashOf([op, step.path]));
+    this.log.called(op, step.path);
     onEvent?.({ type: 'started', op, label });
     try {
       for (;;) {
@@ -207,10 +209,10 @@ export abstract class Session {
     try {
       if (this.placement.open === undefined) await this.placement.begin();
       if (this.#hasFailed) throw new Cancelled('the work has ended');
-      this.log.hasOpened = true;
-      // The earlier run restored this job after its inherited steps, so this run does that at the same point.
-      if (this.#restoredJob === this.placement.open || this.log.hasInherited) return;
-      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)));
+      this.log.opened();
+      const { restoration } = this.log;
+      if (this.#restoredJob === this.placement.open || restoration === undefined) return;
+      await this.restore(async (step) => resultOf(step.op, await this.#attempt(step)), restoration);
       this.#restoredJob = this.placement.open;
       await this.log.markRestored();
     } catch (error) {
@@ -233,9 +235,9 @@ export abstract class Session {
       if (open === undefined) throw new Cancelled('the work has ended');
       const args = await step.args(open.jobId);
       const digest = hashOf([op, (await step.identity?.(args)) ?? args]);
-      if (this.log.hasInherited && !isUnlogged) return this.log.inherit(digest);
-      const opId = isUnlogged ? randomUUID() : await this.log.next(digest);
-      const answer = await requestOp(this.#context, open, { opId, op, args, timeoutSec, label }, patience);
+      const next = isUnlogged ? randomUUID() : await this.log.next(digest);
+      if (typeof next !== 'string') return next;
+      const answer = await requestOp(this.#context, open, { opId: next, op, args, timeoutSec, label }, patience);
       const need = needOf(op, args, answer);
       if (need !== undefined && (await this.placement.moveFor(need, op))) throw new Relocated();
       if (answer['ok'] === true) await step.done?.();

@@ -130,7 +130,7 @@ export abstract class TransferSession extends Session {
         return { ...args, putUrl: await store.presign({ method: 'PUT', key, maxBytes, evictable: 'transit' }) };
       },
     });
-    const replay = { ...stepTo('replay'), done: () => store.remove([key]) };
+    const replay = { ...stepTo(`replay-${number}`), done: () => store.remove([key]) };
     const result = await this.perform({ ...stepTo(number ?? randomUUID()), replay, isUnlogged: number === undefined });
     return { key, result, changeCount: this.changeCount };
   }

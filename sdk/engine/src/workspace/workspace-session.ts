@@ -8,6 +8,7 @@
  */
 
 import { extname } from 'node:path';
+import type { Restoration } from '../core/restart-state.js';
 import { OpFailed, ResultsDiffer } from '../errors.js';
 import type { Destination, Places, Source } from '../files/places.js';
 import type { Digest } from '../files/transfer.js';
@@ -153,15 +154,11 @@ export class WorkspaceSession extends TransferSession {
     return result;
   }
 
-  protected override async restore(attempt: (step: Step) => Promise<Json>): Promise<void> {
-    const { continues, hasEarlierFiles, isRestart } = this.log;
-    if (continues && hasEarlierFiles) return;
-    if (continues) await this.#journal.adoptEarlier();
-    else if (this.log.isResumable && !hasEarlierFiles) {
-      const hadEntries = await this.#journal.dropEarlier();
-      if (hadEntries && !isRestart) this.log.warnOfFreshStart('that run had another stepId, or left no log of its ops');
-    }
-    if (!this.log.isRebuilt) return await this.#hydrate(attempt, await this.#journal.fold());
+  protected override async restore(attempt: (step: Step) => Promise<Json>, how: Restoration): Promise<void> {
+    if (how.earlierFiles === 'inSession') return;
+    if (how.earlierFiles === 'inJournal') await this.#journal.adoptEarlier();
+    if (how.earlierFiles === 'unwanted' && (await this.#journal.dropEarlier())) this.log.journalDropped();
+    if (!how.isRebuilt) return await this.#hydrate(attempt, await this.#journal.fold());
     await this.#hydrate(attempt, this.#journal.foldEarlier());
     for (const { step, result } of this.#repeated) {
       const now = await attempt(step.replay ?? step);

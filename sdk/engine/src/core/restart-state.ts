@@ -1,0 +1,135 @@
+/** What a run knows about the run before it, and what follows from that. Only `decide` in restart.ts makes a new state. */
+import { type FirstCalls, NO_CALLS } from './first-calls.js';
+
+/**
+ * - `unlogged`: the work has no `executionId`, so no run can follow it. This mode never changes.
+ * - `undecided`: the run has no job yet, and has not read the log.
+ * - `fresh`: every op runs, and is logged first.
+ * - `repeating`: every step so far was one of the earlier run, whose result the program has got again.
+ * - `overtaking`: the first op that the earlier run did not send is on its way. The run is `fresh` once a step has finished.
+ * - `continuing`: the program wants the earlier run's files, and has not got that run's session. Every op runs, unlogged.
+ * - `inSession`: like `continuing`, but the run has taken over that session. This mode never changes.
+ */
+export type Mode = 'unlogged' | 'undecided' | 'fresh' | 'repeating' | 'overtaking' | 'continuing' | 'inSession';
+
+/** A finished step. `answer` has the runner's `ok`, and `result` or `error`. */
+export interface Outcome {
+  readonly jobId: string;
+  readonly digest: string;
+  readonly answer: Record<string, unknown>;
+}
+
+export interface Steps {
+  /** The steps that finished in earlier jobs. This job's runner does not know their answers. */
+  readonly inherited: readonly Outcome[];
+  readonly opIds: readonly string[];
+}
+
+export interface JobLog extends Steps {
+  readonly jobId: string;
+  readonly isRebuilt: boolean;
+  /** Whether the two lists are whole. */
+  readonly isRepeatable: boolean;
+  /** Whether the session has been brought to where the program is. */
+  readonly isRestored: boolean;
+}
+
+/** What a run leaves to the next one. The fields are a stored format. */
+export interface RunLog extends JobLog {
+  readonly request: string;
+  /** Those of the last run from the top, and of later ones that found nothing to continue with. */
+  readonly firstCalls: readonly string[];
+}
+
+/** The options of the work that matter to a restart. */
+export interface Work {
+  /** The digest of the options that decide what a new session is, such as its template. */
+  readonly request: string;
+  readonly onRestart: 'repeat' | 'continue' | undefined;
+  /** Whether a new session can get the files that an earlier run wrote. */
+  readonly hasJournal: boolean;
+}
+
+export interface RestartState {
+  readonly mode: Mode;
+  readonly work: Work;
+  /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
+  readonly earlier: RunLog | undefined;
+  readonly calls: FirstCalls;
+  /** The earlier run's first calls, if this run has set out to continue it. */
+  readonly keptCalls: readonly string[];
+  /** Undefined until the run has a job that it may use. */
+  readonly job: JobLog | undefined;
+  /** What the earlier run did in this job, and this run has not reached. */
+  readonly ahead: Steps;
+  /** How many ops this run has had in this job, and the id of the last. */
+  readonly position: { readonly count: number; readonly lastId: string };
+  /** The earlier job that answered the latest step, if the current one did not. */
+  readonly inheritedFrom: string | undefined;
+  /** The outcomes that the next job inherits. */
+  readonly finished: { readonly outcomes: readonly Outcome[]; readonly bytes: number };
+  /** Whether this run has had a session. */
+  readonly hasOpened: boolean;
+  /** Whether the gateway took the last lost job from this run, which was silent but alive. */
+  readonly wasEvicted: boolean;
+}
+
+/** How a session gets to where the program is. */
+export interface Restoration {
+  /**
+   * The earlier run's files. The program wants them, and they are `inSession`, `inJournal` or `lost`. Or it must not see
+   * them, so they are `unwanted`. `settled`: there is no earlier run, or this one repeats it in its session.
+   */
+  readonly earlierFiles: 'inSession' | 'inJournal' | 'lost' | 'unwanted' | 'settled';
+  /** Whether the job replaces the session of an earlier run, or an evicted one, so that commands run again too. */
+  readonly isRebuilt: boolean;
+}
+
+export const NO_STEPS: Steps = { inherited: [], opIds: [] };
+
+/** Without `work` nothing is logged, and no later run can resume. */
+export function initialState(work?: Work): RestartState {
+  return {
+    mode: work === undefined ? 'unlogged' : 'undecided',
+    work: work ?? { request: '', onRestart: undefined, hasJournal: false },
+    earlier: undefined,
+    calls: NO_CALLS,
+    keptCalls: [],
+    job: undefined,
+    ahead: NO_STEPS,
+    position: { count: 0, lastId: '' },
+    inheritedFrom: undefined,
+    finished: { outcomes: [], bytes: 0 },
+    hasOpened: false,
+    wasEvicted: false,
+  };
+}
+
+export function continues({ mode }: RestartState): boolean {
+  return mode === 'continuing' || mode === 'inSession';
+}
+
+/** Whether every finished step was a repetition of an earlier run. */
+export function repeats({ mode }: RestartState): boolean {
+  return mode === 'repeating' || mode === 'overtaking';
+}
+
+/** Whether the session has seen ops that this run has not reached. */
+export function isSessionAhead({ ahead }: RestartState): boolean {
+  return ahead.inherited.length > 0 || ahead.opIds.length > 0;
+}
+
+/** Whether the current session is one in which an earlier run has worked. */
+export function hasEarlierFiles({ job, earlier }: RestartState): boolean {
+  return earlier !== undefined && job?.jobId === earlier.jobId && earlier.isRestored;
+}
+
+export function restorationOf(state: RestartState): Restoration {
+  return { earlierFiles: earlierFilesOf(state), isRebuilt: state.job?.isRebuilt === true };
+}
+
+function earlierFilesOf(state: RestartState): Restoration['earlierFiles'] {
+  if (!continues(state)) return state.mode === 'unlogged' || hasEarlierFiles(state) ? 'settled' : 'unwanted';
+  if (hasEarlierFiles(state)) return 'inSession';
+  return state.work.hasJournal ? 'inJournal' : 'lost';
+}

@@ -1,0 +1,214 @@
+/**
+ * Decides what a restarted program gets: either remembered results or the files as they are, never both. restart/op-log.ts
+ * observes, and carries the decisions out.
+ *
+ * A program that repeats its calls may use the earlier session only while it follows the log: that session's files are those
+ * of the last op that ran, whichever results the runner still remembers. One that continues takes those files, and all its
+ * ops run.
+ *
+ *     undecided ─┬─▶ fresh ──▶ repeating ──▶ overtaking ──▶ fresh
+ *                └─▶ continuing ─┬─▶ inSession
+ *                                └─▶ fresh (video work in a new session)
+ */
+import { withCall } from './first-calls.js';
+import {
+  continues,
+  hasEarlierFiles,
+  isSessionAhead,
+  type JobLog,
+  NO_STEPS,
+  type Outcome,
+  type RestartState,
+  type RunLog,
+  repeats,
+} from './restart-state.js';
+
+export type RestartInput =
+  | { readonly type: 'called'; readonly op: string; readonly name: string }
+  /** `earlier` is what the store holds. It counts only while the run is `undecided`. */
+  | {
+      readonly type: 'jobOrdered';
+      readonly jobId: string;
+      readonly isNew: boolean;
+      readonly earlier?: RunLog | undefined;
+    }
+  | { readonly type: 'sessionOpened' | 'journalDropped' | 'sessionRestored' | 'closeBegun' }
+  /** `hash` is that of `digest` and of the id of the op before it. */
+  | { readonly type: 'stepAsked'; readonly digest: string; readonly hash: string }
+  | { readonly type: 'stepFinished'; readonly outcome: Outcome; readonly bytes: number }
+  | { readonly type: 'jobLost'; readonly why: string; readonly isEviction: boolean }
+  | { readonly type: 'jobGivenUp'; readonly why: string };
+
+export type Answer =
+  /** The run must not use this job, or not any longer. */
+  | { readonly type: 'startOver' }
+  /** The run takes over this job of the earlier run, with its log. */
+  | { readonly type: 'resume' }
+  | { readonly type: 'inherit'; readonly outcome: Outcome }
+  /** Without an id, the op gets one that no runner remembers. */
+  | { readonly type: 'send'; readonly opId: string | undefined };
+
+export interface LogWrite {
+  readonly log: RunLog;
+  /** Only a new job begins a log. Otherwise a log that was given up stays absent. */
+  readonly isNewJob: boolean;
+  /** Whether the stored log may list ops of this session. If so, it must not outlast a write that fails. */
+  readonly hasOps: boolean;
+}
+
+export interface Decision {
+  readonly state: RestartState;
+  readonly warnings?: readonly string[];
+  /** Must be in the store before the answer is acted on. */
+  readonly write?: LogWrite;
+  readonly answer?: Answer;
+}
+
+/** A restart reads the whole log. A runner that keeps fewer results answers `op_expired`. */
+export const MAX_LOGGED_OPS = 10_000;
+export const MAX_INHERITED_BYTES = 1024 ** 2;
+const START_OVER: Answer = { type: 'startOver' };
+const GUESSED =
+  'the work begins with another call than its earlier run, so it continues that run. ' +
+  "Set onRestart to 'continue' if it needs that run's files, or to 'repeat' if it must not see them";
+
+export function decide(state: RestartState, input: RestartInput): Decision {
+  switch (input.type) {
+    case 'called':
+      if (state.mode === 'unlogged') return { state };
+      return { state: { ...state, calls: withCall(state.calls, input.op, input.name) } };
+    case 'jobOrdered':
+      if (state.mode === 'undecided') return firstJob(state, input.jobId, input.isNew, input.earlier);
+      return input.isNew || state.mode === 'unlogged' ? newJob(state, input.jobId) : earlierJob(state, input.jobId);
+    case 'sessionOpened':
+      return { state: { ...state, hasOpened: true } };
+    case 'journalDropped':
+      if (state.earlier !== undefined) return { state };
+      return { state, warnings: freshStart(state, 'that run had another stepId, or left no log of its ops') };
+    case 'sessionRestored': {
+      // A later run may continue in this session, but may not repeat the log of one that has continued.
+      const restored = withJob(state, { isRestored: true });
+      // Otherwise the next op writes the log.
+      return continues(state) || state.job?.isRepeatable === false ? stopLogging(restored) : { state: restored };
+    }
+    case 'closeBegun':
+      return stopLogging(withJob(state, { isRestored: false }));
+    case 'stepAsked':
+      return state.ahead.inherited.length > 0 ? inherit(state, input.digest) : nextOp(state, input.hash);
+    case 'stepFinished':
+      return { state: finish(state, input.outcome, input.bytes) };
+    case 'jobLost': {
+      const warnings = isSessionAhead(state) ? freshStart(state, input.why) : [];
+      return { state: { ...state, wasEvicted: input.isEviction }, warnings };
+    }
+    case 'jobGivenUp':
+      return { state, warnings: freshStart(state, input.why) };
+  }
+}
+
+/** The only place where a program's wish is read from `onRestart`, or guessed from its first call. */
+function firstJob(before: RestartState, jobId: string, isNew: boolean, earlier: RunLog | undefined): Decision {
+  const { onRestart, hasJournal } = before.work;
+  const isGuess = onRestart === undefined && earlier !== undefined && !earlier.firstCalls.includes(before.calls.first);
+  const state: RestartState =
+    isGuess || onRestart === 'continue'
+      ? { ...before, earlier, mode: 'continuing', keptCalls: earlier?.firstCalls ?? [] }
+      : { ...before, earlier, mode: 'fresh' };
+  const decision = isNew ? newJob(state, jobId) : earlierJob(state, jobId);
+  const guessed = isGuess && (hasJournal || !isNew) ? [GUESSED] : [];
+  const ended = isNew && earlier !== undefined ? freshStart(decision.state, 'its session has ended') : [];
+  return { ...decision, warnings: [...guessed, ...ended] };
+}
+
+function earlierJob(state: RestartState, jobId: string): Decision {
+  const { earlier: job } = state;
+  const isLogged = state.job === undefined && job?.jobId === jobId && job.request === state.work.request;
+  if (!isLogged || !(continues(state) ? job.isRestored : job.isRepeatable)) return { state, answer: START_OVER };
+  return {
+    state: continues(state) ? { ...state, job, mode: 'inSession' } : { ...state, job, mode: 'repeating', ahead: job },
+    answer: { type: 'resume' },
+  };
+}
+
+function newJob(before: RestartState, jobId: string): Decision {
+  const { finished } = before;
+  const isRebuilt = repeats(before) || before.wasEvicted;
+  const state: RestartState = {
+    ...before,
+    // Video work has nothing to continue with in a new session.
+    mode: before.mode === 'continuing' && !before.work.hasJournal ? 'fresh' : before.mode,
+    job: { jobId, isRebuilt, inherited: finished.outcomes, opIds: [], isRepeatable: true, isRestored: false },
+    ahead: NO_STEPS,
+    position: { count: 0, lastId: '' },
+    inheritedFrom: undefined,
+  };
+  return continues(state) || finished.bytes > MAX_INHERITED_BYTES ? stopLogging(state, true) : written(state, true);
+}
+
+function inherit(state: RestartState, digest: string): Decision {
+  const [outcome, ...inherited] = state.ahead.inherited;
+  if (outcome?.digest !== digest) return { state, answer: START_OVER };
+  return {
+    state: { ...state, ahead: { inherited, opIds: state.ahead.opIds }, inheritedFrom: outcome.jobId },
+    answer: { type: 'inherit', outcome },
+  };
+}
+
+function nextOp(before: RestartState, hash: string): Decision {
+  if (continues(before)) return { state: before, answer: { type: 'send', opId: undefined } };
+  const count = before.position.count + 1;
+  const opId = `${count}-${hash}`;
+  const [expected, ...opIds] = before.ahead.opIds;
+  if (expected !== undefined && expected !== opId) return { state: before, answer: START_OVER };
+  const state: RestartState = {
+    ...before,
+    mode: before.mode === 'repeating' && expected === undefined ? 'overtaking' : before.mode,
+    ahead: { inherited: [], opIds },
+    position: { count, lastId: opId },
+    inheritedFrom: undefined,
+  };
+  const answer: Answer = { type: 'send', opId };
+  if (expected !== undefined || state.mode === 'unlogged' || state.job?.isRepeatable !== true) return { state, answer };
+  if (count > MAX_LOGGED_OPS) return { ...stopLogging(state), answer };
+  return { ...written(withJob(state, { opIds: [...state.job.opIds, opId] })), answer };
+}
+
+/** Keeps the outcome of one of the program's steps for the log of the next job. */
+function finish(state: RestartState, outcome: Outcome, bytes: number): RestartState {
+  const { mode, finished } = state;
+  const keeps = mode !== 'unlogged' && finished.bytes <= MAX_INHERITED_BYTES;
+  return {
+    ...state,
+    mode: mode === 'overtaking' ? 'fresh' : mode,
+    finished: keeps ? { outcomes: [...finished.outcomes, outcome], bytes: finished.bytes + bytes } : finished,
+  };
+}
+
+function withJob(state: RestartState, change: Partial<JobLog>): RestartState {
+  return { ...state, job: state.job && { ...state.job, ...change } };
+}
+
+/** A later run can then continue in this job, but not repeat it. */
+function stopLogging(state: RestartState, isNewJob = false): Decision {
+  return written(withJob(state, { ...NO_STEPS, isRepeatable: false }), isNewJob);
+}
+
+function written(state: RestartState, isNewJob = false): Decision {
+  const { job, calls, keptCalls, work } = state;
+  if (state.mode === 'unlogged' || job === undefined) return { state };
+  const ownCalls = continues(state) && state.earlier !== undefined ? [] : [calls.first, ...calls.sent];
+  const log = { ...job, request: work.request, firstCalls: [...new Set([...keptCalls, ...ownCalls])] };
+  return { state, write: { log, isNewJob, hasOps: state.position.count > 0 || hasEarlierFiles(state) } };
+}
+
+function freshStart(state: RestartState, why: string): string[] {
+  const { onRestart, hasJournal } = state.work;
+  if (state.mode === 'unlogged') return [];
+  if (continues(state) && hasJournal)
+    return [`the work gets back what its earlier run wrote and staged, but not what commands made: ${why}`];
+  const isUndeclared = onRestart === undefined && !continues(state);
+  const advice = isUndeclared
+    ? ". If it skips finished calls, run it from its start and set onRestart to 'continue'"
+    : '';
+  return [`the work starts over without its earlier run's files: ${why}${advice}`];
+}
