@@ -283,16 +283,14 @@ describe('a wait', () => {
     expect(endless(h, script, h.submit('work', { uses: ['disk'] }))).toMatch(/resources/);
   });
 
-  it.each([true, false])('for a coordinator is endless in a drain only if its executor drains: %s', (draining) => {
+  it.each([true, false])('for a coordinator is not endless in a drain; its executor drains: %s', (draining) => {
     const { h, script } = running();
     const encode = h.submit('work');
     h.started();
     h.finish(encode, 'progress', COORDINATING);
     h.reload({ draining: true, executors: { work: { draining } } });
     const part = h.submit('work', { queue: partsQueue(encode) });
-    expect([endless(h, script, encode), h.started()]).toEqual(
-      draining ? [expect.stringContaining('stopping'), []] : [undefined, [part]],
-    );
+    expect([endless(h, script, encode), h.started()]).toEqual([undefined, draining ? [] : [part]]);
   });
 
   it('is not endless in a drain for the job of an open session', () => {

@@ -330,7 +330,6 @@ describe('a deadlock', () => {
     ['a job behind a claim', {}, (h) => h.submit('work', { exclusive: true }) && h.submit('work'), /whole host/],
     ['its dependent', {}, (h, script) => h.submit('work', { after: [script] }), /cannot end before/],
     ['itself', {}, (_, script) => script, /cannot end before/],
-    ['a stopping host', {}, (h) => h.reload({ draining: true }) ?? h.submit('work', { delay: 15 }), /stopping/],
   ])('is told to a program that waits for %s', (_, options, submit, reason) => {
     const { h, script } = running(options, { resources: { gpu: 1 } });
     const id = submit(h, script);

@@ -197,7 +197,9 @@ const runtime = object(
     tasks_omitted: number,
     standby: text,
     foreign: flag,
-    jobs: list(object({ job_id: text, task: text, repeatable: flag }, { awaited: flag })),
+    jobs: list(
+      object({ job_id: text, task: text, repeatable: flag }, { awaited: flag, awaited_by: list(text), stalled: flag }),
+    ),
   },
 );
 

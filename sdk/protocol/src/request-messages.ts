@@ -48,6 +48,8 @@ export interface Hello extends Base<'hello'> {
   readonly after_results?: boolean;
   /** The job that has started this client, and so waits for the jobs that the client watches. */
   readonly within_job?: string;
+  /** That wait has a time limit, so it is no part of a deadlock. */
+  readonly timed_wait?: boolean;
   readonly resume?: readonly ResumeEntry[];
 }
 

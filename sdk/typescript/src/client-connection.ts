@@ -28,6 +28,7 @@ export interface ConnectionOptions {
   readonly runtimeId: string;
   readonly software: string | undefined;
   readonly withinJob: string | undefined;
+  readonly timedWait?: boolean | undefined;
   readonly requestTimeoutMs: number;
 }
 
@@ -162,8 +163,14 @@ export class ClientConnection implements LinkOwner {
 
   greet(): void {
     this.#helloId = this.#requestId();
-    const { runtimeId, software, withinJob } = this.#options;
-    const extended = { extensions: [EXTENSION], pid: process.pid, software, within_job: withinJob };
+    const { runtimeId, software, withinJob, timedWait } = this.#options;
+    const extended = {
+      extensions: [EXTENSION],
+      pid: process.pid,
+      software,
+      within_job: withinJob,
+      timed_wait: timedWait,
+    };
     const hello = { mode: 'client', runtime_id: runtimeId, max_concurrency: 0, ...extended };
     this.#link.send(encode('hello', this.#helloId, hello));
   }

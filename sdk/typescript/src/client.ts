@@ -53,9 +53,12 @@ export interface ClientOptions {
   readonly software?: string | undefined;
   /**
    * The running job that waits for whatever this client watches. If such a wait can never end, `inspect` `job` of the
-   * awaited job says why in `waiting.endless`. A broker before 0.5.0 ignores it.
+   * awaited job says why in `waiting.endless`. A broker before 0.5.0 ignores it. The awaited job starts
+   * also during a pause or a stop that lets the running job finish.
    */
   readonly withinJob?: string | undefined;
+  /** The wait of `withinJob` has a time limit, so it never counts as endless. A broker before 0.7.0 ignores it. */
+  readonly timedWait?: boolean | undefined;
   /** Default: a line on standard error when no executor serves the task of a job. */
   readonly onEvent?: EventListener | undefined;
   /** How long `connect` waits for the first handshake; default 5,000. `Infinity` waits until a broker starts. */
@@ -147,6 +150,7 @@ export class BrokerClient implements ConnectionOwner {
       runtimeId: options.runtimeId ?? `client-${process.pid}`,
       software: options.software,
       withinJob: options.withinJob,
+      timedWait: options.timedWait,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };
     this.#connection = new ClientConnection(connection, this);

@@ -16,9 +16,9 @@ export async function awaitHost(
   command: string,
   onEvent?: ClientOptions['onEvent'],
 ): Promise<BrokerClient> {
-  // A wait with a timeout ends by itself, so it is no part of a deadlock.
-  const withinJob = options.waitLimit === undefined ? enclosingJob() : undefined;
-  const settings = { connectTimeoutMs: HOST_WITHIN_MS, withinJob, ...(onEvent && { onEvent }) };
+  const withinJob = enclosingJob();
+  const timedWait = withinJob === undefined ? undefined : options.waitLimit !== undefined;
+  const settings = { connectTimeoutMs: HOST_WITHIN_MS, withinJob, timedWait, ...(onEvent && { onEvent }) };
   const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>
     connect(socket, command, settings).catch((cause: unknown) => {
       if (codeOf(cause) !== 'not_running') throw asCommandError(cause);

@@ -13,8 +13,10 @@ export interface HeldJob {
   readonly task: string;
   /** It would run again after a graceful interruption. */
   readonly repeatable: boolean;
-  /** A job of another executor waits for it. */
-  readonly awaited?: true;
+  /** The ids of the running jobs that wait for it, unless it is a step. */
+  readonly awaitedBy?: readonly string[];
+  /** It cannot end before a job that no executor serves, and that is not a step. */
+  readonly stalled?: true;
 }
 
 /** An executor that is connected, or on standby. */
@@ -191,11 +193,12 @@ function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] 
 export function readExecutor(runtime: RuntimeView): ExecutorStatus {
   return {
     name: runtime.name || null,
-    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited }) => ({
+    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited_by: awaitedBy, stalled }) => ({
       jobId: job_id,
       task,
       repeatable,
-      ...(awaited && { awaited }),
+      ...(awaitedBy && { awaitedBy }),
+      ...(stalled && { stalled }),
     })),
     runtimeId: runtime.runtime_id,
     software: runtime.software || null,

@@ -33,18 +33,19 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
   const first = (): string => unfinished.values().next().value?.jobId ?? '';
   const endNotes = line && showWaits(client, first, line);
-  const endless = new EndlessWait(client, first);
+  // A broker before 0.7.0 would call a wait endless although it has a timeout.
+  const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
   try {
-    await untilEnd(Promise.race([ended, endless.found]), interrupt, wait.timeoutMs);
-    if (wait.cancels === true && (interrupt.aborted || endless.error !== undefined)) {
+    await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
+    if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
       // The last first, so that none starts in the slot of a cancelled one.
       const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
       const stopped = Promise.allSettled([...replies, ended]);
       if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
     }
-    if (endless.error !== undefined) throw endless.error;
+    if (endless?.error !== undefined) throw endless.error;
   } finally {
-    endless.stop();
+    endless?.stop();
     endNotes?.();
   }
 }

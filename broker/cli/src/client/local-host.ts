@@ -91,14 +91,20 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
-  if (isStopping(up)) note('the host is stopping; new jobs wait for its next start');
+  if (isStopping(up) && waitingJob(options) === undefined)
+    note('the host is stopping; new jobs wait for its next start');
   const connection = await reachBroker(attempt);
   return connection && (await reachExecutor(attempt, connection));
 }
 
+/** The job that waits for what this command submits. Neither a pause nor a stop holds such work. */
+function waitingJob({ wait, follow }: HostChoice): string | undefined {
+  return wait === true || follow === true ? enclosingJob() : undefined;
+}
+
 async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
   const { options, host, askedAt } = attempt;
-  const withinJob = options.wait === true || options.follow === true ? enclosingJob() : undefined;
+  const withinJob = waitingJob(options);
   const wants = options.attached === true ? 'wait' : 'start';
   for (;;) {
     const connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run', withinJob);
@@ -163,7 +169,7 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
 /** The executor takes no local job while the host may not work. The user is told then that the job waits at the broker. */
 function needsExecutorNow({ options, host, note }: Attempt): boolean {
   const gate = readGate(host.stateDir);
-  if (gate.isOpen) return options.needsFfmpeg !== false;
+  if (gate.isOpen || waitingJob(options) !== undefined) return options.needsFfmpeg !== false;
   const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
   note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
   return false;

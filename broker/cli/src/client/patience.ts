@@ -35,11 +35,21 @@ export function awaitedJobs(
   return [...jobs.values()].filter(({ repeatable }) => patience === 'all' || !repeatable);
 }
 
-/** A script that is interrupted may cancel the job that it waits for, so nobody can promise that this one starts over. */
-export function mayEndWithScript({ connected }: BrokerStatus, id: string): boolean {
-  return connected.some(({ jobs }) =>
-    jobs.some(({ jobId, awaited, repeatable }) => jobId === id && awaited && repeatable),
-  );
+/**
+ * Whether only scripts that the stop interrupts wait for this job. They may cancel it then, so nobody can promise that it
+ * finishes or starts over. `finishing` are the jobs that the stop waits for.
+ */
+export function mayEndWithScript(
+  { connected, activity }: BrokerStatus,
+  id: string,
+  finishing: readonly HeldJob[],
+): boolean {
+  const finishes = (waiter: string): boolean => {
+    const root = activity?.running.find(({ runningStepIds }) => runningStepIds?.includes(waiter))?.id;
+    return finishing.some(({ jobId }) => jobId === waiter || jobId === root);
+  };
+  const job = connected.flatMap(({ jobs }) => jobs).find(({ jobId }) => jobId === id);
+  return job?.awaitedBy !== undefined && !job.awaitedBy.some(finishes);
 }
 
 /** `transcribe 1a2b3c4d` */

@@ -48,7 +48,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
-    else print(...announcement(jobs, limited, local?.stopSec));
+    else print(...announcement(jobs, limited, local?.stopSec, local?.cancellable));
     if (limited > 0 && local?.hasSteps === true && !wasStopping) print(KEEPS_STEPS);
     if (local === null) print(CANNOT_TELL);
     if (continues && patience !== 'none') print(CONTINUES);
@@ -74,12 +74,15 @@ export async function stop(options: StopOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** How many local jobs the stop waits for, and how many get `stop_sec`. Null if that is not known. */
+/**
+ * How many local jobs the stop waits for, and how many get `stop_sec`. `cancellable`: those of the former that may end with
+ * an interrupted script. Null if that is not known.
+ */
 async function localJobs(
   host: PathOptions,
   up: UpStatus,
   patience: Patience,
-): Promise<{ awaited: number; limited: number; hasSteps?: boolean; stopSec?: number } | null> {
+): Promise<{ awaited: number; limited: number; cancellable?: number; hasSteps?: boolean; stopSec?: number } | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
   // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
@@ -98,10 +101,13 @@ async function localJobs(
     awaitedJobs(broker, [executor], 'all')?.some(({ repeatable }) => repeatable),
   );
   const stopSec = Math.max(0, ...limiting.map((part) => part.stopSec ?? 0));
-  const nested = patience === 'all' ? 0 : local.filter(({ id }) => mayEndWithScript(broker, id)).length;
+  const finishing = awaitedJobs(broker, executors, patience) ?? [];
+  const nested = local.filter(({ id }) => mayEndWithScript(broker, id, finishing));
+  const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
   return {
     awaited: countOf(patience),
-    limited: Math.max(0, countOf('all') - countOf(patience) - nested),
+    cancellable,
+    limited: Math.max(0, countOf('all') - countOf(patience) - (nested.length - cancellable)),
     hasSteps,
     stopSec,
   };
@@ -134,12 +140,15 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
 }
 
 /** An earlier host does not tell its `stopSec`. */
-function announcement(awaited: number, limited: number, stopSec = 0): string[] {
+function announcement(jobs: number, limited: number, stopSec = 0, cancellable = 0): string[] {
+  const awaited = jobs - cancellable;
+  const unless = 'unless the script is interrupted first';
   const time = stopSec === 0 ? 'as long as the setting stop_sec allows' : `for up to ${stopSec} s more (stop_sec)`;
   return [
     `reelhost is stopping${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
     ...(limited === 0
       ? []
       : [`${count(limited, 'job')} may run ${time}, and will otherwise start over at the next start`]),
+    ...(cancellable === 0 ? [] : [`it finishes ${count(cancellable, 'job')} that a script waits for, ${unless}`]),
   ];
 }

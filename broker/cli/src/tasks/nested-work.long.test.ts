@@ -82,6 +82,41 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     await user.ok('resume');
   });
 
+  it.each(['pause', 'stop'])('what it waits for starts during a %s, and what it only queues does not', async (verb) => {
+    const encode = `reelhost run -- ffmpeg -v error -f lavfi -i ${sine(0.1)}`;
+    user.write('nested', `${encode} ${verb}-nested.wav`);
+    user.write('last', `touch ${verb}-last`);
+    // A stop interrupts this job at once, and with it the executor that the script needs later.
+    const other = await user.ok(...`run --detach -- ffmpeg -re -f lavfi -i ${sine(400)} -f null -`.split(' '));
+    await nicenessOfFfmpeg(sine(400));
+    const id = await queue(
+      'plain',
+      `set +e; echo began > ${verb}; while ! test -e ${verb}-go; do sleep 0.1; done
+       reelhost run --detach -- ffmpeg -f lavfi -i ${sine(0.1)} ${verb}-queued.wav > ${verb}-queued 2>&-
+       ${encode} ${verb}-own.wav
+       reelhost submit --no-outputs --wait -- sh nested 2> ${verb}-notes
+       reelhost wait --timeout 2m $(reelhost submit --no-outputs -- sh last 2>&-)`,
+    );
+    await until(() => read(verb) !== '', PATIENT);
+    await user.ok(verb);
+    if (verb === 'pause') await user.ok('cancel', other);
+    user.write(`${verb}-go`);
+    await user.ok(verb, '--wait');
+    const made = ['own.wav', 'nested.wav', 'last', 'queued.wav'].map((name) => join(user.dir, `${verb}-${name}`));
+    expect(made.map((path) => existsSync(path))).toEqual([true, true, true, false]);
+    expect(read(`${verb}-notes`)).not.toContain('jobs wait');
+    expect(await user.job(id)).toMatchObject({ state: 'done' });
+    await user.run('cancel', read(`${verb}-queued`).trim(), other);
+    if (verb === 'pause') await user.ok('resume');
+  });
+
+  it('a wait for a job without an executor does not hold up a stop, and the script is not done', async () => {
+    const id = await queue('plain', 'set +e; reelhost submit --wait acme.absent.v1 2> absent; true');
+    await until(() => read('absent') !== '', PATIENT);
+    await user.ok('stop', '--wait');
+    expect(await user.job(id)).toMatchObject({ state: 'failed' });
+  });
+
   it('a plain run finishes during a stop that waits for the script', async () => {
     const id = await queue('plain', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(8)} whole.wav`);
     await nicenessOfFfmpeg(sine(8));
@@ -94,6 +129,18 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     const id = await queue('repeatable', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(600)} -f null -`);
     await nicenessOfFfmpeg(sine(600));
     expect(await user.ok('stop', '--wait')).toMatch(/^1 job may run .* start over/m);
+    expect(await user.job(id)).toMatchObject({ state: 'waiting' });
+    await user.ok('cancel', id);
+  });
+
+  it('a stop does not promise to finish a job that an interrupted script cancels', async () => {
+    const id = await queue('repeatable', "reelhost submit --no-outputs --wait -- sh -c 'echo > long; sleep 600'");
+    await until(() => read('long') !== '', PATIENT);
+    expect((await user.ok('stop', '--wait')).split('\n').slice(0, 3)).toEqual([
+      'reelhost is stopping',
+      expect.stringMatching(/^1 job may run .* start over/),
+      'it finishes 1 job that a script waits for, unless the script is interrupted first',
+    ]);
     expect(await user.job(id)).toMatchObject({ state: 'waiting' });
   });
 });

@@ -288,18 +288,18 @@ describe('a plain wait within a job', { timeout: 240_000 }, () => {
     await appears('watched');
   });
 
-  it.runIf(requires('system-ffmpeg'))('fails during a stop, while steps go on', async () => {
+  it.runIf(requires('system-ffmpeg'))('is served during a stop, as a step is', async () => {
     const id = await queue(`
       touch waits; ${gate('stopping')}
-      reelhost submit --wait greet you 2> during || echo $?
-      reelhost run -- ffmpeg -f lavfi -i sine=d=0.1 e.wav 2>> during || echo $?
+      reelhost submit --wait greet you 2> during >&2 || echo $?
+      reelhost run -- ffmpeg -f lavfi -i sine=d=0.1 e.wav 2>> during >&2 || echo $?
       step last -- echo ran`);
     await appears('waits');
     await user.ok('stop');
     user.write('stopping');
     await user.ok('stop', '--wait');
-    expect((await end(id)).result.stdout).toBe('1\n1\nran\n');
-    expect(read('during').match(/would wait forever .*is stopping/g)).toHaveLength(2);
+    expect((await end(id)).result.stdout).toBe('ran\n');
+    expect([existsSync(path('e.wav')), read('during')]).toEqual([true, expect.not.stringContaining('stopping')]);
   });
 });
 

@@ -209,7 +209,7 @@ async function tellWaits(
     ) ?? [];
   const cutOff = (broker.activity?.running ?? [])
     .filter(({ id, from }) => from === 'local' && !awaited.some(({ jobId }) => jobId === id))
-    .filter(({ id }) => !mayEndWithScript(broker, id))
+    .filter(({ id }) => !mayEndWithScript(broker, id, awaited))
     .map(({ what }) => what);
   log('info', 'up.stops', { why, jobs, limitMs, cutOff });
   for (;;) {

@@ -2,7 +2,8 @@
  * Makes the running parts match a configuration, and stops them at the end. A part whose process would be the same is
  * never touched. An executor leaves in this order: the broker stops giving it jobs, the awaited jobs end, it gets
  * SIGTERM, it exits. Only then does its successor start. If a bridge is removed, its jobs end before all that.
- * At the host's stop idle executors stay until the awaited jobs have ended, because a job may need any of them for a step.
+ * At the host's stop idle executors stay until the awaited jobs have ended, because a job may need any of them for a step,
+ * or for another job that it waits for.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -86,6 +87,10 @@ export class HostParts {
   #isClosing = false;
   /** The stop has seen a job with steps. */
   #hasSeenSteps = false;
+  /** The stop waits for a job that needs an executor which is gone. */
+  #hasSeenStall = false;
+  /** The jobs that the stop no longer waits for, because no executor has come for the job that they wait for. */
+  readonly #abandoned = new Set<string>();
   #retry: NodeJS.Timeout | undefined;
 
   constructor(plan: HostPlan, around: HostSurroundings) {
@@ -218,8 +223,9 @@ export class HostParts {
       await this.#applyPolicy();
     this.#waitsFor.set(name, []);
     await supervisor.stop(name);
-    // During a stop, only a step has a use for the successor.
-    while (this.isStopping && !this.#hasSeenSteps && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
+    // During a stop, only the work that a running job waits for has a use for the successor.
+    const isNeeded = (): boolean => this.#hasSeenSteps || this.#hasSeenStall;
+    while (this.isStopping && !isNeeded() && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
     if (this.isStopping && !this.#hasSuccessor(name)) return;
     const next = this.#plan.parts.find((part) => part.name === name);
     this.#leaving.delete(name);
@@ -248,9 +254,7 @@ export class HostParts {
       const patience = this.#stopPatience ?? departure.patience;
       if (patience === 'none') return;
       const status = await readBrokerStatus(socket, ANSWER_WITHIN_MS);
-      // A script is interrupted before the job that it waits for. Otherwise it would fail instead of starting over.
-      const isAwaited = this.isStopping && awaitedJobs(status, [part.executor], 'all')?.some(({ awaited }) => awaited);
-      const jobs = awaitedJobs(status, [part.executor], isAwaited ? 'all' : patience);
+      const jobs = this.#jobsToFinish(status, [part], patience);
       // A host must be able to stop even if a full disk keeps the policy from being written.
       if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
       if (jobs !== null && jobs.length > 0) this.#wake(name);
@@ -258,11 +262,16 @@ export class HostParts {
     }
   }
 
+  #jobsToFinish(status: BrokerStatus, parts: readonly PartPlan[], patience: Patience): HeldJob[] | null {
+    const executors = parts.map(({ executor }) => executor);
+    return awaitedJobs(status, executors, patience)?.filter(({ jobId }) => !this.#abandoned.has(jobId)) ?? null;
+  }
+
   /** Meanwhile executors restart and leave standby as always. */
   async #untilJobsEnd(): Promise<void> {
     const { supervisor, log, replan } = this.#around;
     const { socket, broker } = this.#plan.config;
-    const unserved = new UnservedSteps(socket, log);
+    const unserved = new UnservedSteps(socket, log, (jobId) => this.#abandoned.add(jobId));
     while (!this.#isClosing && broker.enabled) {
       const parts = supervisor.parts.filter(({ executor }) => executor !== undefined);
       const live = parts.filter(({ state }) => !DEAD_PHASES.includes(state.phase));
@@ -270,15 +279,12 @@ export class HostParts {
       await this.#applyPolicy();
       const status = await readBrokerStatus(socket, ANSWER_WITHIN_MS);
       const jobsOf = (some: readonly PartPlan[]): HeldJob[] | null =>
-        awaitedJobs(
-          status,
-          some.map(({ executor }) => executor),
-          this.#stopPatience ?? 'none',
-        );
+        this.#jobsToFinish(status, some, this.#stopPatience ?? 'none');
       const jobs = jobsOf(live);
       if (jobs?.length === 0) break;
       if (jobs !== null) {
         for (const part of parts) this.#showWait(part.name, jobsOf([part]) ?? []);
+        this.#hasSeenStall ||= jobs.some(({ stalled }) => stalled);
         this.#interruptOthers(live, status);
         // The step may be the host's first command.
         if (await unserved.check(jobs, parts, status)) await this.change(replan()).catch(() => undefined);
@@ -295,8 +301,8 @@ export class HostParts {
     const withoutSteps = running.filter(({ currentSteps }) => currentSteps === undefined);
     this.#hasSeenSteps ||= withoutSteps.length < running.length;
     if (this.#stopPatience !== 'unrepeatable') return;
-    const mayInterrupt = ({ jobId, repeatable }: HeldJob): boolean =>
-      repeatable && (!this.#hasSeenSteps || withoutSteps.some(({ id }) => id === jobId));
+    const mayInterrupt = ({ jobId, repeatable, awaitedBy }: HeldJob): boolean =>
+      repeatable && awaitedBy === undefined && (!this.#hasSeenSteps || withoutSteps.some(({ id }) => id === jobId));
     for (const { name, executor } of parts) {
       const jobs = awaitedJobs(status, [executor], 'all') ?? [];
       if (!this.#leaving.has(name) && jobs.length > 0 && jobs.every(mayInterrupt))

@@ -1,4 +1,7 @@
-/** Keeps a stop from waiting for ever for a job whose step has no executor. The step is cancelled, and the job sees that. */
+/**
+ * Keeps a stop from waiting for ever for a job whose work has no executor. A step is cancelled, and the job sees that. Any
+ * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
+ */
 import { askBroker, type BrokerStatus, type HeldJob } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
 import type { UpLog } from '../client/host-log.js';
@@ -13,15 +16,17 @@ const LOAD_WITHIN_MS = 300_000;
 export class UnservedSteps {
   readonly #socket: string;
   readonly #log: UpLog;
+  readonly #abandon: (jobId: string) => void;
   /** By job id, in monotonic ms: since when each has had no executor. */
   #since = new Map<string, number>();
 
-  constructor(socket: string, log: UpLog) {
+  constructor(socket: string, log: UpLog, abandon: (jobId: string) => void) {
     this.#socket = socket;
     this.#log = log;
+    this.#abandon = abandon;
   }
 
-  /** Cancels those steps of `jobs` that have waited too long. Resolves with whether any step has no executor. */
+  /** Cancels those steps of `jobs` that have waited too long. Resolves with whether any work has no executor. */
   async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
     const mayBeServed = parts.some(
       ({ executor, state }) =>
@@ -30,14 +35,22 @@ export class UnservedSteps {
     const before = this.#since;
     this.#since = new Map();
     const limitMs = mayBeServed ? LOAD_WITHIN_MS : RECONNECT_WITHIN_MS;
+    const isOverdue = (id: string): boolean => performance.now() - (this.#since.get(id) ?? 0) >= limitMs;
+    const track = (id: string): void => void this.#since.set(id, before.get(id) ?? performance.now());
+    for (const { jobId, task, stalled } of jobs) {
+      if (stalled !== true) continue;
+      track(jobId);
+      if (!isOverdue(jobId)) continue;
+      this.#abandon(jobId);
+      this.#log('warn', 'up.wait_abandoned', { jobId, task });
+    }
     // If the broker is away, the waits begin anew.
     await askBroker(this.#socket, ANSWER_WITHIN_MS, async (client) => {
       const answers = await Promise.all(jobs.map(({ jobId }) => inspect(client, 'job', { id: jobId })));
       for (const { id, step_path: path, waiting } of answers.flatMap(({ data }) => data.steps ?? [])) {
         if (waiting?.reason !== 'executor' || this.#since.has(id)) continue;
-        const since = before.get(id) ?? performance.now();
-        this.#since.set(id, since);
-        if (performance.now() - since < limitMs) continue;
+        track(id);
+        if (!isOverdue(id)) continue;
         await client.cancel(id);
         this.#log('warn', 'up.step_cancelled', { jobId: id, step: path.join('/'), waitsFor: waiting.message });
       }

@@ -20,6 +20,7 @@ import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
+import { dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
 import { requestStart } from '../sharing/standby.js';
 import { countedNeeds } from '../sharing/units.js';
@@ -68,6 +69,7 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
 
 function runRound(core: Core): Reserved[] {
   core.claims = [];
+  separateAwaitedJobs(core);
   const heads = servedHeads(core);
   if (heads.items.length === 0) return [];
   const budget = new Budget(core);
@@ -126,6 +128,18 @@ function runRound(core: Core): Reserved[] {
     pushHead(core, heads, lane);
   }
   return reserved;
+}
+
+/** While a pause or a drain holds new work, an awaited job must not stand in a lane behind a job that is held. */
+function separateAwaitedJobs(core: Core): void {
+  let isHeld = core.isPaused || core.policy.draining;
+  for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
+  const groups = new Map<Job, string>();
+  for (const job of isHeld ? dueAwaitedJobs(core) : []) {
+    const waiters = waitersOf(core, job).map((waiter) => waiter.job.id);
+    groups.set(job, waiters.join());
+  }
+  core.lanes.regroup(groups);
 }
 
 function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {

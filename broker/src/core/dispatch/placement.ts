@@ -15,7 +15,7 @@ import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
 import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
-import { isAwaitedPart } from '../sharing/nested-waits.js';
+import { waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
 import { candidates } from '../sharing/servers.js';
 import type { Core } from '../state.js';
@@ -92,30 +92,43 @@ function ruleAgainst(
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
-  const isNewWork = ancestors.length === 0 && !isAwaitedPart(core, job);
-  if (!hasBegun && (isNewWork ? isDraining(core, peer) : takesNoStep(core, peer))) return 'stopping';
-  // A pause lets the parent of a step finish, unless it suspends it.
-  if (!hasBegun && isPausedFor(core, job, peer) && (ancestors.length === 0 || ancestors.some(isSuspended)))
-    return 'paused';
+  const hold = hasBegun ? null : holdAgainst(core, job, peer, ancestors);
+  if (hold !== null) return hold;
   return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
 }
 
 /**
- * The host's drain waits for a parent, and so needs its steps. An executor that drains may be stopped at any moment, so
- * a step waits for its successor. That cannot come while one of its own jobs waits for steps.
+ * What a drain or a pause means for a job. Both let running jobs finish, so they do not hold a job that a running one
+ * waits for, whether as its step or not. The exception is a pause that has suspended the waiting job.
  */
-function takesNoStep(core: Core, peer: Peer): boolean {
+export function holdAgainst(
+  core: Core,
+  job: Job,
+  peer: Peer | null,
+  ancestors: Ancestors,
+): 'stopping' | 'paused' | null {
+  const isStopping = peer !== null && isDraining(core, peer);
+  const isPaused = isPausedFor(core, job, peer);
+  if (!isStopping && !isPaused) return null;
+  const waiters = ancestors.length > 0 ? ancestors : waitersOf(core, job);
+  if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';
+  return isPaused && (waiters.length === 0 || waiters.some(isSuspended)) ? 'paused' : null;
+}
+
+/**
+ * An executor that drains may be stopped at any moment, so even an awaited job is left to its successor. But that cannot
+ * come while one of the executor's own jobs waits for others.
+ */
+function awaitsSuccessor(core: Core, peer: Peer): boolean {
   if (peer.rules.draining !== true) return false;
-  return ![...core.executions.values()].some(
-    ({ connection, job }) => connection === peer && (job.steps?.size ?? 0) > 0,
-  );
+  return ![...core.executions.values()].some((run) => run.connection === peer && waitsForJobs(core, run));
 }
 
 function isSuspended({ job }: Execution): boolean {
   return typeof job.suspension?.since === 'number';
 }
 
-export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
+function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
   const { definition } = job;
   if (!core.isPaused || definition.sessionId !== null || stepRulesOf(core, job)?.ignore_pause) return false;
   return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;

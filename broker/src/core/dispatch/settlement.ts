@@ -30,6 +30,7 @@ import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
+import { enclosingRuns } from '../sharing/nested-waits.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
 import { placeGiver } from '../steps/lending.js';
 
@@ -298,7 +299,23 @@ export function afterTimeout(core: Core, job: Job, details?: string): Fate {
 export function interrupt(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') return freeExecution(core, execution, true);
   const stopped = execution.connection !== null || hasEnded(core, execution);
-  endExecution(core, execution, interruptedFate(core, execution), stopped);
+  const fate = interruptedFate(core, execution);
+  const waiters = fate.to === 'discarded' && core.policy.draining ? enclosingRuns(core, execution.job) : [];
+  endExecution(core, execution, fate, stopped);
+  for (const waiter of waiters) interruptWaiter(core, waiter);
+}
+
+/**
+ * The host's stop has cost a script the job that it waits for, and is about to end the script too. A script that ignores
+ * the failure could succeed before that, with a part of its work, so it counts as interrupted at once.
+ */
+function interruptWaiter(core: Core, waiter: Execution): void {
+  if (waiter.phase !== 'running' || waiter.connection?.rules.draining !== true) return;
+  const fate = interruptedFate(core, waiter);
+  const outer = fate.to === 'discarded' ? enclosingRuns(core, waiter.job) : [];
+  conclude(core, waiter.job, fate);
+  stopExecution(core, waiter, 'cancel');
+  for (const each of outer) interruptWaiter(core, each);
 }
 
 /** The fate of a job whose executor is gone or does not answer. */

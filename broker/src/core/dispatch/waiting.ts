@@ -10,7 +10,7 @@ import { needsOn, queueLimit } from '../sharing/policy.js';
 import { countedNeeds, lenderOf } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
-import { isPausedFor, place, stoppingDependency } from './placement.js';
+import { holdAgainst, place, stoppingDependency } from './placement.js';
 import { routeOf } from './settlement.js';
 
 const SHOWN_JOBS = 10;
@@ -62,7 +62,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
   switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
     case 'executor':
       // Some executors withdraw their tasks during a pause.
-      if (ancestors.length === 0 && isPausedFor(core, job, null)) return PAUSED;
+      if (ancestors.length === 0 && holdAgainst(core, job, null, ancestors) === 'paused') return PAUSED;
       return { reason: 'executor', message: `an executor that serves ${task}` };
     case 'parent':
       return {

@@ -58,6 +58,8 @@ export class Peer {
   wantsResults = false;
   /** The job that waits for whatever this client watches. */
   withinJob: string | null = null;
+  /** That wait ends by itself, so it is no part of a deadlock. */
+  hasTimedWait = false;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;

@@ -38,6 +38,7 @@ export class ReadyLanes {
   readonly #lanes = new Map<string, Lane>();
   readonly #byTask = new Map<string, Set<Lane>>();
   #order = 0;
+  #groups: ReadonlyMap<Job, string> = new Map();
 
   get tasks(): ReadonlyMap<string, ReadonlySet<Lane>> {
     return this.#byTask;
@@ -58,9 +59,20 @@ export class ReadyLanes {
 
   /** Changes the priority of a waiting job. Among the jobs of its new priority, its age decides. */
   setPriority(job: Job, priority: number): void {
-    const lane = job.isInLane ? [...this.of(job.definition.task)].find(({ jobs }) => jobs.remove(job)) : undefined;
+    const lane = this.#remove(job);
     job.newPriority = priority;
     lane?.jobs.push(job);
+  }
+
+  /** From now on, each of these jobs shares a lane only with jobs of the same group. All others have no group. */
+  regroup(groups: ReadonlyMap<Job, string>): void {
+    const before = this.#groups;
+    if (before.size + groups.size === 0) return;
+    this.#groups = groups;
+    for (const job of new Set([...before.keys(), ...groups.keys()])) {
+      const lane = before.get(job) === groups.get(job) ? undefined : this.#remove(job);
+      if (lane !== undefined) this.insert(job, lane.route);
+    }
   }
 
   /** Adds a job that has waited before, at its old place. */
@@ -88,6 +100,11 @@ export class ReadyLanes {
     (lane.jobs.pop() as Job).isInLane = false;
   }
 
+  /** Takes a job out of its lane, which the caller must make up for. Undefined if it is in none. */
+  #remove(job: Job): Lane | undefined {
+    return job.isInLane ? [...this.of(job.definition.task)].find(({ jobs }) => jobs.remove(job)) : undefined;
+  }
+
   #forget(lane: Lane): void {
     this.#lanes.delete(lane.key);
     const siblings = this.#byTask.get(lane.task);
@@ -104,7 +121,8 @@ export class ReadyLanes {
       (isSuspect(job) ? 4 : 0) +
       (hasCommandOrder(job.id) ? 8 : 0) +
       (job.isReserved ? 16 : 0);
-    const key = `${queue}\0${task}\0${pin ?? ''}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
+    const group = this.#groups.get(job) ?? '';
+    const key = `${queue}\0${task}\0${pin ?? ''}\0${group}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;
     const lane = new Lane(key, task, route);

@@ -198,8 +198,8 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   const suspension = setSuspended(job.suspension, saysSuspended(core, execution, request), core.now.wall);
   if (suspension !== job.suspension) {
     core.records.jobs.add(job);
-    // Its steps may have waited for it.
-    core.dispatchWanted ||= job.steps !== null;
+    // The jobs that it waits for may have been held with it.
+    core.dispatchWanted = true;
   }
   job.suspension = suspension;
   const waiting = core.coordinators.has(execution) ? coordinatorWait(core, execution)?.message : undefined;

@@ -1,27 +1,79 @@
 /**
- * What a stop must know about an independent job that a running script waits for, as with a plain `reelhost run`. If the
- * stop interrupted it first, the script would fail, because a stopping host does not start it again.
+ * Which running jobs wait for an independent job, as a script does for its plain `reelhost run`. The fact comes from the
+ * waiting client: it names its job in `within_job`, and watches the other one. An awaited job is part of the work that
+ * has begun, so a pause or a stop that lets its waiter finish must let it start. A job that was only queued is not.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import type { Job } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
+import { serversOf } from './servers.js';
 
-/** The executions whose programs wait for a job, or for the job that it is a part of. None for a step. */
+/** Bounds the work for one client. Its later jobs are examined when earlier ones have ended. */
+const MAX_EXAMINED = 1_024;
+
+/**
+ * The executions whose programs wait for a job, for the job that it is a part of, or for one that depends on it. A step
+ * has none, because its ancestors take their role.
+ */
 export function waitersOf(core: Core, job: Job): Execution[] {
-  const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '') ?? job;
-  if (job.step !== null || whole.step !== null || job.foreign === 'submitted') return [];
-  return [...(core.subscribers.get(whole.id) ?? [])].flatMap(({ withinJob, isForeign }) => {
-    const outer = isForeign ? undefined : core.jobs.get(withinJob ?? '');
-    const waiter = outer === undefined ? null : executionOf(core, outer);
-    return waiter?.phase === 'running' ? [waiter] : [];
-  });
+  if (waitingClients(core).length === 0) return [];
+  const waiters = new Set<Execution>();
+  const jobs = new Set([job]);
+  for (const each of jobs) {
+    if (each.step !== null) continue;
+    // Another user could name any job's queue of parts.
+    const whole = each.foreign === 'submitted' ? undefined : core.jobs.get(wholeOfQueue(each.definition.queue) ?? '');
+    if (whole !== undefined) jobs.add(whole);
+    for (const dependent of each.dependents ?? []) jobs.add(dependent);
+    for (const client of core.subscribers.get(each.id) ?? []) {
+      const waiter = enclosingRun(core, client);
+      if (waiter !== undefined) waiters.add(waiter);
+    }
+  }
+  return [...waiters];
 }
 
-/** Such a part, for example a chunk, still starts while the host stops. */
-export function isAwaitedPart(core: Core, job: Job): boolean {
-  return wholeOfQueue(job.definition.queue) !== undefined && waitersOf(core, job).length > 0;
+/** The awaited jobs that are due and have not started. Parts are left out: each job's parts have a lane to themselves. */
+export function dueAwaitedJobs(core: Core): Job[] {
+  const ids = new Set<string>();
+  for (const { watches } of waitingClients(core)) {
+    let left = MAX_EXAMINED;
+    for (const id of watches) {
+      ids.add(id);
+      if (--left === 0) break;
+    }
+  }
+  const due: Job[] = [];
+  for (const id of ids) {
+    const job = core.jobs.get(id);
+    if (job?.state === 'available' && job.step === null) due.push(job);
+    for (const dependency of job?.definition.after ?? []) ids.add(dependency);
+  }
+  return due;
+}
+
+/** Whether it has steps, or one of its programs waits for a job. */
+export function waitsForJobs(core: Core, execution: Execution): boolean {
+  if ((execution.job.steps?.size ?? 0) > 0) return true;
+  return waitingClients(core).some((client) => enclosingRun(core, client) === execution);
+}
+
+/** The executions that cannot end before an awaited job which no executor serves. */
+export function stalledWaiters(core: Core): Set<Execution> {
+  const unserved = dueAwaitedJobs(core).filter((job) => serversOf(core, job).length === 0);
+  const stalled = new Set(unserved.flatMap((job) => waitersOf(core, job)));
+  for (const { job } of stalled) for (const outer of enclosingRuns(core, job)) stalled.add(outer);
+  return stalled;
+}
+
+/** The executions that see this job's outcome: the parent of a step, or the waiters of any other job. */
+export function enclosingRuns(core: Core, job: Job): Execution[] {
+  if (job.step === null) return waitersOf(core, job);
+  const parent = runningExecution(core, job.step.parent);
+  return parent === undefined ? [] : [parent];
 }
 
 /** Whether it, and each job that waits for it, would run again after a graceful interruption. */
@@ -29,4 +81,23 @@ export function isRepeatableWithWaiters(core: Core, run: Parameters<typeof isRep
   const runs = new Set([run]);
   for (const { job } of runs) for (const waiter of waitersOf(core, job)) runs.add(waiter);
   return [...runs].every(isRepeatable);
+}
+
+function waitingClients(core: Core): Peer[] {
+  const clients: Peer[] = [];
+  for (const peer of core.peers.values()) {
+    if (peer.watches.size > 0 && enclosingRun(core, peer) !== undefined) clients.push(peer);
+  }
+  return clients;
+}
+
+/** Another user's claim to be within a job does not count, because it would get any job past a pause. */
+function enclosingRun(core: Core, { withinJob, isForeign }: Peer): Execution | undefined {
+  return withinJob === null || isForeign ? undefined : runningExecution(core, withinJob);
+}
+
+function runningExecution(core: Core, jobId: string): Execution | undefined {
+  const job = core.jobs.get(jobId);
+  const execution = job === undefined ? null : executionOf(core, job);
+  return execution?.phase === 'running' ? execution : undefined;
 }

@@ -10,7 +10,7 @@ import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
-import { isRepeatableWithWaiters, waitersOf } from './nested-waits.js';
+import { isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
@@ -123,14 +123,19 @@ function jobsText(core: Core, peer: Peer): string {
   const running = [...core.executions.values()].filter(
     (each) => each.connection === peer && each.phase !== 'detached' && !core.coordinators.has(each),
   );
-  return JSON.stringify(
-    running.map((each) => ({
+  const stalled = running.length === 0 ? undefined : stalledWaiters(core);
+  const views: RuntimeView['jobs'] = running.map((each) => {
+    const waiters = waitersOf(core, each.job);
+    return {
       job_id: each.job.id,
       task: each.job.definition.task,
       repeatable: isRepeatableWithWaiters(core, each),
-      ...(waitersOf(core, each.job).some(({ connection }) => connection !== peer) && { awaited: true }),
-    })) satisfies RuntimeView['jobs'],
-  );
+      ...(waiters.some(({ connection }) => connection !== peer) && { awaited: true }),
+      ...(waiters.length > 0 && { awaited_by: waiters.map(({ job }) => job.id) }),
+      ...(stalled?.has(each) === true && { stalled: true }),
+    };
+  });
+  return JSON.stringify(views);
 }
 
 function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [string, TaskDeclaration])[]): string {

@@ -11,7 +11,7 @@ import { type Job, runsBefore } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { Budget, type Counts } from '../sharing/budget.js';
 import { nextPart } from '../sharing/coordinators.js';
-import { isAwaitedPart } from '../sharing/nested-waits.js';
+import { waitersOf } from '../sharing/nested-waits.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
@@ -65,7 +65,7 @@ function allWaits(core: Core): Wait[] {
   for (const client of core.peers.values()) {
     const outer = core.jobs.get(client.withinJob ?? '');
     const waiter = outer === undefined ? null : executionOf(core, outer);
-    if (waiter?.phase !== 'running') continue;
+    if (waiter?.phase !== 'running' || client.hasTimedWait) continue;
     for (const id of [...client.watches].slice(0, MAX_EXAMINED)) {
       const job = core.jobs.get(id);
       if (job !== undefined && outer?.steps?.has(job) !== true) waits.push({ waiter, job, client });
@@ -123,9 +123,8 @@ function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined 
 function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   if (stuck.size === 0) return undefined;
   const isStep = ancestorsOf(core, job).length > 0;
-  const isServedPart = isAwaitedPart(core, job) && serversOf(core, job).some(({ rules }) => rules.draining !== true);
-  const hasBegun = isStep || isServedPart || job.isReserved || job.definition.sessionId !== null;
-  if (!hasBegun && core.policy.draining) return 'the host is stopping, and starts no further job';
+  if (core.policy.draining && !job.isReserved && isNewWork(core, job))
+    return 'the host is stopping, and starts no further job';
   const runs = [...stuck].filter((execution) => !core.coordinators.has(execution));
   if (runs.length === 0) return undefined;
   const budget = new Budget(core, among(runs));
@@ -133,6 +132,11 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
     if (runsBefore(claim.job, job) && whyBlocked(core, claim.job, runs, budget) !== undefined) budget.take(claim.needs);
   }
   return whyBlocked(core, job, runs, budget);
+}
+
+/** Whether a drain holds it. That is so for a watched job only if the client is another user's. */
+function isNewWork(core: Core, job: Job): boolean {
+  return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;
 }
 
 export function among(runs: readonly Execution[]): Counts {
@@ -157,7 +161,7 @@ export function whyBlocked(
     const executor = `executor ${peer.name ?? peer.runtimeId}`;
     const taken = runs.filter(({ connection }) => connection === peer).length;
     if (taken >= peer.maxConcurrency) return `all slots of ${executor} are held by jobs that wait for others`;
-    if (taken > 0 && !isInSession && !isStep && peer.rules.draining === true) return `${executor} is stopping`;
+    if (taken > 0 && peer.rules.draining === true && isNewWork(core, job)) return `${executor} is stopping`;
     const needs = needsOn(core, job, peer);
     const lack = isStep ? stepLack(core, ancestors, needs, among(runs)) : budget.lack(needs);
     if (lack === 'host') return 'it, or a job ahead of it, needs the whole host, where jobs wait for others';

@@ -1,0 +1,149 @@
+/** What a pause and a drain mean for an independent job that a running script waits for. */
+import { partsQueue } from '@reelhost/protocol';
+import { describe, expect, it } from 'vitest';
+import { SharedHost } from '../../tests/shared-host.js';
+
+function running(declaration = {}): { h: SharedHost; script: string } {
+  const h = new SharedHost();
+  h.executor('script', {}, declaration);
+  h.executor('work', {}, declaration);
+  const script = h.submit('script');
+  expect(h.started()).toEqual([script]);
+  return { h, script };
+}
+
+function wait(h: SharedHost, outer: string, id: string, hello = {}): number {
+  const client = h.client({ within_job: outer, ...hello });
+  h.request(client, 'watch', { job_ids: [id] });
+  return client;
+}
+
+function pause(h: SharedHost): void {
+  h.paused = true;
+  h.reload({});
+}
+
+const drain = (h: SharedHost): void => h.reload({ draining: true });
+const heldJobs = (h: SharedHost) => h.ask('inspect', { what: 'runtimes' }).data.flatMap(({ jobs }) => jobs);
+
+describe.each([
+  ['paused', pause],
+  ['stopping', drain],
+])('a host that is %s', (reason, hold) => {
+  it('starts the job that a script waits for, although held jobs are ahead of it', () => {
+    const { h, script } = running();
+    hold(h);
+    const [ahead, awaited, behind] = [1, 2, 3].map(() => h.submit('work'));
+    expect(h.started()).toEqual([]);
+    wait(h, script, awaited);
+    expect([h.started(), h.finish(awaited)]).toEqual([[awaited], []]);
+    expect([ahead, behind].map((id) => h.job(id).waiting.reason)).toEqual([reason, reason]);
+    h.paused = false;
+    h.reload({ draining: false });
+    expect(h.started()).toEqual([ahead, behind]);
+  });
+
+  it('starts its dependencies, its parts, and what it waits for in turn', () => {
+    const { h, script } = running();
+    hold(h);
+    h.submit('work');
+    const first = h.submit('work');
+    const second = h.submit('work', { after: [first] });
+    wait(h, script, second);
+    expect([h.started(), h.finish(first)]).toEqual([[first], [second]]);
+    const part = h.submit('work', { queue: partsQueue(second) });
+    const inner = h.submit('work');
+    wait(h, second, inner);
+    expect(h.started()).toEqual([part, inner]);
+  });
+
+  it('holds the job again when the wait is over, and starts the next one', () => {
+    const { h, script } = running();
+    hold(h);
+    const [dropped, awaited] = [h.submit('late'), h.submit('late')];
+    h.disconnect(wait(h, script, dropped, { timed_wait: true }));
+    wait(h, script, awaited, { timed_wait: true });
+    h.executor('late');
+    expect(h.started()).toEqual([awaited]);
+  });
+
+  it('holds a job for which only a person waits, or the leftover of a script that has ended', () => {
+    const { h, script } = running();
+    hold(h);
+    h.finish(script);
+    const id = h.submit('work');
+    wait(h, script, id);
+    h.request(h.client(), 'watch', { job_ids: [id] });
+    expect(h.started()).toEqual([]);
+  });
+});
+
+it('holds the job of a suspended script until that continues, but not that of another script', () => {
+  const { h, script } = running();
+  const other = h.submit('script');
+  h.started();
+  pause(h);
+  h.finish(script, 'progress', { progress: { stage: 'paused', held: true } });
+  const [held, free] = [h.submit('work'), h.submit('work')];
+  wait(h, script, held);
+  wait(h, other, free);
+  expect(h.started()).toEqual([free]);
+  expect(h.finish(script, 'progress', { progress: { stage: 'running' } })).toEqual([held]);
+});
+
+it('gives an awaited job to a draining executor only if that cannot stop before it', () => {
+  const { h, script } = running();
+  h.reload({ executors: { script: { draining: true }, work: { draining: true } } });
+  h.submit('script');
+  const [elsewhere, beside] = [h.submit('work'), h.submit('script')];
+  for (const id of [elsewhere, beside]) wait(h, script, id);
+  expect(h.started()).toEqual([beside]);
+});
+
+it('does not call a wait with a time limit endless', () => {
+  const h = new SharedHost();
+  h.executor('script', { max_concurrency: 1 });
+  const [script, id] = [h.submit('script'), h.submit('script')];
+  const endless = (hello) => h.request(wait(h, script, id, hello), 'inspect', { what: 'job', id }).data.waiting.endless;
+  expect([endless({ timed_wait: true }), endless({})]).toEqual([undefined, expect.stringContaining('all slots')]);
+});
+
+it('lists who waits for a job, and all jobs that cannot end for lack of an executor', () => {
+  const { h, script } = running();
+  const inner = h.submit('work');
+  const step = h.submit('work', { parent: inner, step: 'a' });
+  wait(h, script, inner);
+  expect(heldJobs(h).map(({ awaited_by, stalled }) => awaited_by ?? stalled)).toEqual([undefined, [script], undefined]);
+  wait(h, step, h.submit('unserved'));
+  expect(heldJobs(h).map(({ stalled }) => stalled)).toEqual([true, true, true]);
+});
+
+describe('a script whose job is lost in a stop', () => {
+  const ALL_DRAIN = { draining: true, executors: { script: { draining: true }, work: { draining: true } } };
+
+  it.each([
+    ['an awaited job', () => ({})],
+    ['a step', (parent) => ({ parent, step: 'a' })],
+  ])('cannot succeed without %s', (_, options) => {
+    const { h, script } = running({ idempotent: false });
+    const inner = h.submit('work', options(script));
+    wait(h, script, inner);
+    h.started();
+    h.reload(ALL_DRAIN);
+    h.finish(inner, 'interrupted');
+    h.finish(script);
+    expect(h.job(script)).toMatchObject({ state: 'discarded', error: { type: 'executor_lost' } });
+  });
+
+  it('starts over if it may', () => {
+    const { h, script } = running();
+    h.executor('once', {}, { idempotent: false });
+    const inner = h.submit('once');
+    wait(h, script, inner);
+    h.started();
+    h.reload(ALL_DRAIN);
+    h.finish(inner, 'interrupted');
+    h.finish(script);
+    expect(h.job(script).state).toBe('available');
+  });
+});
