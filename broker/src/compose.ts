@@ -108,6 +108,11 @@ export async function serveLocked(
     isKept: (id: string) => journal.findJob(id) !== null,
     isRemoved: (id: string) => journal.findJob(id) === 'expired',
     isNeeded: (id: string) => journal.dependentsOf(id).length > 0 || journal.mayBeReplayed(id),
+    mayBeRead: (id: string) => {
+      const job = journal.findJob(id);
+      const parent = job === null || job === 'expired' ? undefined : job.step?.parent;
+      return [...engine.view.executions.values()].some((execution) => execution.job.id === parent);
+    },
   };
   const output = new OutputStore(outputDirOf(stateDirectory), settings, knownJobs, log);
   const housekeeping = new Housekeeping(() => engine.view.executions.size > 0 || degradation.isDegraded);

@@ -10,7 +10,15 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
-import { OutputWriter, pathOf, piecesIn, REMOVED, removePiece } from '@reelhost/daemon/internal';
+import {
+  freeUnreplayable,
+  isUnreplayable,
+  OutputWriter,
+  pathOf,
+  piecesIn,
+  REMOVED,
+  removePiece,
+} from '@reelhost/daemon/internal';
 import { isJobId } from '@reelhost/protocol';
 import type { Effect, Settings } from '../core/index.js';
 import type { Chore } from '../guards/housekeeping.js';
@@ -23,6 +31,8 @@ export interface KnownJobs {
   isRemoved?(jobId: string): boolean;
   /** Whether a job that names it in `after`, or whose step it is, has not succeeded. */
   isNeeded(jobId: string): boolean;
+  /** Whether it is a step whose parent runs, and so may still be reading its output. */
+  mayBeRead?(jobId: string): boolean;
 }
 
 interface Entry {
@@ -54,6 +64,8 @@ export class OutputStore implements Chore {
   readonly #writers = new Map<string, OutputWriter>();
   /** Jobs whose needed output keeps the total above its limit. */
   #needed: string[] = [];
+  /** Ended steps whose output cannot be replayed. Their reader frees it, unless it is killed. */
+  readonly #unreplayable = new Set<string>();
   #bytes = 0;
   #listedAt = 0;
   #listAgainAt = 0;
@@ -118,6 +130,7 @@ export class OutputStore implements Chore {
   async #look(): Promise<void> {
     await this.#list();
     await this.#each(this.#needed, (id) => this.jobs.isNeeded(id) || this.#changed.add(id));
+    await this.#each([...this.#unreplayable], (id, isRunning) => this.#freeUnread(id, isRunning));
     if (this.#changed.size + this.#writers.size === 0) return;
     this.#needed = [];
     const executions = this.jobs.running();
@@ -128,6 +141,7 @@ export class OutputStore implements Chore {
       if (!isRunning && !this.#entries.has(id) && this.jobs.isRemoved?.(id) === true) this.remove(id);
       if (isRunning || this.jobs.isKept(id)) this.#measure(id);
       else this.#forget(id);
+      if (!isRunning && isUnreplayable(this.directory, id)) this.#unreplayable.add(id);
     });
     const { maxOutputTotalBytes } = this.limits;
     if (this.#bytes <= maxOutputTotalBytes) return;
@@ -149,6 +163,13 @@ export class OutputStore implements Chore {
     });
     await this.#each(oldestFirst, (id, isRunning) => isRunning && !this.jobs.isNeeded(id) && this.#trim(id, limit));
     if (this.#bytes <= maxOutputTotalBytes) this.#needed = [];
+  }
+
+  #freeUnread(id: string, isRunning: boolean): void {
+    if (!isRunning && isUnreplayable(this.directory, id) && this.jobs.mayBeRead?.(id) === true) return;
+    this.#unreplayable.delete(id);
+    if (!isRunning) freeUnreplayable(this.directory, id);
+    this.#changed.add(id);
   }
 
   async #list(): Promise<void> {

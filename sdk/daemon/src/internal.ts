@@ -29,6 +29,7 @@ export {
   removePiece,
 } from './output/pieces.js';
 export { LineTail, type OutputPart, OutputReader, readOutput } from './output/reader.js';
+export { freeUnreplayable, isUnreplayable } from './output/unreplayable.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';

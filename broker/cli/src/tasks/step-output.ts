@@ -6,7 +6,14 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
-import { type OutputPart, OutputReader, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import {
+  freeUnreplayable,
+  type OutputPart,
+  OutputReader,
+  type OutputStream,
+  outputDirOf,
+  readOutput,
+} from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
@@ -56,7 +63,23 @@ export class StepOutput {
   async copy(): Promise<void> {
     if (this.handle.job?.state === 'completed') await this.#prepareReplay();
     await this.#copyFiles();
-    const outcome = await this.handle.outcome;
+    try {
+      await this.#finish(await this.handle.outcome);
+    } finally {
+      this.#free();
+    }
+  }
+
+  /** Output that cannot be replayed has had its only reader, and the script's next step may need the room at once. */
+  #free(): void {
+    try {
+      freeUnreplayable(this.#folder, this.handle.jobId);
+    } catch {
+      // The broker frees it when the script has ended.
+    }
+  }
+
+  async #finish(outcome: JobOutcome): Promise<void> {
     const stdout = stdoutOf(outcome);
     if (stdout === undefined) return;
     if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);

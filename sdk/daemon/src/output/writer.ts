@@ -3,7 +3,8 @@
  * quarter stays, and the oldest piece after it makes room for the newest.
  *
  * A step's standard output is a value. The pieces that hold any of it have a limit of their own, and never make room for
- * those that hold only standard error.
+ * those that hold only standard error. At the host's reserve the oldest of them make room too, as they do at that limit. A
+ * reader that keeps up then still gets all of it, but it cannot be replayed.
  *
  * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. It leaves the host's
  * reserve of free space alone, so output cannot starve the journal.
@@ -24,6 +25,7 @@ import {
   STREAMS,
 } from './pieces.js';
 import { PieceFile } from './reader.js';
+import { markUnreplayable } from './unreplayable.js';
 
 export interface OutputSource {
   readonly jobId: string;
@@ -67,6 +69,11 @@ export class OutputWriter {
   #offset = 0;
   #isInGap = false;
   #unmeasured = Number.POSITIVE_INFINITY;
+  /** Free bytes beyond the reserve and its margin, when they were last measured. */
+  #spareBytes = 0;
+  /** Bytes that were removed at the reserve and are not used again yet. Some file systems show them as free only later. */
+  #reusableBytes = 0;
+  #isValueCut = false;
 
   constructor(
     private readonly outputDir: string,
@@ -85,8 +92,9 @@ export class OutputWriter {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       const isFull = code === 'ENOSPC' || code === 'EDQUOT';
-      this.problem ??= isFull ? `the disk of ${this.outputDir} is full` : message;
+      this.problem ??= isFull ? this.#fullDisk() : message;
       this.#skipTo(end, isFull ? 'full' : 'failed');
+      if (this.#isValue(stream)) this.#cutValue();
       // Somebody has removed the folder.
       if (code === 'ENOENT') this.#run = undefined;
     }
@@ -117,6 +125,7 @@ export class OutputWriter {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
       pieces = piecesIn(folder);
+      markUnreplayable(folder, false);
     }
     this.#kept = pieces.flatMap((piece) => (piece.gap ? [] : { piece, bytes: statSync(pathOf(folder, piece)).size }));
     // The broker's execution ids end with random characters.
@@ -128,8 +137,8 @@ export class OutputWriter {
 
   /** Writes one record, with as many of the bytes as fit. */
   #append(run: Omit<Piece, 'offset'>, stream: OutputStream, bytes: Uint8Array): void {
-    this.#requireSpace();
-    const isValue = stream === 'stdout' && this.limits.maxValueBytes !== undefined;
+    this.#requireSpace(run.run);
+    const isValue = this.#isValue(stream);
     if (isValue && this.#kept.at(-1)?.isValue !== true) this.#room = 0;
     const last = this.#room > 0 ? this.#kept.at(-1) : undefined;
     const kept = last ?? { piece: { ...run, offset: this.#offset }, isValue, bytes: 0 };
@@ -157,10 +166,31 @@ export class OutputWriter {
     this.#isInGap = false;
   }
 
-  #requireSpace(): void {
+  #requireSpace(run: number): void {
     if (this.#unmeasured < MEASURE_EVERY_BYTES) return;
-    if (diskSpaceSync(this.#folder).freeBytes < this.limits.hostReserveBytes + MARGIN_BYTES) throw noSpace();
+    this.#spareBytes = diskSpaceSync(this.#folder).freeBytes - this.limits.hostReserveBytes - MARGIN_BYTES;
+    if (this.#spareBytes >= 0) this.#reusableBytes = 0;
+    else {
+      while (this.#reusableBytes < MEASURE_EVERY_BYTES) this.#reusableBytes += this.#removeOldestValue(run);
+      this.#reusableBytes -= MEASURE_EVERY_BYTES;
+    }
     this.#unmeasured = 0;
+  }
+
+  /** Removes a piece of a step's earlier run, or else the oldest of its value. @returns its size @throws if there is none */
+  #removeOldestValue(run: number): number {
+    const isSpare = ({ piece, isValue }: Kept): boolean =>
+      piece.run === run ? isValue === true && piece !== this.#kept.at(-1)?.piece : true;
+    const spare = this.limits.maxValueBytes === undefined ? undefined : this.#kept.find(isSpare);
+    if (spare === undefined) throw noSpace();
+    this.#kept.splice(this.#kept.indexOf(spare), 1);
+    removePiece(this.#folder, spare.piece, run);
+    if (spare.piece.run === run) {
+      if (!this.#isValueCut) markGap(this.#folder, { ...spare.piece, gap: 'full' });
+      this.problem ??= this.#fullDisk();
+      this.#cutValue();
+    }
+    return spare.bytes;
   }
 
   /** @returns the size of the next piece */
@@ -169,13 +199,33 @@ export class OutputWriter {
     for (;;) {
       const rivals = this.#kept.filter((kept) => kept.piece.run !== run || (kept.isValue === true) === isValue);
       const free = limit - rivals.reduce((sum, { bytes }) => sum + bytes, 0);
-      if (free > 0) return Math.min(free, Math.ceil(limit / PIECES), isValue ? MAX_VALUE_PIECE_BYTES : free);
+      if (free > 0) return Math.min(free, Math.ceil(limit / PIECES), isValue ? this.#valuePieceBytes() : free);
       const isSpare = ({ piece }: Kept): boolean => piece.run !== run || piece.offset >= limit * HEAD_SHARE;
       const spare = (rivals.find(isSpare) ?? rivals.at(-1)) as Kept;
       this.#kept.splice(this.#kept.indexOf(spare), 1);
       removePiece(this.#folder, spare.piece, run);
-      if (spare.isValue) this.problem ??= `it has more than ${limit} bytes (max_step_output_bytes)`;
+      if (spare.isValue !== true) continue;
+      this.problem ??= `it has more than ${limit} bytes (max_step_output_bytes)`;
+      this.#cutValue();
     }
+  }
+
+  /** On a small disk the pieces are small too, so that the oldest can go while a reader is at the newer ones. */
+  #valuePieceBytes(): number {
+    const room = this.#kept.reduce((sum, { bytes }) => sum + bytes, this.#spareBytes);
+    return Math.min(Math.max(Math.ceil(room / PIECES), MEASURE_EVERY_BYTES), MAX_VALUE_PIECE_BYTES);
+  }
+
+  #isValue(stream: OutputStream): boolean {
+    return stream === 'stdout' && this.limits.maxValueBytes !== undefined;
+  }
+
+  #cutValue(): void {
+    if (this.#run !== undefined) this.#isValueCut ||= markUnreplayable(this.#folder, true);
+  }
+
+  #fullDisk(): string {
+    return `the disk of ${this.outputDir} is full`;
   }
 
   #skipTo(offset: number, gap: GapReason): void {

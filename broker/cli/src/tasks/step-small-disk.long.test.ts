@@ -1,0 +1,68 @@
+/** Steps that pipe more than the disk of the state directory holds. */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { User } from '../../tests/user.js';
+
+const MIB = 1_048_576;
+const PATIENT = { timeout: 60_000 };
+const CONFIG = `[broker]
+args = ["--limit", "host_reserve_bytes=8MiB"]
+[[task]]
+name = "script"
+command = ["sh", "{file}"]
+outputs = []
+`;
+/** Prints 103 MB, and stays at most 7 MB ahead of its reader however busy the machine is. */
+const DUMP = `for part in $(seq 15); do
+  seq 1000000; sent=$((part * 6888896))
+  while test -n "$1" && test "$(wc -c < "$1")" -lt $sent; do sleep 0.05; done
+done`;
+
+describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () => {
+  let user: User;
+  let state: string;
+  const read = (name: string): string => readFileSync(join(user.dir, name), 'utf8');
+  const usedMib = (): number => {
+    const { blocks, bavail, bsize } = statfsSync(state);
+    return ((blocks - bavail) * bsize) / MIB;
+  };
+
+  beforeAll(() => {
+    user = new User(CONFIG);
+    state = join(user.dir, 'home/state');
+    mkdirSync(state);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m,mode=700', 'tmpfs', state]);
+    user.write('dump', DUMP);
+  });
+  afterAll(async () => {
+    await user.run('stop', '--now', '--wait');
+    execFileSync('umount', ['--lazy', state]);
+    await user.leave();
+  }, 90_000);
+
+  it('a reader that keeps up gets all of each step, and the failed job keeps none of it', async () => {
+    user.write(
+      'script',
+      `for name in a b; do reelhost submit --no-outputs --step $name -- sh dump $name > $name 2>> notes; done; exit 1`,
+    );
+    await user.run('submit', '--wait', 'script', 'script');
+    const { out } = await user.spawn('sh', '-c', 'sh dump | cksum; cksum < a; cksum < b').ended;
+    const [expected, ...delivered] = out.trim().split('\n');
+    expect(delivered).toEqual([expected, expected]);
+    expect(read('notes')).toMatch(/step "b" cannot be replayed, as its output is not kept: the disk .* is full/);
+    expect(usedMib()).toBeLessThan(20);
+  });
+
+  it('the output of a step whose reader was killed is freed too', async () => {
+    user.write('flood', 'head -c 100000000 /dev/zero; touch flooded; sleep 600');
+    user.write('script', 'reelhost submit --no-outputs --step flood -- sh flood > /dev/null');
+    const id = await user.ok('submit', 'script', 'script');
+    await expect.poll(() => existsSync(join(user.dir, 'flooded')), PATIENT).toBe(true);
+    expect(usedMib()).toBeGreaterThan(30);
+    await user.ok('cancel', id);
+    await expect.poll(usedMib, PATIENT).toBeLessThan(20);
+  });
+});

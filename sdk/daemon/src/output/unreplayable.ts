@@ -1,0 +1,50 @@
+/**
+ * A step's standard output that lacks a part can never be replayed, so it is of use only to the reader of its first run. The
+ * writer marks it with an empty file in the job's folder, and it is freed once that reader is done.
+ */
+import { closeSync, existsSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { jobFolder, markGap, pathOf, piecesIn, STREAMS } from './pieces.js';
+
+const MARK = 'unreplayable';
+
+/** Sets or removes the mark. @returns whether it could */
+export function markUnreplayable(folder: string, isSet: boolean): boolean {
+  try {
+    if (isSet) writeFileSync(join(folder, MARK), '', { mode: 0o600 });
+    else rmSync(join(folder, MARK), { force: true });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function isUnreplayable(outputDir: string, jobId: string): boolean {
+  return existsSync(join(jobFolder(outputDir, jobId), MARK));
+}
+
+/** If the output is marked, removes the pieces that hold its standard output. Call it only after the job's end. */
+export function freeUnreplayable(outputDir: string, jobId: string): void {
+  if (!isUnreplayable(outputDir, jobId)) return;
+  const folder = jobFolder(outputDir, jobId);
+  let isInGap = false;
+  for (const piece of piecesIn(folder)) {
+    const isValue = piece.gap === undefined && beginsWithStdout(pathOf(folder, piece));
+    if (isValue && !isInGap) markGap(folder, { ...piece, gap: 'limit' });
+    if (isValue) rmSync(pathOf(folder, piece), { force: true });
+    isInGap = isValue || piece.gap !== undefined;
+  }
+  markUnreplayable(folder, false);
+}
+
+/** A step's writer begins a new piece for standard output, so no other piece holds any. */
+function beginsWithStdout(path: string): boolean {
+  const first = Buffer.alloc(1);
+  const fd = openSync(path, 'r');
+  try {
+    readSync(fd, first, 0, 1, 0);
+  } finally {
+    closeSync(fd);
+  }
+  return STREAMS[first.readUInt8() - 1] === 'stdout';
+}
