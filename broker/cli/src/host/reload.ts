@@ -2,10 +2,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
+import type { RuntimeView } from '@reelhost/protocol/internal';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
 import { isRegistering, reportedFaults } from '../client/ffmpeg-fault.js';
+import { textOf } from '../client/json-fields.js';
 import { drainPriceLines, runPriceLines } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -95,21 +97,27 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   // Connections and faults come from one answer, so that a missing answer cannot mean "no fault".
   const runtimes = answer?.data.filter((runtime) => !isRegistering(runtime)) ?? [];
   const connected = runtimes.map(readExecutor);
-  const faults = reportedFaults(runtimes);
   return up.parts
     .filter(({ name }) => names.includes(name))
     .flatMap((part) => {
-      const fault = faults.find(({ executor, isAtStart }) => isAtStart && executor === part.executor);
+      const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      return stateOf(part, isReady, fault?.message) ?? [];
+      return stateOf(part, isReady, faultOf(own)) ?? [];
     });
 }
 
-function stateOf(part: UpPartStatus, isReady: boolean, startFault: string | undefined): Unsettled | null {
+/** Why a built-in executor takes no work. Remotion keeps its task without an engine, and gives the reason there. */
+function faultOf(runtimes: readonly RuntimeView[]): string | undefined {
+  const tasks = runtimes.flatMap((runtime) => Object.values(readExecutor(runtime).tasks));
+  const reasons = tasks.flatMap(({ attributes }) => textOf(attributes['containerReason']) ?? []);
+  return reportedFaults(runtimes)[0]?.message ?? reasons[0];
+}
+
+function stateOf(part: UpPartStatus, isReady: boolean, fault: string | undefined): Unsettled | null {
   const { name, phase, leavesAfter = null, lastExit, lastError, reason } = part;
   if (leavesAfter?.length === 0) return { name, state: 'stopping', message: 'is stopping' };
   if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
-  if (startFault !== undefined) return { name, state: 'failed', message: `takes no work: ${startFault}` };
+  if (fault !== undefined) return { name, state: 'failed', message: `takes no work: ${fault}` };
   if ((isReady && phase === 'running') || phase === 'standby') return null;
   if (phase !== 'failed' && lastExit === null) return { name, state: 'loading', message: 'started, not connected yet' };
   const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;

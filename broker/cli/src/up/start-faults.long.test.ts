@@ -92,6 +92,13 @@ describe.concurrent('a built-in executor', () => {
     expect(await owner.pids()).toEqual(pids);
   });
 
+  test.for(['remotion', 'benchmark'])('%s is not called restarted without an engine', async (name, { owner }) => {
+    await owner.up(`[[executor]]\nname = "${name}"\nargs = ["--engine", "${owner.dir}/no-engine.sock"]\n`);
+    await hasTroubles(owner, 'container_unavailable');
+    const restart = await owner.run('restart', name, '--wait');
+    expect(restart).toMatchObject({ code: 4, out: expect.stringMatching(/takes no work: .*engine/) });
+  });
+
   test('is not called restarted between its hello and its fault', async ({ owner }) => {
     owner.write('late.cjs', LATE_TASKS);
     await owner.up(`${FFMPEG}env = { TMPDIR = "${owner.dir}/tmp", NODE_OPTIONS = '-r "${owner.dir}/late.cjs"' }\n`);
