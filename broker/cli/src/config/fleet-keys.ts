@@ -21,7 +21,7 @@ const PROGRAM_KEYS = [
   'cpu_priority',
   'offer',
 ] as const;
-/** As a gateway or a sender generates it. The value of `token_file` goes on a command line, which other users can read. */
+/** As a gateway or a sender generates it. */
 const GENERATED_TOKEN = /^(?:rh-sender\.\w{16}\.)?[\w-]{43}$/;
 const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'max_output_bytes'] as const;
 

@@ -10,6 +10,7 @@ import {
   hasOrdersFolder,
   type Offer,
   RETRY_FAULTS_VARIABLE,
+  TOKEN_FILE_VARIABLE,
 } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
@@ -135,7 +136,6 @@ function planSentTask(block: TaskConfig, host: Host): PartPlan {
     FLEET_FLAGS.send,
     `--task=${block.name}`,
     ...flag('--gateway', block.gateway),
-    ...flag('--token-file', block.token_file),
     ...flag('--ca-file', block.ca_file),
     ...flag('--org', block.org),
     ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
@@ -148,6 +148,7 @@ function planSentTask(block: TaskConfig, host: Host): PartPlan {
     ...base,
     rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
     name: `task ${block.name}`,
+    env: { ...base.env, [TOKEN_FILE_VARIABLE]: block.token_file ?? '' },
     workingDir: dirname((host.config.source ?? host.config).file),
   };
 }

@@ -76,3 +76,12 @@ it('only the component that serves offered tasks flushes the files of its steps'
   const parts = planParts(checkConfig(bridge + task, places), 'info', {});
   expect(parts.filter(({ rules }) => rules?.flushes_steps).map(({ name }) => name)).toEqual(['offers']);
 });
+
+it('the token_file of a watch or a task is on no command line, because it may be a pasted token', () => {
+  const keys = 'gateway = "https://gateway.example.com"\ntoken_file = "pasted-secret"\n';
+  const text = `[[watch]]\nfolder = "/in"\nout = "/out"\npreset = "web-1080p"\n${keys}[[task]]\nname = "ocr"\n${keys}`;
+  const parts = planParts(checkConfig(text, places), 'info', {});
+  const namesWith = (field) =>
+    parts.filter((part) => JSON.stringify(part[field]).includes('pasted-secret')).map(({ name }) => name);
+  expect([namesWith('args'), namesWith('env')]).toEqual([[], ['task ocr', 'watch in']]);
+});

@@ -5,6 +5,7 @@
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { COMMAND_FILE } from '../command-file.js';
 import { bencherBridgeFlags } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
@@ -53,6 +54,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       ...daemon,
       name: `watch ${basename(watch.folder)}`,
       kind: 'watch',
+      env: { ...inherited, ...(watch.token_file !== undefined && { [TOKEN_FILE_VARIABLE]: watch.token_file }) },
       args: [COMMAND_FILE, 'watch', ...places, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
       stopWithinMs: STOP_WITHIN_MS,
       vital: false,
@@ -87,7 +89,6 @@ function watchWords(watch: WatchConfig): string[] {
     ...flag('--preset', watch.preset),
     ...flag('--chunk', watch.chunk),
     ...flag('--gateway', watch.gateway),
-    ...flag('--token-file', watch.token_file),
     ...flag('--ca-file', watch.ca_file),
     ...flag('--org', watch.org),
     ...flag('--task', watch.task),

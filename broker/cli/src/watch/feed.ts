@@ -1,7 +1,7 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
 
 import { basename, dirname, join } from 'node:path';
-import { makeFolder } from '@reelhost/daemon/internal';
+import { makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { type JobFlags, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
@@ -62,7 +62,8 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
   const ending = longestEnding(template);
   const preset = presetOrder(flags);
-  const distribution = distributionOf(flags);
+  const tokenFile = flags.gateway === undefined ? undefined : process.env[TOKEN_FILE_VARIABLE];
+  const distribution = distributionOf({ ...(tokenFile !== undefined && { tokenFile }), ...flags });
   if (flags.args !== undefined) throw usage('--args needs --task NAME');
   if (flags.out === undefined) throw usage('name the folder for the results: --out FOLDER');
   return {

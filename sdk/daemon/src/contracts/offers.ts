@@ -39,3 +39,9 @@ export const OFFERS_TASK = 'reelhost.offers.v1';
 
 /** The first argument of `reelhost executor command` for the processes behind `offer` and `gateway`. */
 export const FLEET_FLAGS = { offers: '--serve-offers', transfers: '--serve-transfers', send: '--send' } as const;
+
+/**
+ * `up` passes the `token_file` of a watch or a task in this variable. The value may be the token itself, pasted by
+ * mistake, and other users can read a command line.
+ */
+export const TOKEN_FILE_VARIABLE = 'REELHOST_UP_TOKEN_FILE';

@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Engine, withCa } from '@reelhost/engine';
 import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';
@@ -22,7 +23,13 @@ import { untilStopped } from './until-stopped.js';
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', initial: '', read: anyText },
   gateway: { value: 'URL', help: 'the address of the gateway', initial: '', read: anyText },
-  'token-file': { value: 'FILE', help: "the gateway's internal token", initial: '', read: anyText },
+  'token-file': {
+    value: 'FILE',
+    help: "the gateway's internal token",
+    variable: TOKEN_FILE_VARIABLE,
+    initial: '',
+    read: anyText,
+  },
   'ca-file': { ...SESSION_OPTIONS['ca-file'], help: 'PEM file with an additional CA' },
   org: { value: 'NAME', help: 'the organisation whose hosts do the work', read: anyText },
   defaults: {
