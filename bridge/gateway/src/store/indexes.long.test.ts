@@ -18,7 +18,7 @@ test.runIf(requires('postgres'))('every statement about jobs and sessions has it
   await database.run(['SELECT pg_stat_reset()']);
   scope.defer('database', () => database.close());
   const now = Date.now();
-  const { jobs, queue, links, sessions, duties } = await Store.open(database, 'one', 10, now);
+  const { jobs, queue, links, sessions, duties, senders } = await Store.open(database, 'one', 10, now);
   const none = { runtimeImageDigest: null, fontsetVersion: null };
   const lane = { id: 'lane', target: 'CloudPool', orgId: 'org', jobType: 'video.compile', ...none } as const;
   await queue.addLane(lane);
@@ -62,6 +62,9 @@ test.runIf(requires('postgres'))('every statement about jobs and sessions has it
     [{ jobId: 'j', leaseEpoch: 1 }],
     now,
   );
+  await senders.hasJob('sender', 'j');
+  await senders.hasSession('sender', 'session');
+  await jobs.cancelAllOf('sender', { reason: 'user', why: 'sender_revoked', deadline: now }, now);
   await jobs.cancelledHere();
   await jobs.passDeadlines(now);
   await jobs.reap(now, 10_000);

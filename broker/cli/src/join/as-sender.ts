@@ -3,9 +3,8 @@
  * is on the disk before the gateway gets its hash, and replaces an earlier one only after the gateway has accepted it. So
  * the command may be repeated after any failure, and a wrong code costs no working token.
  */
-import { existsSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { hashOfToken, newSenderToken, SENDER_ID, SENDER_PAIR_PATH, senderIdOf } from '@reelhost/daemon/internal';
-import { flushFolderSync } from '@reelhost/daemon/platform';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { z } from 'zod';
@@ -86,8 +85,9 @@ export async function joinAsSender(
   if (paired === undefined) throw refusal(gateway, status, said);
   const isReplaced = stored === undefined && existsSync(tokenFile);
   if (ca !== undefined) writeWhole(caFile, ca);
-  if (stored === undefined) renameSync(pendingFile, tokenFile);
-  flushFolderSync(folder);
+  // Not a rename: a second `join` at the same time may have left its own token in that file.
+  writeWhole(tokenFile, `${token}\n`);
+  rmSync(pendingFile, { force: true });
 
   const { name, orgId } = paired;
   say(`This host is the sender "${name}" of ${gateway.host}, in organisation "${orgId}".`);
