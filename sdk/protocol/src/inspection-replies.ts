@@ -232,6 +232,8 @@ const job = object(
     step_path: list(text),
     steps: list(openStep),
     failed_step: object({ id: text, step_path: list(text), failure: text }, { error_type: text }),
+    passed: flag,
+    stale_after: list(text),
   },
 );
 

@@ -10,6 +10,7 @@ export * from './job-kinds.js';
 export * from './job-labels.js';
 export {
   MAX_JOB_NAME_BYTES,
+  MAX_LEFTOVER_PERIODS,
   MAX_STEP_NAME_BYTES,
   OWNER_SOCKET_SUFFIX,
   TAY_JSON_LIMITS,
@@ -23,4 +24,5 @@ export {
   scheduleOrderId,
   withOrderMark,
 } from './order-ids.js';
+export type { LeftoverPeriod } from './request-messages.js';
 export { isZoneName } from './schedule-reader.js';

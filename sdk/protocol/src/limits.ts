@@ -182,3 +182,5 @@ export const REQUEST_LIMITS_EXTENSION: RequestLimits = {
   maxArgsBytes: MAX_ARGS_BYTES_EXTENSION,
   maxTimeoutMs: MAX_JOB_TIMEOUT_MS_EXTENSION,
 };
+/** Entries in `leftovers` of `succeeded`. */
+export const MAX_LEFTOVER_PERIODS = 16;

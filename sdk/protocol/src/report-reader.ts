@@ -1,12 +1,12 @@
 /**
  * Reads the error object of `failed` and checks the size of its fields. The broker checks the size of the whole object,
- * because that limit is a setting.
+ * because that limit is a setting. Also reads `leftovers` of `succeeded`.
  */
 import type { Envelope } from './envelope.js';
 import { isBoundedText } from './envelope.js';
 import { type JsonObject, RawJson } from './json/raw.js';
-import { MAX_ERROR_DETAILS_BYTES, MAX_ERROR_TYPE_BYTES } from './limits.js';
-import type { FailureReport } from './request-messages.js';
+import { MAX_ERROR_DETAILS_BYTES, MAX_ERROR_TYPE_BYTES, MAX_LEFTOVER_PERIODS } from './limits.js';
+import type { FailureReport, LeftoverPeriod } from './request-messages.js';
 
 /** A failure whose content is good but too long. */
 export interface OversizedFailure {
@@ -58,4 +58,14 @@ function readDetails(value: JsonObject): RawJson | OversizedFailure | undefined 
   return Buffer.byteLength(text) > MAX_ERROR_DETAILS_BYTES
     ? { tooLarge: `error.details has more than ${MAX_ERROR_DETAILS_BYTES} bytes` }
     : RawJson.trusted(text);
+}
+
+/** Malformed entries are ignored, because a refusal would lose the result. */
+export function readLeftovers(envelope: Envelope): LeftoverPeriod[] | undefined {
+  const value = envelope.value('leftovers');
+  if (!Array.isArray(value)) return undefined;
+  return value.slice(-MAX_LEFTOVER_PERIODS).flatMap((entry) => {
+    const { since, until, killed } = (entry ?? {}) as JsonObject;
+    return typeof since === 'number' && typeof until === 'number' ? [{ since, until, killed: killed === true }] : [];
+  });
 }

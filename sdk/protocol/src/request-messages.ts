@@ -165,7 +165,21 @@ interface ExecutionRef {
 /** Reports that a job is running. */
 export type Started = Base<'started'> & ExecutionRef;
 /** Reports a job's result. */
-export type Succeeded = Base<'succeeded'> & ExecutionRef & { readonly result: RawJson };
+export type Succeeded = Base<'succeeded'> &
+  ExecutionRef & {
+    readonly result: RawJson;
+    /** Extension: when processes outlived a program of the job. The broker compares that with the job's steps. */
+    readonly leftovers?: readonly LeftoverPeriod[];
+  };
+
+/** From the exit of a job's program until the processes that it had started were gone, in UTC ms. */
+export interface LeftoverPeriod {
+  readonly since: number;
+  readonly until: number;
+  /** The executor has ended some of them. */
+  readonly killed: boolean;
+}
+
 /** Reports that a job failed. */
 export type Failed = Base<'failed'> & ExecutionRef & { readonly error: FailureReport };
 

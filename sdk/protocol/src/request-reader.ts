@@ -18,7 +18,7 @@ import {
   REQUEST_LIMITS_EXTENSION,
   type RequestLimits,
 } from './limits.js';
-import { readFailure } from './report-reader.js';
+import { readFailure, readLeftovers } from './report-reader.js';
 import { type Enqueue, type RequestType, SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
 import { readSchedule, readSchedulesPage } from './schedule-reader.js';
@@ -76,7 +76,15 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
       return readReport(envelope, (reservation_id, execution_id) => {
         const text = envelope.raw('result');
         const result = text === undefined ? RAW_NULL : RawJson.trusted(text);
-        return accept({ type: 'succeeded', request_id, reservation_id, execution_id, result });
+        const leftovers = context.extension ? readLeftovers(envelope) : undefined;
+        return accept({
+          type: 'succeeded',
+          request_id,
+          reservation_id,
+          execution_id,
+          result,
+          ...(leftovers && { leftovers }),
+        });
       });
     case 'failed':
       return readReport(envelope, (reservation_id, execution_id) => {

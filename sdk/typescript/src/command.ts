@@ -11,6 +11,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
+import type { LeftoverPeriod } from '@reelhost/protocol/internal';
 import { TaskError } from './errors.js';
 import { hostSettings } from './host-settings.js';
 import { nextProgramMarker } from './own-process.js';
@@ -58,7 +59,7 @@ const MAX_LINE_CHARACTERS = 500;
 
 /**
  * Runs a program until it ends. `signal` ends it early; `isStopping` tells whether the executor stops. `warn`
- * is told what was cut off.
+ * is told what was cut off, and `noteLeftovers` when other processes outlived the program.
  * @throws TaskError `command_failed`; the reason of `signal` after an abort
  */
 export async function runCommand(
@@ -68,6 +69,7 @@ export async function runCommand(
   isStopping: () => boolean,
   warn: (message: string) => void,
   jobOutput?: OutputSink,
+  noteLeftovers?: (period: LeftoverPeriod) => void,
 ): Promise<CommandResult> {
   signal.throwIfAborted();
   const [program = '', ...args] = argv;
@@ -106,7 +108,9 @@ export async function runCommand(
   try {
     const closed = once(child, 'close');
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+    const since = Date.now();
     const killed = await ending.finish();
+    if (ending.hadLeftovers) noteLeftovers?.({ since, until: Date.now(), killed: killed.length > 0 });
     const isRead = await withinDrain(closed);
     signal.throwIfAborted();
     if (killed.length > 0) {
@@ -131,6 +135,7 @@ export async function runCommand(
 
 /** Ends a tree: one SIGTERM, and SIGKILL later. */
 class Ending {
+  hadLeftovers = false;
   readonly #tree: ProcessTree;
   readonly #killAfterMs: () => number;
   #phase: 'running' | 'terminated' | 'killed' = 'running';
@@ -153,7 +158,11 @@ class Ending {
   /** Ends what the program has left behind. Resolves with the names of the processes that outlasted the grace. */
   async finish(): Promise<string[]> {
     const until = performance.now() + LEFTOVER_GRACE_MS;
-    const left = await this.#tree.wait(() => this.#phase !== 'running' || performance.now() > until);
+    const left = await this.#tree.wait(() => {
+      // The tree asks only while it has a process.
+      this.hadLeftovers = true;
+      return this.#phase !== 'running' || performance.now() > until;
+    });
     const late = this.#phase === 'running' ? left : [];
     if (left.length > 0) {
       this.terminate();

@@ -244,7 +244,7 @@ export class ExecutorRuns {
     }
     const id = this.#outlet.requestId();
     this.#reports.set(id, execution.executionId);
-    this.#outlet.send(encode(report.type, id, { ...ids(execution), ...contentOf(report) }));
+    this.#outlet.send(encode(report.type, id, { ...ids(execution), ...contentOf(report, this.limits.extension) }));
   }
 
   #sendProgress(order: Execute, report: ProgressReport): void {
@@ -257,11 +257,14 @@ export class ExecutorRuns {
   }
 }
 
-function contentOf(report: Report): { result?: RawJson; error?: RawJson } {
+function contentOf(
+  report: Report,
+  extension: boolean,
+): { result?: RawJson; error?: RawJson; leftovers?: JsonObject[] } {
   if (report.type === 'interrupted') return {};
-  return report.type === 'succeeded'
-    ? { result: RawJson.trusted(report.result) }
-    : { error: RawJson.trusted(report.error) };
+  if (report.type === 'failed') return { error: RawJson.trusted(report.error) };
+  const leftovers = extension ? report.leftovers?.map((period) => ({ ...period })) : undefined;
+  return { result: RawJson.trusted(report.result), ...(leftovers && { leftovers }) };
 }
 
 /** Whether the broker ended the connection because it could not read our bytes. */

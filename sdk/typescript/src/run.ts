@@ -10,9 +10,10 @@ import {
   type ProgressReport,
   RawJson,
   redactLine,
+  type Succeeded,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
-import { awakeClock } from '@reelhost/protocol/internal';
+import { awakeClock, MAX_LEFTOVER_PERIODS } from '@reelhost/protocol/internal';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
@@ -77,6 +78,7 @@ export class Run {
   #progress: ProgressReport | undefined;
   /** The latest report, once the work has been held. */
   #sinceHeld: ProgressReport | undefined;
+  #leftovers: Succeeded['leftovers'];
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
 
@@ -155,6 +157,9 @@ export class Run {
       progress: (report) => this.#noteProgress(report),
       log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
       output: this.#hooks.output,
+      noteLeftovers: (period) => {
+        this.#leftovers = [...(this.#leftovers ?? []), period].slice(-MAX_LEFTOVER_PERIODS);
+      },
     });
   }
 
@@ -174,7 +179,7 @@ export class Run {
     }
     const excess = checkJson(result, limits.json);
     if (excess !== undefined) throw new TaskError('result_invalid', `the result is ${excess.replaceAll('_', ' ')}`);
-    return { type: 'succeeded', result };
+    return { type: 'succeeded', result, ...(this.#leftovers && { leftovers: this.#leftovers }) };
   }
 
   #failure(error: unknown): Report {

@@ -1,5 +1,6 @@
 /** What a handler knows of its job, and what it can do with it. */
 import type { Execute, ProgressReport } from '@reelhost/protocol';
+import type { LeftoverPeriod } from '@reelhost/protocol/internal';
 import { type CommandOptions, type CommandResult, runCommand } from './command.js';
 import type { AbortReason } from './core/execution-table.js';
 import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
@@ -58,6 +59,11 @@ export interface TaskContext {
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
   run(argv: readonly string[], options?: CommandOptions): Promise<CommandResult>;
+  /**
+   * For a handler that starts a script without `run`: says when the script's processes outlived it. The broker then
+   * fails the job if the script has not waited for a step.
+   */
+  readonly noteLeftovers?: ((period: LeftoverPeriod) => void) | undefined;
   /** The exact JSON text of the arguments, e.g. for integers beyond 2^53. */
   readonly rawArgs: string;
 }
@@ -72,11 +78,12 @@ export interface ContextSource {
   reason(): AbortReason | undefined;
   progress(report: ProgressReport): void;
   readonly fetchOutcome: OutcomeFetcher;
+  readonly noteLeftovers?: TaskContext['noteLeftovers'];
 }
 
 /** Makes the context of a run. Handlers may take its members apart, except `reason`, which changes. */
 export function taskContext(source: ContextSource): TaskContext {
-  const { order, terms, signal, reason, progress, log, output, fetchOutcome } = source;
+  const { order, terms, signal, reason, progress, log, output, fetchOutcome, noteLeftovers } = source;
   const { session_id: sessionId } = order;
   const { sessionsDir } = terms;
   const sessionDir = sessionId === undefined || sessionsDir === undefined ? undefined : `${sessionsDir}/${sessionId}`;
@@ -128,7 +135,9 @@ export function taskContext(source: ContextSource): TaskContext {
         () => reason() === 'stopping',
         (text) => log('warn', text),
         output,
+        noteLeftovers,
       ),
+    noteLeftovers,
     rawArgs: order.args.text,
   };
 }

@@ -51,6 +51,7 @@ export async function runProgram(
   };
   let release: (() => void) | undefined;
   let isHeld = false;
+  let leftoversSince: number | undefined;
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
   // Only one pipe keeps the order in which the program wrote to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
@@ -70,7 +71,13 @@ export async function runProgram(
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
     },
-    leftovers: { graceMs: LEFTOVER_GRACE_MS, isHeld: () => isHeld && !job.signal.aborted },
+    leftovers: {
+      graceMs: LEFTOVER_GRACE_MS,
+      isHeld: () => isHeld && !job.signal.aborted,
+      onFound() {
+        leftoversSince ??= Date.now();
+      },
+    },
     onStarted(pid, _stop, tree) {
       if (priority !== undefined) {
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
@@ -92,6 +99,8 @@ export async function runProgram(
   await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
   if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
+  if (leftoversSince !== undefined)
+    job.noteLeftovers?.({ since: leftoversSince, until: Date.now(), killed: outcome.killed !== undefined });
   const code = argv === launch.argv ? undefined : startFailure(launch, outcome.exitCode, firstWords);
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);

@@ -48,6 +48,8 @@ class _Cancellable(Protocol):
 
     def check(self) -> None: ...
 
+    def _note_leftovers(self, since: float, killed: bool) -> None: ...
+
     def on_cancel(self, hook: Callable[[], object]) -> contextlib.AbstractContextManager[None]: ...
 
 
@@ -72,6 +74,8 @@ class _Program:
         self._process = process
         self._tree = tree
         self._guard = guard
+        self.leftovers_since: float | None = None
+        """When it exited, as `time.time()` counts, if other processes outlived it."""
         self._lock = threading.Lock()
         self._timer: threading.Timer | None = None
         """Set once the processes have got SIGTERM."""
@@ -101,7 +105,14 @@ class _Program:
         else:
             self._process.wait()
         until = time.monotonic() + LEFTOVER_GRACE
-        left = self._tree.wait(lambda: self._timer is not None or time.monotonic() > until)
+        exited_at = time.time()
+
+        def is_over() -> bool:
+            # The tree asks only while it has a process.
+            self.leftovers_since = exited_at
+            return self._timer is not None or time.monotonic() > until
+
+        left = self._tree.wait(is_over)
         late = left if self._timer is None else []
         if left:
             self.terminate(KILL_AFTER)
@@ -192,6 +203,8 @@ def run(
         thread.start()
     with job.on_cancel(lambda: program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
         code, killed = program.wait()
+    if program.leftovers_since is not None:
+        job._note_leftovers(program.leftovers_since, bool(killed))
     for thread in threads:
         # A process that left the group may hold a pipe for ever.
         thread.join(_DRAIN_WITHIN)

@@ -10,7 +10,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Literal, TypeVar
 
@@ -330,6 +330,8 @@ class Executor:
             report = success(value, terms.max_result_bytes, terms.extension)
             if "ops" in self._declarations[order.task] and not report.content.startswith("{"):
                 raise TaskError("result_invalid", "the result of an op must be an object")
+            if job._leftovers:
+                report = replace(report, leftovers=job._leftovers)
         except BaseException as error:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)

@@ -8,6 +8,7 @@ import logging
 import math
 import os
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -16,7 +17,7 @@ from .dependency import Dependency
 from .errors import JobCancelled, TaskError
 from .job_output import JobLog, Sink
 from .protocol import Reason
-from .protocol.limits import MAX_PROGRESS_BYTES
+from .protocol.limits import MAX_LEFTOVER_PERIODS, MAX_PROGRESS_BYTES
 from .protocol.redaction import well_formed
 from .workspace import Workspace
 
@@ -65,6 +66,7 @@ class Job:
         self._output = output
         self._hooks: list[Callable[[], object]] = []
         self._hook_thread: threading.Thread | None = None
+        self._leftovers: tuple[Mapping[str, Any], ...] = ()
         self._lock = threading.Lock()
 
     @functools.cached_property
@@ -169,6 +171,12 @@ class Job:
         finally:
             with self._lock:
                 self._hooks.remove(hook)
+
+    def _note_leftovers(self, since: float, killed: bool) -> None:
+        """The report of success tells the broker, which checks that the program has waited for its steps."""
+        period = {"since": int(since * 1000), "until": int(time.time() * 1000), "killed": killed}
+        with self._lock:
+            self._leftovers = (*self._leftovers, period)[-MAX_LEFTOVER_PERIODS:]
 
     def _cancel(self, reason: Reason) -> None:
         """The caller may hold the connection's lock, which a hook needs to log. So hooks get a thread of their own."""

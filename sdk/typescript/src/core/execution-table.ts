@@ -7,6 +7,7 @@
  * executions of the lost connection are dropped.
  */
 
+import type { Succeeded } from '@reelhost/protocol';
 import { writeJson } from './json-text.js';
 
 /** An order to run a task. */
@@ -22,7 +23,7 @@ export interface ExecutionOrder {
  * run the job.
  */
 export type Report =
-  | { readonly type: 'succeeded'; readonly result: string }
+  | { readonly type: 'succeeded'; readonly result: string; readonly leftovers?: Succeeded['leftovers'] }
   | { readonly type: 'failed'; readonly error: string }
   | { readonly type: 'interrupted' };
 

@@ -9,6 +9,8 @@ export interface LeftoverGrace {
   readonly graceMs: number;
   /** The grace does not run out while the tree is suspended. */
   isHeld(): boolean;
+  /** Called each time that a process is found. */
+  readonly onFound?: () => void;
 }
 
 /** Far fewer than it takes for the pids to wrap around. */
@@ -54,7 +56,10 @@ function mayCarry(pid: number, marker: string): boolean {
 }
 
 /** Waits until the tree is empty or the grace is over. @returns the names of the processes that are left */
-export async function awaitLeftovers(tree: ProcessTree, { graceMs, isHeld }: LeftoverGrace): Promise<string[]> {
+export async function awaitLeftovers(
+  tree: ProcessTree,
+  { graceMs, isHeld, onFound }: LeftoverGrace,
+): Promise<string[]> {
   let leftMs = graceMs;
   let wasEmpty = false;
   for (let pauseMs = FIRST_LOOK_MS; ; pauseMs = Math.min(2 * pauseMs, LOOK_EVERY_MS)) {
@@ -62,6 +67,7 @@ export async function awaitLeftovers(tree: ProcessTree, { graceMs, isHeld }: Lef
     // Once its group is empty, the leader's pid may go to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
     const members = livingOrGroup(tree);
+    if (members.length > 0) onFound?.();
     if (members.length === 0 && wasEmpty) return [];
     if (members.length > 0 && leftMs <= 0) return members.flatMap(nameOf);
     wasEmpty = members.length === 0;

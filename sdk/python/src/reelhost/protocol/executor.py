@@ -455,6 +455,8 @@ class ExecutorCore(Link):
         fields: dict[str, Any] = _ids(execution.order)
         if report.type != "interrupted":
             fields["result" if report.type == "succeeded" else "error"] = RawJson(report.content)
+        if report.leftovers and self.terms.extension:
+            fields["leftovers"] = list(report.leftovers)
         self._reports[self._send(report.type, fields)] = execution.order.execution_id
 
     def _answered(self, execution: _Execution | None, error: BrokerError | None, now: float) -> None:

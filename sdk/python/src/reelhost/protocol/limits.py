@@ -60,3 +60,5 @@ RETRYABLE: Final = frozenset(
     }
 )
 """The same request may succeed later."""
+MAX_LEFTOVER_PERIODS = 16
+"""Entries in `leftovers` of `succeeded`."""

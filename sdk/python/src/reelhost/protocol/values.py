@@ -32,6 +32,7 @@ class Report:
 
     type: Literal["succeeded", "failed", "interrupted"]
     content: str = ""
+    leftovers: tuple[Mapping[str, Any], ...] = ()
 
 
 def json_text(value: Any) -> str:
