@@ -15,6 +15,8 @@ interface Plan {
   readonly task: string;
   readonly options: Record<string, unknown>;
   readonly stages: Plan[][];
+  /** Its parent goes on if it fails. */
+  readonly isOptional: boolean;
 }
 
 interface Run {
@@ -25,6 +27,8 @@ interface Run {
   readonly stages: Plan[][];
   readonly parent: Run | undefined;
   awaited: string[];
+  /** The paths of the optional steps that it has seen fail. */
+  readonly failed: string[];
   /** The broker has asked it to stop, or takes no report of it. */
   fate: 'wanted' | 'cancelled' | 'unwanted';
 }
@@ -51,6 +55,8 @@ export class RandomScripts {
   readonly #askers = new Map<string, Run>();
   readonly #roots: string[] = [];
   readonly #succeeded = new Set<string>();
+  /** Failed steps that their parent has gone past. No job around them has failed since. */
+  readonly #passed = new Set<string>();
 
   /** Unless `mayDeadlock`, the plans contain no cycle, and so no step may fail as `deadlock`. */
   constructor(
@@ -86,7 +92,8 @@ export class RandomScripts {
     };
     const stage = (name: string): Plan[] =>
       [...'xy'.slice(this.#below(2))].map((side) => this.#plan(`${path}${name}${side}/`, depth + 1, cards || most));
-    const plan = { path, task, options, stages: isScript ? [...'ab'.slice(this.#below(2))].map(stage) : [] };
+    const stages = isScript ? [...'ab'.slice(this.#below(2))].map(stage) : [];
+    const plan = { path, task, options, stages, isOptional: this.#below(2) === 0 };
     this.#plans.set(path, plan);
     return plan;
   }
@@ -146,9 +153,13 @@ export class RandomScripts {
     const host = this.#host;
     const steps = run.awaited.map((id) => host.job(id));
     for (const step of steps) assert(this.mayDeadlock || step?.error?.type !== 'deadlock', step?.error?.message);
-    if (steps.some((step) => ['discarded', 'cancelled', undefined].includes(step?.state)))
+    const isIgnored = (step): boolean => step?.state === 'discarded' && this.#plans.get(step.args.path).isOptional;
+    const needed = steps.filter((step) => !isIgnored(step));
+    if (needed.some((step) => ['discarded', 'cancelled', undefined].includes(step?.state)))
       return this.#report(executor, run, 'failed');
-    if (steps.some(({ state }) => state !== 'completed')) return;
+    if (needed.some(({ state }) => state !== 'completed')) return;
+    if (needed.length > 0) for (const path of run.failed) this.#passed.add(path);
+    run.failed.push(...steps.filter(isIgnored).map(({ args }) => args.path));
     const stage = run.stages.shift();
     if (stage === undefined) return this.#report(executor, run, 'succeeded');
     for (const { task, path, options } of stage) {
@@ -164,6 +175,9 @@ export class RandomScripts {
     if (run === undefined || executor.connection === null) return;
     executor.runs.splice(executor.runs.indexOf(run), 1);
     if (type === 'succeeded') this.#succeeded.add(run.plan.path);
+    else if (run.fate === 'wanted')
+      for (const path of this.#passed)
+        if (path.startsWith(run.plan.path) && path !== run.plan.path) this.#passed.delete(path);
     if (run.fate !== 'unwanted') this.#host.request(executor.connection, type, { ...run.ids, error: { type: 'Bad' } });
   }
 
@@ -192,6 +206,7 @@ export class RandomScripts {
         cards: units?.card ?? [],
         stages: [...plan.stages],
         awaited: [],
+        failed: [],
         parent: this.#askers.get(id),
         fate: 'wanted',
       };
@@ -213,6 +228,7 @@ export class RandomScripts {
     // A step may use all that its ancestors were given.
     const lineOf = (run: Run | undefined): Run[] => (run === undefined ? [] : [run, ...lineOf(run.parent)]);
     assert(!this.#succeeded.has(path), `${path} has succeeded, and runs again`);
+    assert(!this.#passed.has(path), `${path} runs again, although its parent went past its failure`);
     assert.equal(cards.length, options.uses.card ?? 0, `${path} did not learn its units`);
     for (const other of live.flatMap(lineOf)) {
       assert.notEqual(other.plan.path, path, `two runs of ${path} overlap`);

@@ -14,6 +14,7 @@ export interface Archive {
   /** Ids of the jobs that name this one in `after` and have not succeeded, oldest first. */
   dependentsOf(id: string): string[];
   findStep(root: string, path: string): StepRecord | null;
+  stepRecords(root: string): StepRecord[];
   countSteps(root: string): number;
   /** The latest job of each step of the root `id`, oldest first. */
   listSteps(asked: PageRequest): JobPage;

@@ -33,7 +33,7 @@ import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
 import { FAILED_STEPS, listEnded, listJobs, listSessions, listSteps } from './listing.js';
 import { LogSync } from './log-sync.js';
-import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf } from './rows.js';
+import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf, stepRecordOf } from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
 import { type Sql, statementsOf } from './statements.js';
 
@@ -170,8 +170,9 @@ export class Journal implements Archive {
     }
   }
 
-  #writeStep({ root, path, job, askedIn, askedAs }: StepRecord): void {
-    this.#sql('INSERT OR REPLACE INTO steps VALUES (?, ?, ?, ?, ?)').run(root, path, job, askedIn, askedAs);
+  #writeStep({ root, path, job, askedIn, askedAs, course }: StepRecord): void {
+    const insert = this.#sql('INSERT OR REPLACE INTO steps VALUES (?, ?, ?, ?, ?, ?)');
+    insert.run(root, path, job, askedIn, askedAs, JSON.stringify(course));
   }
 
   #writeSession(session: Session): void {
@@ -260,9 +261,12 @@ export class Journal implements Archive {
   }
 
   findStep(root: string, path: string): StepRecord | null {
-    const text =
-      'SELECT root, path, job, asked_in AS askedIn, asked_as AS askedAs FROM steps WHERE root = ? AND path = ?';
-    return (this.#sql(text).get(root, path) as StepRecord | undefined) ?? null;
+    const row = this.#sql('SELECT * FROM steps WHERE root = ? AND path = ?').get(root, path);
+    return row === undefined ? null : stepRecordOf(row);
+  }
+
+  stepRecords(root: string): StepRecord[] {
+    return this.#sql('SELECT * FROM steps WHERE root = ?').all(root).map(stepRecordOf);
   }
 
   countSteps(root: string): number {

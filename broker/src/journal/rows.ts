@@ -12,6 +12,7 @@ import {
   Schedule,
   type ScheduleDefinition,
   Session,
+  type StepRecord,
   type StepTerms,
   type StoredExecution,
 } from '../core/index.js';
@@ -28,6 +29,7 @@ type StoredTerms = Pick<
     /** Absent before 0.5.0. */
     readonly submitter?: Submitter;
     readonly step?: StepTerms | undefined;
+    readonly refusedStep?: NonNullable<Job['refusedStep']> | undefined;
     readonly suspension?: NonNullable<Job['suspension']> | undefined;
   };
 
@@ -92,7 +94,7 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
 );
 
 export function termsText(job: Job): string | null {
-  const { definition, spentAttempts: spent, newPriority, foreign, suspension, origin, step } = job;
+  const { definition, spentAttempts: spent, newPriority, foreign, suspension, origin, step, refusedStep } = job;
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
   if (
@@ -101,7 +103,7 @@ export function termsText(job: Job): string | null {
     // A program's plain job is read back as such, and keeps the cheaper row.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? foreign ?? suspension ?? step) === null &&
+    (newPriority ?? foreign ?? suspension ?? step ?? refusedStep) === null &&
     Object.values(labelsOf(origin)).every((label) => label === undefined) &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
@@ -121,6 +123,7 @@ export function termsText(job: Job): string | null {
     suspension: suspension ?? undefined,
     ...origin,
     step: step ?? undefined,
+    refusedStep: refusedStep ?? undefined,
   } satisfies StoredTerms);
 }
 
@@ -157,6 +160,7 @@ export function jobOf(row: JobRow): Job {
   job.foreign = foreign;
   job.suspension = suspension;
   job.step = step;
+  job.refusedStep = terms.refusedStep ?? null;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;
@@ -206,7 +210,7 @@ export function executionText(execution: StoredExecution | null): string | null 
   return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt},${more}${times}]`;
 }
 
-/** A whole row of `sessions`, `holds` or `schedules`, with the names of the core. */
+/** A whole row of `sessions`, `holds`, `steps` or `schedules`, with the names of the core. */
 function renamed(row: unknown): unknown {
   return Object.fromEntries(Object.entries(row as object).map(([column, value]) => [fieldOf(column), value]));
 }
@@ -223,6 +227,11 @@ export function scheduleOf(row: unknown): Schedule {
     Partial<Pick<Schedule, 'revision' | 'earlierJobIds' | 'interimAt'>>;
   const { revision = 1, earlierJobIds = [], interimAt = null, ...declared } = stored;
   return Object.assign(new Schedule(id, declared), state, { revision, earlierJobIds, interimAt });
+}
+
+export function stepRecordOf(row: unknown): StepRecord {
+  const { course, ...record } = renamed(row) as Omit<StepRecord, 'course'> & { readonly course: string };
+  return { ...record, course: JSON.parse(course) as StepRecord['course'] };
 }
 
 export function holdOf(row: unknown): Hold {

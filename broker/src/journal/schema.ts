@@ -17,7 +17,7 @@ import type { Database } from 'better-sqlite3';
  *
  * `dependencies` links the id of a job to the number of each job that names it in `after` and has not succeeded.
  * `holds` has the executions that may still run although their jobs have gone on without them.
- * `steps` has the latest job of each step, under the id of its outermost job.
+ * `steps` has the latest job of each step, under the id of its outermost job. Its `course` is JSON.
  */
 const MIGRATIONS: readonly string[] = [
   `CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
@@ -72,6 +72,9 @@ const MIGRATIONS: readonly string[] = [
      root TEXT NOT NULL, path TEXT NOT NULL, job TEXT NOT NULL, asked_in TEXT NOT NULL, asked_as TEXT NOT NULL,
      PRIMARY KEY (root, path)) WITHOUT ROWID;
    CREATE INDEX steps_by_job ON steps (job);`,
+  // The order of the jobs is all that is known of earlier steps.
+  `ALTER TABLE steps ADD COLUMN course TEXT NOT NULL DEFAULT '{"asked":0,"ran":0}';
+   UPDATE steps SET course = json_object('asked', seq, 'ran', seq, 'firstEnded', seq) FROM jobs WHERE jobs.id = steps.job;`,
 ];
 
 /** Longer texts, in UTF-16 units, go to `payloads`. */

@@ -33,6 +33,7 @@ import { setSuspended } from '../model/suspension.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
 import { after, type Core, log, loggedIds, push } from '../state.js';
 import { placeGiver } from '../steps/lending.js';
+import { recordStepEnd } from '../steps/step-replay.js';
 
 export type Fate =
   | { readonly to: 'completed'; readonly result: JsonText }
@@ -80,8 +81,10 @@ export function stepInterruption(message = "its parent's attempt has ended"): Jo
 function endSteps(core: Core, job: Job, fate: Fate): void {
   if (job.steps === null) return;
   const isCancelled = fate.to === 'cancelled' && fate.error.details === undefined;
-  abortSteps(core, [...job.steps], isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
+  const open = [...job.steps];
+  // Their ends are no failures that the job could go past.
   job.steps = null;
+  abortSteps(core, open, isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
 }
 
 /** Also cancels their parts, such as chunks: the handler that would do so may have died. */
@@ -169,6 +172,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   if (job.step !== null) core.stepCounters[end.to]++;
   if (job.secrets !== null && job.secrets !== 'missing') core.secretsHeld -= job.secrets.held;
   job.secrets = null;
+  job.stepLedger = null;
   core.jobs.delete(job.id);
   if (job.blockers > 0) unlink(core, job);
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
@@ -185,7 +189,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
 
 /** A parent that makes progress is not what crashes its executor, so its interruptions count anew. */
 function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
-  parent?.steps?.delete(step);
+  if (parent?.steps?.delete(step) === true) recordStepEnd(core, step, parent);
   let ancestor = hasFailed(step) ? undefined : parent;
   while (ancestor !== undefined) {
     if (ancestor.interruptions > 0) core.records.jobs.add(ancestor);

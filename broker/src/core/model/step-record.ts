@@ -20,11 +20,53 @@ export interface StepRecord {
   readonly askedIn: string;
   /** The job id that the request has proposed. It tells a resent request from a second use of the name. */
   readonly askedAs: string;
+  readonly course: StepCourse;
+}
+
+/** Where a step stands in the history of its root. The requests for the steps of a root are numbered from 1. */
+export interface StepCourse {
+  /** The number of the latest request. */
+  readonly asked: number;
+  /** The number of the request that has made its job. */
+  readonly ran: number;
+  /** How many requests there had been when it first ended under a running parent. */
+  readonly firstEnded?: number | undefined;
+  /** How many requests there had been when its job failed under a running parent. */
+  readonly failed?: number | undefined;
+  /** Its parent has gone past its failure, and has not failed by itself since. */
+  readonly isPassed?: true | undefined;
+  /** The path of a step that came before this one, and had run again when this one was last replayed. */
+  readonly staleAfter?: string | undefined;
+  /** UTC ms of the latest request, if that came from a program that the parent runs. */
+  readonly programAskedAt?: number | undefined;
+}
+
+export interface RefusedStep {
+  readonly askedIn: string;
+  /** Names the step, and gives the reason. */
+  readonly text: string;
+}
+
+/** All records of a root. */
+export interface StepLedger {
+  /** By {@link pathKey}. */
+  readonly records: Map<string, StepRecord>;
+  /** The number of the latest request. */
+  requests: number;
 }
 
 /** Names have no control characters. */
 export function pathKey(path: readonly string[]): string {
   return path.join('\n');
+}
+
+export function pathOfKey(key: string): string[] {
+  return key.split('\n');
+}
+
+/** Both are results of {@link pathKey}. */
+export function isNestedIn(inner: string, outer: string): boolean {
+  return inner.startsWith(`${outer}\n`);
 }
 
 export function stepTitle({ path }: StepTerms): string {

@@ -14,11 +14,12 @@ import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { stepTitle } from '../model/step-record.js';
 import { setSuspended } from '../model/suspension.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
+import { repeatFailedSteps } from '../steps/step-replay.js';
+import { whyUnfinished } from '../steps/unfinished-steps.js';
 
 export interface ReportIds {
   readonly request_id: string;
@@ -96,9 +97,10 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxResultBytes : core.settings.maxResultBytes;
   const text = `the result has ${resultBytes} bytes, ${limit} are allowed`;
-  const open = execution.job.steps?.values().next().value?.step;
-  if (open && programFailure(request.result.text) === null) {
-    const why = `it ended before its ${stepTitle(open)} did; let it wait for all its steps`;
+  const why = whyUnfinished(core, execution, request);
+  const hasProgramFailed = programFailure(request.result.text) !== null;
+  if (hasProgramFailed) repeatFailedSteps(core, execution.job);
+  if (why !== undefined && !hasProgramFailed) {
     endFailed(core, execution, brokerError('step_unfinished', why), true);
   } else if (resultBytes <= limit) endExecution(core, execution, { to: 'completed', result: request.result.text });
   else endFailed(core, execution, brokerError('result_too_large', text), true);
@@ -149,6 +151,8 @@ export function executorUnreadable(core: Core, peer: Peer, reason: string): void
 
 /** `final`: another attempt would fail the same way. */
 function endFailed(core: Core, execution: Execution, error: JobError, final: boolean): void {
+  // After a timeout the report only confirms the stop.
+  if (execution.phase === 'running') repeatFailedSteps(core, execution.job);
   endExecution(core, execution, afterFailure(core, execution, error, final));
 }
 

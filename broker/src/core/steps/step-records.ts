@@ -2,7 +2,7 @@
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
-import { pathKey, type StepRecord } from '../model/step-record.js';
+import { pathKey, type StepLedger, type StepRecord } from '../model/step-record.js';
 import type { Core } from '../state.js';
 
 export function findStep(core: Core, root: string, path: readonly string[]): StepRecord | null {
@@ -12,6 +12,21 @@ export function findStep(core: Core, root: string, path: readonly string[]): Ste
 
 export function recordStep(core: Core, record: StepRecord): void {
   core.records.steps.set(`${record.root}${record.path}`, record);
+  core.jobs.get(record.root)?.stepLedger?.records.set(record.path, record);
+}
+
+/** The journal is read once for a root that has not ended. Change a record with {@link recordStep}. */
+export function ledgerOf(core: Core, rootId: string): StepLedger {
+  const root = core.jobs.get(rootId);
+  if (root?.stepLedger) return root.stepLedger;
+  const ledger: StepLedger = { records: new Map(), requests: 0 };
+  for (const record of [...core.archive.stepRecords(rootId), ...core.records.steps.values()]) {
+    if (record.root !== rootId) continue;
+    ledger.records.set(record.path, record);
+    ledger.requests = Math.max(ledger.requests, record.course.asked);
+  }
+  if (root !== undefined) root.stepLedger = ledger;
+  return ledger;
 }
 
 /** The new jobs of the open turn that are steps of a root. */

@@ -1,5 +1,5 @@
 /**
- * Decides what an `enqueue` with `parent` and `step` gets: the job that has succeeded under that name, a
+ * Decides what an `enqueue` with `parent` and `step` gets: the job that is recorded under that name, a
  * new job, or a refusal. docs/reference/local-protocol.md, Steps.
  */
 import type { Enqueue } from '@reelhost/protocol';
@@ -13,13 +13,15 @@ import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
-import { countSteps, findStep, linkStep, recordStep } from './step-records.js';
+import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
+import { isReplayable, newRun, recordReplay } from './step-replay.js';
 
 /** A step that needs a new job. */
 export interface NewStep {
   readonly kind: 'new';
   readonly terms: StepTerms;
-  readonly record: StepRecord;
+  readonly record: Omit<StepRecord, 'course'>;
+  readonly programAskedAt: number | undefined;
   /** The job that it replaces. */
   readonly old: Job | null;
 }
@@ -31,39 +33,54 @@ function refusal(reason: string, text: string): Refusal {
   return { kind: 'refused', reason, text };
 }
 
-/** `id` is that of a new job. Only the answer `known` changes anything. */
+/** `id` is that of a new job. The answer `new` changes nothing before {@link addStep}. */
 export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
-  const { parent: parentId = '', step: name = '', fingerprint } = request.options;
-  const execution = runningParent(core, peer, request, parentId);
+  const execution = runningParent(core, peer, request, request.options.parent ?? '');
   if ('reason' in execution) return execution;
+  const answer = answerWithin(core, peer, execution, request, id);
+  const { job, executionId: askedIn } = execution;
+  // A handler gets an exception, but a script without `set -e` goes on as if the step had run.
+  if (answer.kind === 'refused' && peer.withinJob === job.id && job.refusedStep?.askedIn !== askedIn) {
+    job.refusedStep = { askedIn, text: `step "${request.options.step}" was refused: ${answer.text}` };
+    core.records.jobs.add(job);
+  }
+  return answer;
+}
+
+function answerWithin(core: Core, peer: Peer, execution: Execution, request: Enqueue, id: string): StepAnswer {
+  const { parent: parentId = '', step: name = '', fingerprint } = request.options;
   const { root = parentId, path: outer = [] } = execution.job.step ?? {};
   const path = [...outer, name];
   const terms: StepTerms = { parent: parentId, root, path, fingerprint };
-  const record: StepRecord = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
-  const earlier = findStep(core, root, path);
-  const old = earlier === null ? null : findJob(core, earlier.job);
-  if (earlier === null || old === null || old === 'expired')
-    return limitFault(core, terms) ?? { kind: 'new', terms, record, old: null };
+  const record = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
+  const programAskedAt = peer.withinJob === parentId ? core.now.wall : undefined;
+  const anew = { kind: 'new', terms, record, programAskedAt } as const;
+  const ledger = ledgerOf(core, root);
+  const earlier = ledger.records.get(record.path);
+  const old = earlier === undefined ? null : findJob(core, earlier.job);
+  if (earlier === undefined || old === null || old === 'expired')
+    return limitFault(core, terms) ?? { ...anew, old: null };
   if (earlier.askedIn === record.askedIn) {
     if (earlier.askedAs === id) return { kind: 'known', job: old };
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
   // The job of an earlier attempt has ended with that attempt.
-  if (hasFailed(old)) return { kind: 'new', terms, record, old };
+  if (!isReplayable(old, earlier)) return { ...anew, old };
   const isSame =
     old.definition.task === request.task &&
     old.step?.fingerprint === fingerprint &&
     sameArgs(core, old, request.args.text);
   if (!isSame) {
+    if (hasFailed(old)) return { ...anew, old };
     // `watch --retry` reads this event, so it must pass every `log_level`.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   }
-  recordStep(core, { ...record, job: old.id });
+  recordReplay(core, ledger, { ...record, job: old.id, course: { ...earlier.course, programAskedAt } }, old);
   log(core, 'info', 'job.log', {
     jobId: root,
     replayed: old.id,
-    msg: `${stepTitle(terms)} is replayed from an earlier attempt`,
+    msg: `${hasFailed(old) ? 'the failure of ' : ''}${stepTitle(terms)} is replayed from an earlier attempt`,
   });
   return { kind: 'known', job: old };
 }
@@ -93,7 +110,7 @@ function rootOf(core: Core, id: string): Job {
 }
 
 /** Makes a new job the step. Call it before the job is admitted. */
-export function addStep(core: Core, job: Job, { terms, record, old }: NewStep): void {
+export function addStep(core: Core, job: Job, { terms, record, programAskedAt, old }: NewStep): void {
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
   // A job that names the old one in `after` must still find that it has failed.
@@ -101,5 +118,6 @@ export function addStep(core: Core, job: Job, { terms, record, old }: NewStep): 
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);
-  recordStep(core, record);
+  const ledger = ledgerOf(core, terms.root);
+  recordStep(core, { ...record, course: { ...newRun(ledger, ledger.records.get(record.path)), programAskedAt } });
 }

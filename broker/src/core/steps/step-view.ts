@@ -2,9 +2,10 @@
 import { BROKER_FAILURES, type WaitingView } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
-import type { Job } from '../model/job.js';
+import { isFinal, type Job } from '../model/job.js';
+import { pathOfKey } from '../model/step-record.js';
 import type { Core } from '../state.js';
-import { openSteps } from './step-records.js';
+import { findStep, openSteps } from './step-records.js';
 
 const SHOWN_STEPS = 8;
 
@@ -16,12 +17,21 @@ export function stepMembers(core: Core, job: Job, waitOf: (step: Job) => Waiting
     step: step?.path.at(-1),
     step_path: step?.path,
     failed_step: failedStep(core, job),
+    ...replayMembers(core, job),
   });
   const innermost = openSteps(job).filter(({ steps }) => (steps?.size ?? 0) === 0);
   if (innermost.length === 0) return own;
   innermost.sort((a, b) => Number(b.state === 'executing') - Number(a.state === 'executing'));
   const texts = innermost.slice(0, SHOWN_STEPS).map((each) => openStepText(each, waitOf(each)));
   return own + rawJobMember('steps', `[${texts.join(',')}]`);
+}
+
+/** What the record of a finished step says about its replays. */
+function replayMembers(core: Core, { id, state, step }: Job): Pick<JobView, 'passed' | 'stale_after'> {
+  const record = step !== null && isFinal(state) ? findStep(core, step.root, step.path) : null;
+  if (record?.job !== id) return {};
+  const { isPassed, staleAfter } = record.course;
+  return { ...(isPassed && { passed: true }), ...(staleAfter !== undefined && { stale_after: pathOfKey(staleAfter) }) };
 }
 
 /** The step that failed last in a failed job's last attempt, or the innermost failed one inside it. */

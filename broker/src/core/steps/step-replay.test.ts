@@ -1,0 +1,226 @@
+import { describe, expect, it } from 'vitest';
+import { SharedHost } from '../../../tests/shared-host.js';
+
+const FAILURE = { error: { type: 'Error', message: 'no' } };
+const LONG = { timeout_ms: 80_000_000 };
+
+/** A host with one running script. With `restarts`, the broker is killed after everything that the script does. */
+class Script extends SharedHost {
+  id: string;
+  #live = new Set<string>();
+
+  constructor(private readonly restarts = false) {
+    super({}, {});
+    this.#connect();
+    this.id = this.submit('script', LONG);
+    this.#live = new Set(this.started());
+  }
+
+  #connect() {
+    for (const [at, task] of ['script', 'work'].entries()) {
+      const own = [...this.#live].filter((id) => (id === this.id) === (task === 'script'));
+      const resume = own.map((id) => ({ ...this.runs.get(id).ids, job_id: id, state: 'running' }));
+      const connection = this.executor(task, { pid: at + 1, max_concurrency: 9, resume }, { idempotent: true });
+      for (const id of own) this.runs.get(id).connection = connection;
+    }
+  }
+
+  #settle(started: string[]) {
+    for (const id of started) this.#live.add(id);
+    if (!this.restarts) return;
+    this.crash();
+    this.#connect();
+    for (const id of this.started()) this.#live.add(id);
+  }
+
+  /** The id of the step's job, and whether it is new. */
+  begin(step: string, args = {}, parent = this.id) {
+    const options = { parent, step, ...LONG };
+    const { job_id: id } = this.request(this.client({ within_job: parent }), 'enqueue', {
+      task: 'work',
+      args,
+      options,
+    });
+    const started = this.started();
+    this.#settle(started);
+    return { id, isNew: started.includes(id) };
+  }
+
+  end(id: string, type = 'succeeded', fields = {}) {
+    this.#live.delete(id);
+    this.#settle(this.finish(id, type, type === 'failed' ? FAILURE : fields));
+  }
+
+  /** Waits for a step, and says what the script sees. */
+  step(name: string, type = 'succeeded', args = {}, parent = this.id) {
+    const { id, isNew } = this.begin(name, args, parent);
+    if (isNew) this.end(id, type);
+    const { state, stale_after: earlier } = this.job(id);
+    return `${isNew ? 'ran' : 'replayed'} ${state}${earlier ? ` after ${earlier.join('>')}` : ''}`;
+  }
+
+  /** Cancels a step as its own client does at a signal. */
+  stop(id: string) {
+    this.request(this.client({ within_job: this.id }), 'cancel', { job_id: id, wait_ms: 0 });
+    this.end(id, 'failed');
+  }
+
+  /** Ends the attempt, and starts the next. */
+  again(how: 'crash' | 'failed' | 'exit code' | 'cancel') {
+    if (how === 'cancel') this.ask('cancel', { job_id: this.id, wait_ms: 0 });
+    if (how === 'exit code') this.end(this.id, 'succeeded', { result: { exitCode: 1 } });
+    else this.end(this.id, how === 'crash' ? 'interrupted' : 'failed');
+    for (const id of [...this.#live].filter((id) => id !== this.id)) this.end(id, 'failed');
+    this.ask('retry', { job_id: this.id });
+    this.crash();
+    this.#connect();
+    this.#settle(this.started());
+    this.pass(1_000);
+    this.#settle(this.started());
+    expect([...this.#live]).toEqual([this.id]);
+  }
+}
+
+describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
+  it.each(['crash', 'cancel'] as const)('replays a failure that the script went past, after a %s', (how) => {
+    const h = new Script(restarts);
+    h.step('gpu', 'failed');
+    h.step('cpu');
+    h.step('upload', 'failed');
+    for (let round = 0; round < 2; round++) {
+      h.again(how);
+      expect([h.step('gpu'), h.step('cpu'), h.step('upload', 'failed')]).toEqual([
+        'replayed discarded',
+        'replayed completed',
+        'ran discarded',
+      ]);
+    }
+  });
+
+  it('repeats a failure beside a success that was asked for earlier, and does not warn', () => {
+    const h = new Script(restarts);
+    const [a, b] = [h.begin('a'), h.begin('b')];
+    h.end(a.id, 'failed');
+    h.end(b.id);
+    h.again('crash');
+    expect([h.step('a'), h.step('b')]).toEqual(['ran completed', 'replayed completed']);
+  });
+
+  it('repeats a failure with corrected arguments, and warns from then on', () => {
+    const h = new Script(restarts);
+    h.step('gpu', 'failed');
+    h.step('cpu');
+    h.again('crash');
+    expect([h.step('gpu', 'succeeded', { fixed: 1 }), h.step('cpu')]).toEqual([
+      'ran completed',
+      'replayed completed after gpu',
+    ]);
+    h.again('crash');
+    expect([h.step('gpu', 'succeeded', { fixed: 1 }), h.step('cpu')]).toEqual([
+      'replayed completed',
+      'replayed completed after gpu',
+    ]);
+  });
+
+  it.each(['failed', 'exit code'] as const)('finishes the missing item of a loop after "%s"', (how) => {
+    const h = new Script(restarts);
+    const loop = (second) => [h.step('1'), h.step('2', second), h.step('3')];
+    loop('failed');
+    h.again('crash');
+    expect(loop('succeeded')[1]).toBe('replayed discarded');
+    h.again(how);
+    // An interruption before the loop does not bring the failure back.
+    h.again('crash');
+    expect(loop('succeeded')).toEqual(['replayed completed', 'ran completed', 'replayed completed after 2']);
+  });
+
+  it('does not warn of a step that first ran after the repeated one', () => {
+    const h = new Script(restarts);
+    h.step('a', 'failed');
+    h.again('failed');
+    h.step('a');
+    h.step('b');
+    h.again('failed');
+    expect([h.step('a'), h.step('b')]).toEqual(['replayed completed', 'replayed completed']);
+  });
+
+  it('applies both rules inside a step, and warns of no step around it', () => {
+    const h = new Script(restarts);
+    const inner = () => {
+      const { id } = h.begin('outer');
+      return { id, seen: [h.step('gpu', 'failed', {}, id), h.step('cpu', 'succeeded', {}, id)] };
+    };
+    h.end(h.begin('outer').id, 'failed');
+    h.again('failed');
+    inner();
+    h.again('crash');
+    const second = inner();
+    expect(second.seen).toEqual(['replayed discarded', 'replayed completed']);
+    h.end(second.id, 'failed');
+    h.again('crash');
+    expect(inner().seen).toEqual(['ran discarded', 'replayed completed after outer>gpu']);
+  });
+
+  it.each([
+    [false, 'replayed cancelled'],
+    [true, 'ran completed'],
+  ])('replays a step that the script has stopped, unless the host stops: %s', (draining, expected) => {
+    const h = new Script(restarts);
+    const { id } = h.begin('slow');
+    h.reload({ draining });
+    h.stop(id);
+    h.step('next');
+    h.reload({ draining: false });
+    h.again('crash');
+    expect(h.step('slow')).toBe(expected);
+  });
+
+  it('fails a script that goes on after a refused step, but not its next attempt', () => {
+    const h = new Script(restarts);
+    h.step('a');
+    expect(h.begin('a').id).toBeUndefined();
+    h.end(h.id);
+    expect(h.job(h.id).error).toMatchObject({
+      type: 'step_unfinished',
+      message: expect.stringContaining('already used'),
+    });
+    h.ask('retry', { job_id: h.id });
+    expect(h.started()).toEqual([h.id]);
+    h.finish(h.id);
+    expect(h.job(h.id).state).toBe('completed');
+  });
+
+  it.each([
+    ['stopped', 'after', true, 'step_unfinished'],
+    ['succeeded', 'after', true, 'step_unfinished'],
+    ['failed', 'after', false, 'step_unfinished'],
+    ['succeeded', 'after', false, undefined],
+    ['stopped', 'after', false, undefined],
+    ['stopped', 'before', true, undefined],
+    ['failed', 'before', true, undefined],
+  ])('ends a script whose step has %s %s its exit, with leftovers killed: %s', (end, when, killed, error) => {
+    const h = new Script(restarts);
+    const { id } = h.begin('copy');
+    const early = h.wall;
+    h.pass(100);
+    if (end === 'stopped') h.stop(id);
+    else h.end(id, end);
+    h.pass(100);
+    h.end(h.id, 'succeeded', { leftovers: [{ since: when === 'after' ? early : h.wall, until: h.wall, killed }] });
+    expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
+  });
+});
+
+it("does not blame a program's leftovers for a later step, or for one of the handler itself", () => {
+  const h = new Script();
+  const since = h.wall;
+  const own = h.ask('enqueue', { task: 'work', args: {}, options: { parent: h.id, step: 'own' } }).job_id;
+  h.started();
+  h.pass(100);
+  h.end(own);
+  const until = h.wall;
+  h.pass(100);
+  h.step('later');
+  h.end(h.id, 'succeeded', { leftovers: [null, { since: 'x' }, { since, until, killed: true }] });
+  expect(h.job(h.id).state).toBe('completed');
+});

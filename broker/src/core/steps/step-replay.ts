@@ -1,0 +1,71 @@
+/**
+ * Records the order in which a job's steps were asked for and have ended. That order decides which failures a later
+ * attempt gets back, and which replayed steps may be out of date. docs/reference/steps.md.
+ */
+import { executionOf } from '../jobs/executions.js';
+import { hasFailed, type Job } from '../model/job.js';
+import { isNestedIn, pathKey, type StepCourse, type StepLedger, type StepRecord } from '../model/step-record.js';
+import type { Core } from '../state.js';
+import { ledgerOf, recordStep } from './step-records.js';
+
+/** Whether a request with the same arguments gets this finished job back. */
+export function isReplayable(job: Job, { course }: StepRecord): boolean {
+  return !hasFailed(job) || course.isPassed === true;
+}
+
+/** The course of a step whose request gets a new job. */
+export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): StepCourse {
+  const asked = ++ledger.requests;
+  return { asked, ran: asked, firstEnded: earlier?.course.firstEnded };
+}
+
+/** Records a request that gets the job of an earlier attempt. */
+export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord, job: Job): void {
+  const course = { ...record.course, asked: ++ledger.requests, staleAfter: lastRepeatedBefore(ledger, record)?.path };
+  const replayed = { ...record, course };
+  recordStep(core, replayed);
+  if (!hasFailed(job)) passFailures(core, ledger, replayed);
+}
+
+/** Among the steps that had ended before this one ran, and have run again since: the one that ended last. */
+function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
+  let found: StepRecord | undefined;
+  for (const other of records.values()) {
+    const { firstEnded = ran } = other.course;
+    if (firstEnded >= ran || other.course.ran <= ran || isNestedIn(path, other.path)) continue;
+    if (firstEnded >= (found?.course.firstEnded ?? 0)) found = other;
+  }
+  return found;
+}
+
+/** Records the end of a step whose parent still waits for it. */
+export function recordStepEnd(core: Core, job: Job, parent: Job): void {
+  const execution = executionOf(core, parent);
+  if (job.step === null || execution?.phase !== 'running') return;
+  const ledger = ledgerOf(core, job.step.root);
+  const record = ledger.records.get(pathKey(job.step.path));
+  if (record?.askedIn !== execution.executionId) return;
+  // The signal that stops a script also cancels its step, and the script's trap may then run another step.
+  if (job.state === 'cancelled' && execution.terms.excused) return;
+  const { firstEnded = ledger.requests } = record.course;
+  const failed = hasFailed(job) ? ledger.requests : undefined;
+  recordStep(core, { ...record, course: { ...record.course, firstEnded, failed } });
+  if (failed === undefined) passFailures(core, ledger, record);
+}
+
+/** A step has succeeded, so its script has gone past the steps that had failed when it asked for this one. */
+function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
+  for (const record of records.values()) {
+    const { failed, isPassed } = record.course;
+    if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
+    if (failed < success.course.asked) recordStep(core, { ...record, course: { ...record.course, isPassed: true } });
+  }
+}
+
+/** A job has failed by itself, perhaps because of a step that it went past. So all its failed steps must run again. */
+export function repeatFailedSteps(core: Core, { id, step }: Job): void {
+  for (const record of ledgerOf(core, step?.root ?? id).records.values()) {
+    if (record.course.isPassed !== true || (step !== null && !isNestedIn(record.path, pathKey(step.path)))) continue;
+    recordStep(core, { ...record, course: { ...record.course, isPassed: undefined } });
+  }
+}
