@@ -2,14 +2,16 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isInterruptedStep } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
 import { awaitHost } from './await-host.js';
 import { inspect } from './connection.js';
 import { enclosingJob, withJobHost } from './enclosing-job.js';
-import { shortId } from './job-ids.js';
 import type { StepWork } from './step-change.js';
+import { afreshAdvice, staleWarning } from './step-replays.js';
 
 export interface Step {
   readonly name: string;
@@ -21,6 +23,7 @@ export interface Step {
 const STOP_WITHIN_MS = 1_000;
 /** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
 const EXIT_WITHIN_MS = 250;
+const TIMEOUT_EXIT_CODE = 124;
 
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -34,7 +37,23 @@ const ADVICE: Readonly<Record<string, string>> = {
 export async function startAfresh(client: BrokerClient, parent: string): Promise<string> {
   // Without an answer the parent will do: its rerun is refused with the right id.
   const answer = await inspect(client, 'job', { id: parent }).catch(() => undefined);
-  return `to run all steps afresh: reelhost rerun ${shortId({ id: answer?.data.root ?? parent })}`;
+  return afreshAdvice(answer?.data.root ?? parent);
+}
+
+/** Warns on standard error if a step before this replayed one has run again. */
+export async function warnIfStale(client: BrokerClient, jobId: string): Promise<void> {
+  // `jobs ID` warns too, so a broker that has just gone must not fail the step.
+  const answer = await inspect(client, 'job', { id: jobId }).catch(() => undefined);
+  const warning = answer && staleWarning(answer.data);
+  if (warning !== undefined) remark(`reelhost: ${warning}`);
+}
+
+/**
+ * The exit code for the replay of a step that its script had stopped. Such a step has no code of its own, and the script
+ * most often got this one, from `timeout`. Undefined for any other error.
+ */
+export function stoppedStepCode(error: OutcomeError): number | undefined {
+  return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
 }
 
 /** Undefined without `--step`. */

@@ -11,6 +11,14 @@ const PAGE = 500;
 
 /** All recorded steps of a job or of a step, nested ones too, in the order of their first use. */
 export async function readSteps(client: Broker, { id, root = id, stepPath = [] }: JobEntry): Promise<JobEntry[]> {
+  const nested = (await readStepViews(client, root)).filter(
+    ({ step_path: path = [] }) => path.length > stepPath.length && stepPath.every((name, at) => path[at] === name),
+  );
+  return withCommandTitles(client, nested).map((step) => entryOf([step]));
+}
+
+/** The same for an outermost job, as the broker shows them. */
+export async function readStepViews(client: Broker, root: string): Promise<JobView[]> {
   const all: JobView[] = [];
   try {
     for await (const page of inspectPages(client, 'steps', { id: root, limit: PAGE })) all.push(...page);
@@ -18,10 +26,7 @@ export async function readSteps(client: Broker, { id, root = id, stepPath = [] }
     // A broker before 0.5.0 has no steps, and any may have just forgotten the job.
     if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
   }
-  const nested = all.filter(
-    ({ step_path: path = [] }) => path.length > stepPath.length && stepPath.every((name, at) => path[at] === name),
-  );
-  return withCommandTitles(client, nested).map((step) => entryOf([step]));
+  return all;
 }
 
 /** "step encode of job 1a2b3c4d (talk.mov)". Undefined for a job that is no step. */

@@ -10,6 +10,7 @@ import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
 import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
+import { readStaleWarnings } from '../client/step-replays.js';
 import { describeStep, readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
@@ -43,13 +44,15 @@ interface ShownOp extends OpEntry {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host, cause, steps, place } = await withBroker(options, async (client, host) => {
+  const { job, ofOps, host, cause, steps, place, warnings } = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
     const cause = ofOps[0] && (await firstFailure(client, job.id, ofOps[0]));
     const shown = (entry: JobEntry): JobEntry => (host.runs ? entry : withoutHost(entry));
     const steps = isSingleJob(job) ? await readSteps(client, job) : [];
-    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place: await describeStep(client, job) };
+    const warnings = steps.length === 0 ? [] : await readStaleWarnings(client, job.id, isWhole || options.json);
+    const place = await describeStep(client, job);
+    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
@@ -75,6 +78,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
         /** What an encode has dropped or converted. */
         notices,
         steps,
+        /** One for each step that was replayed after an earlier step had run again. */
+        stepWarnings: warnings,
         ...(isWhole && {
           /** The end of each stream in its last run. */
           output,
@@ -87,7 +92,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   const colors = colorsFor(process.stdout, options.color);
   printHead(job, place, colors);
   print(...(await deadlineLines(job, host.stateDir)));
-  for (const note of unsuccessfulStepNotes(job, steps)) print(note);
+  for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined) print('', ...factLines(details, job, host.stateDir, isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);

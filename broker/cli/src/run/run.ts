@@ -25,6 +25,8 @@ import {
   stepFailure,
   stepOf,
   stepTerms,
+  stoppedStepCode,
+  warnIfStale,
 } from '../client/step-request.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
@@ -141,9 +143,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       begun !== undefined
         ? client.attach(id)
         : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
+    const isReplayed = isNested && job.jobId !== id;
     id = job.jobId;
-    const isReplayed = isNested && job.job?.state === 'completed';
-    if (isNested && !isReplayed) await requireFfmpeg(options);
+    if (isReplayed) await warnIfStale(client, id);
+    else if (isNested) await requireFfmpeg(options);
     let confinement = await tellConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
@@ -181,7 +184,12 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
     // Logs are removed by age, with their orders.
-    if (isReplayed && !isLogShown && (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null))
+    if (
+      isReplayed &&
+      outcome.state === 'completed' &&
+      !isLogShown &&
+      (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null)
+    )
       remark(
         `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
       );
@@ -195,7 +203,11 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     if (isCancelled) return INTERRUPTED;
     if (step !== undefined) remark(stepFailure(step, outcome.error));
     if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
-    return (kind !== 'preset' && ffmpegExitCode(outcome)) || ExitCode.unexpected;
+    return (
+      (isReplayed && stoppedStepCode(outcome.error)) ||
+      (kind !== 'preset' && ffmpegExitCode(outcome)) ||
+      ExitCode.unexpected
+    );
   } catch (error) {
     throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK }, error));
   } finally {

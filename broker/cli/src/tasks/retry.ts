@@ -7,8 +7,10 @@ import { requireStateDir } from '../client/connection.js';
 import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { fieldsOf } from '../client/json-fields.js';
+import { readSkippedSteps, readStaleWarnings, skippedStepsText } from '../client/step-replays.js';
 import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -48,9 +50,12 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   }
   return withTaskHost(options, async (client, releaseHost) => {
     await renewValues(client, jobs);
+    // Once a job runs, its finished steps include new ones.
+    const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));
     const { retried, refusals } = await retryAll(client, jobs);
     releaseHost();
     for (const [id, revived] of retried) {
+      const steps = skipped.get(id) ?? { done: [], failed: [] };
       const more = revived.length === 0 ? '' : `, with ${count(revived.length, 'job')} after it`;
       if (json && !wait)
         printJson(
@@ -59,10 +64,14 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
             id,
             /** The ids of the dependent jobs that are queued again with it. */
             revived,
+            /** The names of the steps that are replayed in place of running. Absent if there are none. */
+            skippedSteps: steps.done.length > 0 ? [...steps.done, ...steps.failed] : undefined,
           },
           true,
         );
       else (wait ? remark : print)(`${shortId({ id })} is queued again${more}`);
+      const note = skippedStepsText(id, steps);
+      if (note !== undefined) remark(`note: ${shortId({ id })} ${note}`);
     }
     const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`);
     if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
@@ -81,6 +90,9 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
       tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
       interrupt: interruptSignal(),
     });
+    // After Ctrl-C the broker may be away.
+    const warnings = await inBatches(code === INTERRUPTED ? [] : queued, ({ id }) => readStaleWarnings(client, id));
+    for (const warning of warnings.flat()) remark(warning);
     return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
   });
 }

@@ -6,7 +6,15 @@ import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@ree
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
-import { asStepError, endingWithSignal, type Step, stepFailure, stepTerms } from '../client/step-request.js';
+import {
+  asStepError,
+  endingWithSignal,
+  type Step,
+  stepFailure,
+  stepTerms,
+  stoppedStepCode,
+  warnIfStale,
+} from '../client/step-request.js';
 import { ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { endOf, printResult } from './job-end.js';
@@ -35,7 +43,8 @@ export async function enqueueStep(
     const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
     const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
     const handle = await client.enqueue({ ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
-    const isRecorded = id !== undefined && handle.jobId !== id;
+    // Without an order the SDK chooses the id. A recorded job has ended already.
+    const isRecorded = id === undefined ? typeof handle.job?.completedAt === 'number' : handle.jobId !== id;
     if (isRecorded) discardOrder?.();
     return { handle, isRecorded };
   };
@@ -63,7 +72,10 @@ export async function awaitStep(
   { task, json }: { readonly task: string; readonly json: boolean },
 ): Promise<number> {
   const isCommand = isCommandTask(task);
-  const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
+  if (isRecorded) await warnIfStale(client, handle.jobId);
+  // A failed step may have no recorded output, so its replay passes on the files, as its run has done.
+  const hasValue = isRecorded && handle.job?.state === 'completed';
+  const output = isCommand && !json ? new StepOutput(client, step, handle, hasValue) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
   if (step.parent === undefined) {
     const interrupt = interruptSignal(ended);
@@ -83,7 +95,7 @@ export async function awaitStep(
   if (end.error === undefined) return ExitCode.done;
   output?.endLine();
   remark(stepFailure(step, end.error));
-  return (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
+  return (isRecorded && stoppedStepCode(end.error)) || (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
 }
 
 /** As a shell reports it. */

@@ -4,6 +4,7 @@ import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connection.js';
 import { findEntries } from '../client/history.js';
 import { timeoutOf } from '../client/job-options.js';
+import { readSkippedSteps, type SkippedSteps } from '../client/step-replays.js';
 import { readSteps } from '../client/steps.js';
 import { readJobLog } from '../logs/job-log.js';
 import { retryAsOwner } from '../tasks/retry-orders.js';
@@ -25,13 +26,13 @@ export async function findRetried(
 
 /**
  * Retries the file's last job if it has finished steps, which a new job would repeat.
- * @returns the attempt of that job, or undefined if the file needs a new job
+ * @returns the attempt of that job and the steps that it skips, or undefined if the file needs a new job
  */
 export async function continueSteps(
   client: BrokerClient,
   memo: Attempt,
   timeout: number | undefined,
-): Promise<Attempt | undefined> {
+): Promise<{ readonly memo: Attempt; readonly skipped: SkippedSteps } | undefined> {
   // An earlier broker does not record a changed step, at which every retry would fail.
   if (memo.attempt === 0 || isOlderThan(client.terms.brokerVersion, '0.6')) return undefined;
   for (let attempt = memo.attempt; attempt >= 0; attempt -= 1) {
@@ -43,8 +44,9 @@ export async function continueSteps(
     const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
     if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
     if (await hasChangedStep(client, job.id)) break;
+    const skipped = await readSkippedSteps(client, job.id);
     await retryAsOwner(client, job.id);
-    return { ...memo, attempt };
+    return { memo: { ...memo, attempt }, skipped };
   }
   return undefined;
 }

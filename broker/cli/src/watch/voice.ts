@@ -20,6 +20,8 @@ export type WatchEvent =
       readonly job: string;
       readonly waiting: number;
       readonly outName?: string;
+      /** If an earlier job of the file continues: the steps that it skips, and how to start afresh. */
+      readonly note?: string | undefined;
     } & Partial<Confinement>)
   | {
       readonly event: 'done';
@@ -31,6 +33,7 @@ export type WatchEvent =
     }
   | { readonly event: 'done'; readonly file: string; readonly job: string; readonly result: unknown }
   | { readonly event: 'failed'; readonly file: string; readonly job: string; readonly reason: string }
+  | { readonly event: 'warning'; readonly file: string; readonly job: string; readonly message: string }
   | { readonly event: 'waiting'; readonly file: string; readonly job: string; readonly reason: string }
   | {
       readonly event: 'held';
@@ -97,7 +100,8 @@ function sentence(event: WatchEvent): string {
       return `${event.file} is skipped: ${event.reason}`;
     case 'begins': {
       const renamed = event.outName === undefined ? '' : ` as ${event.outName}, because another file has its name`;
-      return `${event.file} begins${renamed}${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}`;
+      const note = event.note === undefined ? '' : `; ${event.note}`;
+      return `${event.file} begins${renamed}${event.waiting === 0 ? '' : `, ${event.waiting} more after it`}${note}`;
     }
     case 'done': {
       if ('result' in event) return `${event.file} is done (its result: reelhost jobs ${event.job.slice(0, 8)})`;
@@ -110,6 +114,8 @@ function sentence(event: WatchEvent): string {
     }
     case 'failed':
       return `${event.file} failed: ${event.reason} (its log: reelhost jobs ${event.job.slice(0, 8)} --log)`;
+    case 'warning':
+      return `${event.file}: ${event.message}`;
     case 'waiting':
       return `${event.file}: ${event.reason}`;
     case 'held':

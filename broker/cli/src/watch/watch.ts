@@ -15,6 +15,7 @@ import { asCommandError } from '../client/broker-access.js';
 import { EndlessWait } from '../client/endless-wait.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
+import { readStaleWarnings, skippedStepsText } from '../client/step-replays.js';
 import { takeOwnerUmask } from '../config/owner-umask.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { isFolder } from '../config/paths.js';
@@ -138,7 +139,7 @@ class Watcher {
       let retried = await findRetried(client, memo);
       const continued = retried === undefined ? await continueSteps(client, memo, options.timeout) : undefined;
       if (continued !== undefined) {
-        memo = continued;
+        memo = continued.memo;
         this.#backlog.returnTo(memo);
         retried = client.attach(jobIdOf(memo.identity, memo.attempt));
       }
@@ -146,12 +147,14 @@ class Watcher {
       const job = retried ?? (await submitOnce(client, feed, { id, film, out, outName, results: memo.results }));
       voice.forget(HELD);
       const confinement = await this.#tellConfinement(client);
+      const skips = continued && skippedStepsText(job.jobId, continued.skipped);
       voice.tell({
         event: 'begins',
         file: name,
         job: job.jobId,
         waiting,
         ...(outName !== stemOf(name) && { outName }),
+        note: skips && `it ${skips}`,
         ...confinement,
       });
       const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => {
@@ -197,6 +200,8 @@ class Watcher {
     if (outcome === undefined) return;
     if (isContinued && outcome.state === 'discarded' && (await hasChangedStep(client, job.jobId).catch(() => false)))
       return this.#backlog.startAfresh(memo, job.jobId);
+    for (const message of isContinued ? await readStaleWarnings(client, job.jobId).catch(() => []) : [])
+      voice.tell({ event: 'warning', file: memo.name, job: job.jobId, message });
     this.#backlog.record(memo, job.jobId, outcome);
     // A paused host may have started its executor only after the job was submitted.
     await this.#tellConfinement(client);
