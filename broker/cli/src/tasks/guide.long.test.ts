@@ -76,9 +76,21 @@ class Reader extends User {
     return readFileSync(this.path(name), 'utf8');
   }
 
+  /** Lets `publish.sh` first try a GPU that no host has. ffmpeg then leaves an empty output. */
+  addFallback() {
+    const gpu = 'reelhost submit --step gpu -- ./gpu-encode "$1" "$2.mp4" ||\n';
+    this.write(
+      'publish.sh',
+      block('publish.sh').replace(/^(?=reelhost run +--step encode)/m, () => gpu),
+    );
+    const held = 'echo gpu >>calls; while [ -e hold-gpu ]; do sleep 0.05; done';
+    const encode = 'exec ffmpeg -y -i "$1" -c:v h264_nvenc -gpu 99 "$2"';
+    for (const folder of ['.', 'by-hand']) this.write(`${folder}/gpu-encode`, `#!/bin/sh\n${held}\n${encode}\n`, 0o700);
+  }
+
   /** Runs the commands of `publish.sh` without reelhost, in the folder `by-hand`. */
   publishByHand() {
-    const commands = block('publish.sh')
+    const commands = this.read('publish.sh')
       .replace(/^reelhost .*? -- /gm, '')
       .replace(/^reelhost .*? transcribe /m, 'python3 -B transcribe.py ');
     expect(commands).not.toContain('reelhost');
@@ -129,10 +141,11 @@ class Reader extends User {
   }
 }
 
-/** The open files of each ffmpeg below a process that reads a .mov. Throws if a process ends meanwhile. */
+/** The open files of each libx264 or audio encode below a process that reads a .mov. Throws if a process ends meanwhile. */
 function filesOfFfmpeg(parent: number) {
   return descendantsOf(parent)
     .filter((pid) => readlinkSync(`/proc/${pid}/exe`).endsWith('/ffmpeg'))
+    .filter((pid) => !readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('h264_nvenc'))
     .map((pid) => readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`)))
     .filter((files) => files.some((file) => file.endsWith('.mov')))
     .flat();
@@ -142,27 +155,34 @@ const isPossible = requires('linux', 'python', 'system-ffmpeg', 'program:rsync')
 const RESTART = 'reelhost up --config reelhost.toml &';
 
 it.runIf(isPossible)(
-  'after a kill of the whole host in each step, the pipeline ends with the files of a run by hand',
+  'after a kill of the whole host in each step, the pipeline with a fallback ends with the files of a run by hand',
   async () => {
     const user = new Reader(6);
+    user.addFallback();
     user.publishByHand();
     user.slowDownFfmpeg();
     user.write('hold-text');
     user.write('hold-upload');
-    for (const [script, output] of [
-      [block('start'), 'talk.mp4'],
-      [RESTART, 'talk.wav'],
-    ]) {
-      const { child, ended } = user.host(script);
+    user.write('hold-gpu');
+    const start = user.host(block('start'));
+    await user.calls('gpu');
+    killDescendants(start.child.pid);
+    await start.ended;
+
+    // The failure of `gpu` is replayed only once `encode` has succeeded.
+    const gpu = ['gpu', 'gpu', 'gpu'];
+    rmSync(user.path('hold-gpu'));
+    for (const output of ['talk.mp4', 'talk.wav']) {
+      const { child, ended } = user.host(RESTART);
       await eventually(() => expect(filesOfFfmpeg(child.pid).map(extname)).toContain(extname(output)));
       killDescendants(child.pid);
       await ended;
-      expect(existsSync(user.path(`work/${output}`))).toBe(false);
+      expect(statSync(user.path(`work/${output}`), { throwIfNoEntry: false })?.size ?? 0).toBe(0);
     }
     const encodedAt = statSync(user.path('work/talk.mp4')).mtimeMs;
 
     const first = user.host(RESTART);
-    await user.calls('text');
+    await user.calls(...gpu, 'text');
     const stamps = user.stamps();
     expect(stamps[0]).toBe(encodedAt);
     const { id } = await user.onlyJob();
@@ -173,7 +193,7 @@ it.runIf(isPossible)(
 
     rmSync(user.path('hold-text'));
     const second = user.host(RESTART);
-    await user.calls('text', 'text', 'upload');
+    await user.calls(...gpu, 'text', 'text', 'upload');
     killDescendants(second.child.pid);
     await second.ended;
 
@@ -183,7 +203,7 @@ it.runIf(isPossible)(
     expect(user.streams('library/talk.mp4')).toMatch(/^h264,36,30\naac,\d+$/);
     expect(user.checksums('library')).toEqual(user.checksums('by-hand/library'));
     expect(user.checksums('work')).toEqual(user.checksums('by-hand/work'));
-    await user.calls('text', 'text', 'upload', 'upload');
+    await user.calls(...gpu, 'text', 'text', 'upload', 'upload');
     expect(user.stamps()).toEqual(stamps);
     expect(await user.onlyJob()).toMatchObject({ id, state: 'done' });
     expect(await user.ok('jobs', id)).toMatch(/encode.*audio.*text.*upload/s);
@@ -217,7 +237,15 @@ it.runIf(isPossible)(
     expect(user.streams('both-small.mp4')).toMatch(/^h264,360,10\n/);
     expect(user.streams('both.m4a')).toMatch(/^aac,\d+$/);
 
+    await user.ok('submit', '--wait', '--', 'sh', '-ec', block('fallback'), 'sh', 'talk.mov', 'either');
+    expect(user.streams('either.mp4')).toMatch(/^h264,36,10\n/);
+
+    const gather = await user.ok('submit', '--', 'sh', '-ec', block('gather'), 'sh', 'late.mov', 'talk.mov');
+    expect((await user.run('wait', gather)).code).toBe(1);
     user.tool('cp', 'talk.mov', 'late.mov');
+    await user.ok('retry', gather, '--wait');
+    expect(user.tool('tar', 'tf', 'audio.tar')).toBe('late.mov.flac\ntalk.mov.flac');
+
     mkdirSync(user.path('recordings'));
     user.tool('cp', 'work/talk.wav', 'recordings/');
     const others = blocks.filter(({ language, name }) => language === 'sh' && name === '').map(({ text }) => text);
