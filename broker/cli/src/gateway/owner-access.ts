@@ -29,10 +29,11 @@ export async function askGateway<T extends Fields>(
   method: string,
   path: string,
   body?: Fields,
+  withinMs = ANSWER_WITHIN_MS,
 ): Promise<T> {
   const folder = gatewayFolder(stateDir);
   for (const socket of socketsIn(folder)) {
-    const answer = await ask(socket.path, method, path, body);
+    const answer = await ask(socket.path, method, path, body, withinMs);
     if (answer === undefined) continue;
     const fields = JSON.parse(answer.text) as T;
     if (answer.status < 400) return fields;
@@ -69,10 +70,11 @@ function ask(
   method: string,
   path: string,
   body: Fields | undefined,
+  withinMs: number,
 ): Promise<{ status: number; text: string } | undefined> {
   return new Promise((resolve, reject) => {
-    const call = request({ socketPath, method, path: `/internal/v1${path}`, timeout: ANSWER_WITHIN_MS });
-    call.once('timeout', () => call.destroy(new Error('no answer within 15 s')));
+    const call = request({ socketPath, method, path: `/internal/v1${path}`, timeout: withinMs });
+    call.once('timeout', () => call.destroy(new Error(`no answer within ${withinMs / 1_000} s`)));
     call.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ECONNREFUSED' || error.code === 'ENOENT') resolve(undefined);
       else reject(new CommandError(ExitCode.unexpected, `${socketPath}: ${error.message}`, { cause: error }));

@@ -9,10 +9,12 @@ import type { GatewayJob } from './job-text.js';
 import { askGateway, type GatewayPlace } from './owner-access.js';
 
 const JOB_TYPE = 'video.compile';
-/** These are below the timeout of a request to the gateway. */
+/** This is below the timeout of a request to the gateway. */
 const START_TIMEOUT_SEC = 10;
 const ENCODE_TIMEOUT_SEC = 12;
 const TRANSFER_TIMEOUT_SEC = 12;
+/** The encode is the first op, so it may have to wait for an executor that leaves standby and repeats its probes. */
+const OP_ANSWER_WITHIN_MS = 75_000;
 const MAX_FILE_BYTES = 1024 ** 2;
 /** Ends the job if this command is killed. */
 const ABANDON_AFTER_SEC = 60;
@@ -91,7 +93,13 @@ async function encode(id: string, place: GatewayPlace): Promise<{ runner: string
     throw new CommandError(ExitCode.tryAgain, `the test job did not start within ${START_TIMEOUT_SEC} s: ${reason}`);
   }
   const run: RunOp = (op, args, timeoutSec) =>
-    askGateway<OpAnswer>(place, 'POST', `/sessions/${String(job['sessionId'])}/ops`, { op, args, timeoutSec });
+    askGateway<OpAnswer>(
+      place,
+      'POST',
+      `/sessions/${String(job['sessionId'])}/ops`,
+      { op, args, timeoutSec },
+      OP_ANSWER_WITHIN_MS,
+    );
   const { error, result } = await run('ffmpeg', { argv: ARGV, timeoutSec: ENCODE_TIMEOUT_SEC });
   if (result?.exitCode !== 0) {
     const reason = error?.message ?? result?.stderrTail.trimEnd().split('\n').at(-1);

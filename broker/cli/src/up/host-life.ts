@@ -25,6 +25,7 @@ import { checkReload, partsNamed } from './changes.js';
 import { HostParts, type HostPlan } from './host-parts.js';
 import type { UpOutput } from './log.js';
 import { watchNpm } from './npm-watch.js';
+import { oncePerTurn } from './once-per-turn.js';
 import { watchSilence } from './silence-watch.js';
 import { StandbyWatch } from './standby-watch.js';
 import { Supervisor } from './supervisor.js';
@@ -58,6 +59,8 @@ export async function runHost(
     finish = resolve;
   });
 
+  // The status lists every part, so writing it for each change of each part would take quadratic time.
+  const publishSoon = oncePerTurn(publish);
   const broker = new BrokerLink(first.config);
   const notifier = new Notifier(socket, stateDir, log);
   const supervisor: Supervisor = new Supervisor({
@@ -65,7 +68,7 @@ export async function runHost(
     clock: Date.now,
     policy: () => policyOf(host.plan.config),
     plans: () => host.plan.parts,
-    onChange: publish,
+    onChange: publishSoon,
     onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
     onStandby: followBroker,
     onVitalFailure: ({ name, state }) => {
@@ -74,7 +77,7 @@ export async function runHost(
     },
   });
   const replan = (): HostPlan => planOf(host.plan.config);
-  const host: HostParts = new HostParts(first, { supervisor, broker, log, onChange: publish, replan });
+  const host: HostParts = new HostParts(first, { supervisor, broker, log, onChange: publishSoon, replan });
 
   const standby = first.config.broker.enabled ? new StandbyWatch(socket, followBroker) : undefined;
 
@@ -139,7 +142,6 @@ export async function runHost(
         return NO_CHANGES;
       case 'replan':
         await host.change(replan());
-        publish();
         return NO_CHANGES;
       case 'reload':
         return reload();
@@ -150,7 +152,7 @@ export async function runHost(
     if (reread === undefined || host.plan.config.source === undefined)
       throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
     const next = planOf(await reread());
-    const changes = await checkReload(host.plan, next);
+    const changes = await checkReload(host.plan, next, (reason) => log('warn', 'up.part_unchecked', { reason }));
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     await host.change(next);
     await guest.setRules(next.config.guest);
@@ -173,10 +175,12 @@ export async function runHost(
     ...(file === LOCAL_HOST ? [watchIdle(socket, stopIdle)] : []),
   ];
   try {
-    serveRequests(stateDir, log, handle);
+    // A command reads the status as soon as it has its reply.
+    serveRequests(stateDir, log, (request) => handle(request).finally(publish));
     log('info', 'up.starts', { version, config: file, stateDir, socket });
     notifier.configure(first.config.notify);
     host.start(isLazy);
+    publish();
     await finished;
   } finally {
     hasEnded = true;

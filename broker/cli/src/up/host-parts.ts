@@ -17,6 +17,9 @@ import type { UpConfig } from '../config/config.js';
 import type { PartKind, PartPlan } from '../config/part.js';
 import { resourcePolicy } from '../config/resource-table.js';
 import type { BrokerLink } from './broker-link.js';
+import { offersOf } from './executor-plan.js';
+import { oncePerTurn } from './once-per-turn.js';
+import { standbyRules } from './standby-rules.js';
 import type { StandbyWatch } from './standby-watch.js';
 import type { Supervisor } from './supervisor.js';
 import { UnservedSteps } from './unserved-steps.js';
@@ -66,12 +69,6 @@ export function changesBetween(before: HostPlan, after: HostPlan): PartChanges {
   };
 }
 
-/** After how long an idle executor of ours stops. A host that takes remote work has to be ready for it at once. */
-function idleStopMs({ idle_stop_sec = 0, broker, bridge, bencher }: UpConfig): number | undefined {
-  const isRemote = bridge?.enabled === true || bencher?.enabled === true;
-  return idle_stop_sec > 0 && broker.enabled && !isRemote ? idle_stop_sec * 1_000 : undefined;
-}
-
 /** The parts of one host. */
 export class HostParts {
   readonly #around: HostSurroundings;
@@ -92,6 +89,9 @@ export class HostParts {
   /** The jobs that the stop no longer waits for, because no executor has come for the job that they wait for. */
   readonly #abandoned = new Set<string>();
   #retry: NodeJS.Timeout | undefined;
+  /** For the parts that leave together. */
+  readonly #applyTogether = oncePerTurn(() => this.#applyPolicy());
+  readonly #readStatusTogether = oncePerTurn(() => readBrokerStatus(this.#plan.config.socket, ANSWER_WITHIN_MS));
 
   constructor(plan: HostPlan, around: HostSurroundings) {
     this.#plan = plan;
@@ -114,17 +114,20 @@ export class HostParts {
   /** Starts every part. `isLazy`: except the executors that can wait for their first job. */
   start(isLazy: boolean): void {
     const { config, parts } = this.#plan;
-    if (isLazy && idleStopMs(config) !== undefined)
-      for (const { name, knownTasks } of parts) if (knownTasks !== undefined) this.#unstarted.add(name);
+    for (const part of isLazy ? parts : []) {
+      if (part.knownTasks !== undefined && standbyRules(config, part).idle_stop_ms !== undefined)
+        this.#unstarted.add(part.name);
+    }
     this.#around.broker.write(this.#policy());
     for (const part of parts) this.#around.supervisor.start(part, this.#unstarted.has(part.name));
   }
 
   /** Stops idle executors, and starts those on standby that are needed. */
   follow(standby: StandbyWatch): void {
+    const offers = offersOf(this.#plan.config);
     for (const { name, executor, isOurs } of this.#around.supervisor.parts) {
       if (executor === undefined || !isOurs) continue;
-      const wish = standby.wishFor(executor);
+      const wish = standby.wishFor(executor, offers);
       if (wish === 'run') this.#endStandby(name);
       if (wish !== 'stop') continue;
       // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
@@ -140,7 +143,7 @@ export class HostParts {
   }
 
   #endStandby(name: string): void {
-    if (!this.#isClosing && !this.#leaving.has(name)) this.#wake(name);
+    if (!this.#isClosing && (!this.#leaving.has(name) || this.#isServing(name))) this.#wake(name);
   }
 
   #wake(name: string): void {
@@ -219,8 +222,7 @@ export class HostParts {
     await this.#untilDrained(name, departure);
     this.#unstarted.delete(name);
     // The broker must forget the old tasks before the successor starts.
-    if (supervisor.parts.some((part) => part.name === name && part.state.phase === 'standby'))
-      await this.#applyPolicy();
+    if (supervisor.part(name)?.state.phase === 'standby') await this.#applyTogether();
     this.#waitsFor.set(name, []);
     await supervisor.stop(name);
     // During a stop, only the work that a running job waits for has a use for the successor.
@@ -246,14 +248,14 @@ export class HostParts {
 
   async #untilDrained(name: string, departure: Departure): Promise<void> {
     const { supervisor } = this.#around;
-    const { socket, broker } = this.#plan.config;
+    const { broker } = this.#plan.config;
     for (; ; await wait(LOOK_EVERY_MS)) {
-      const part = supervisor.parts.find((each) => each.name === name);
+      const part = supervisor.part(name);
       if (part?.executor === undefined || DEAD_PHASES.includes(part.state.phase) || !broker.enabled) return;
-      const isInForce = await this.#applyPolicy();
+      const isInForce = await this.#applyTogether();
       const patience = this.#stopPatience ?? departure.patience;
       if (patience === 'none') return;
-      const status = await readBrokerStatus(socket, ANSWER_WITHIN_MS);
+      const status = await this.#readStatusTogether();
       const jobs = this.#jobsToFinish(status, [part], patience);
       // A host must be able to stop even if a full disk keeps the policy from being written.
       if (jobs?.length === 0 && (isInForce || this.isStopping)) return;
@@ -341,11 +343,12 @@ export class HostParts {
           draining: !this.#isServing(part.name),
         },
       }));
-    const executors = [...parts, ...removed].flatMap(({ name, executor, rules, isOurs, knownTasks }) => {
+    const executors = [...parts, ...removed].flatMap((part) => {
+      const { name, executor, rules, knownTasks } = part;
       if (executor === undefined) return [];
       const draining = this.#isClosing || (this.#leaving.has(name) && !this.#isServing(name));
       const standby = {
-        idle_stop_ms: isOurs ? idleStopMs(config) : undefined,
+        ...standbyRules(config, part),
         standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
       };
       return [[executor, { draining, ...standby, ...rules }] as const];

@@ -26,7 +26,7 @@ export class StandbyWatch {
     void this.#follow(socket, onUpdate);
   }
 
-  wishFor(executor: string, offers: readonly Offer[] = []): Wish {
+  wishFor(executor: string, offers: readonly Offer[]): Wish {
     if (this.#runtimes === undefined) return 'stay';
     const standby = placeholderOf(executor, this.#runtimes)?.standby;
     if (standby === 'stopping') return 'stop';

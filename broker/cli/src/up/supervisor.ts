@@ -91,6 +91,12 @@ export class Supervisor {
     return [...this.#parts.values()].map(({ plan, state }) => ({ ...plan, state }));
   }
 
+  /** One of {@link parts}. */
+  part(name: string): PartView | undefined {
+    const found = this.#parts.get(name);
+    return found && { ...found.plan, state: found.state };
+  }
+
   /** Stops a part. Resolves when its process is gone. */
   async stop(name: string): Promise<void> {
     const part = this.#parts.get(name);
