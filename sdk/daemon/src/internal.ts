@@ -28,6 +28,7 @@ export {
   REMOVED,
   removePiece,
 } from './output/pieces.js';
+export { writeReadPosition } from './output/read-position.js';
 export { LineTail, type OutputPart, OutputReader, readOutput } from './output/reader.js';
 export { freeUnreplayable, isUnreplayable } from './output/unreplayable.js';
 export { OutputWriter } from './output/writer.js';

@@ -13,6 +13,7 @@ import {
   type OutputStream,
   outputDirOf,
   readOutput,
+  writeReadPosition,
 } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
@@ -25,6 +26,10 @@ import { remark } from '../terminal/terminal.js';
 const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
+/** The writer removes no smaller piece for lack of room, so less output needs no note of the position. */
+const NOTED_FROM_BYTES = 65_536;
+/** After such a gap the position is unknown, so it is put beyond any output, and the writer never waits for it. */
+const UNKNOWN_GAP_BYTES = 2 ** 48;
 
 /** What a job's outcome says about its standard output. */
 interface Stdout {
@@ -41,6 +46,8 @@ export class StepOutput {
   /** The runs whose standard output is passed on as it is read. */
   #passed: number | 'all' | undefined;
   #run = 0;
+  /** Of both streams in that run. Missing bytes count if their number is known. */
+  #readBytes = 0;
   #printedBytes = 0;
   readonly #printed = createHash('sha256');
   /** Another run has begun after something was printed. */
@@ -127,6 +134,15 @@ export class StepOutput {
   }
 
   async #show(part: OutputPart): Promise<void> {
+    if (part.kind === 'run') this.#readBytes = 0;
+    else this.#readBytes += part.kind === 'bytes' ? part.bytes.length : (part.bytes ?? UNKNOWN_GAP_BYTES);
+    // These bytes are safe in memory, and the write may block for long.
+    if (this.#readBytes >= NOTED_FROM_BYTES)
+      writeReadPosition(this.#folder, this.handle.jobId, this.#run, this.#readBytes);
+    await this.#pass(part);
+  }
+
+  async #pass(part: OutputPart): Promise<void> {
     if (part.kind === 'run') {
       this.#run = part.run;
       this.#isMixed ||= this.#printedBytes > 0;

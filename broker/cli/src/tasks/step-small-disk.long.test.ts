@@ -15,11 +15,8 @@ name = "script"
 command = ["sh", "{file}"]
 outputs = []
 `;
-/** Prints 103 MB, and stays at most 7 MB ahead of its reader however busy the machine is. */
-const DUMP = `for part in $(seq 15); do
-  seq 1000000; sent=$((part * 6888896))
-  while test -n "$1" && test "$(wc -c < "$1")" -lt $sent; do sleep 0.05; done
-done`;
+/** Prints 103 MB. */
+const DUMP = 'for part in $(seq 15); do seq 1000000; done';
 
 describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () => {
   let user: User;
@@ -43,13 +40,15 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     await user.leave();
   }, 90_000);
 
-  it('a reader that keeps up gets all of each step, and the failed job keeps none of it', async () => {
+  it('a fast and a slow reader get all of their steps, and the failed job keeps none of it', async () => {
     user.write(
       'script',
-      `for name in a b; do reelhost submit --no-outputs --step $name -- sh dump $name > $name 2>> notes; done; exit 1`,
+      `reelhost submit --no-outputs --step a -- sh dump | cksum > a
+       reelhost submit --no-outputs --step b -- sh dump 2> notes | { sleep 7; cksum; } > b
+       exit 1`,
     );
     await user.run('submit', '--wait', 'script', 'script');
-    const { out } = await user.spawn('sh', '-c', 'sh dump | cksum; cksum < a; cksum < b').ended;
+    const { out } = await user.spawn('sh', '-c', 'sh dump | cksum; cat a b').ended;
     const [expected, ...delivered] = out.trim().split('\n');
     expect(delivered).toEqual([expected, expected]);
     expect(read('notes')).toMatch(/step "b" cannot be replayed, as its output is not kept: the disk .* is full/);

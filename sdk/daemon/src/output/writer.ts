@@ -3,8 +3,8 @@
  * quarter stays, and the oldest piece after it makes room for the newest.
  *
  * A step's standard output is a value. The pieces that hold any of it have a limit of their own, and never make room for
- * those that hold only standard error. At the host's reserve the oldest of them make room too, as they do at that limit. A
- * reader that keeps up then still gets all of it, but it cannot be replayed.
+ * those that hold only standard error. At the host's reserve the oldest of them make room too, as they do at that limit. It
+ * then cannot be replayed, but its reader still gets all of it if the caller honours {@link OutputWriter.mustWait}.
  *
  * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. It leaves the host's
  * reserve of free space alone, so output cannot starve the journal.
@@ -12,6 +12,7 @@
 import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
 import { diskSpaceSync } from '../platform/disk-space.js';
 import { flushFile, flushFolder } from '../platform/flush.js';
+import { isProcessAlive } from '../platform/processes.js';
 import {
   type GapReason,
   HEADER_BYTES,
@@ -24,6 +25,7 @@ import {
   removePiece,
   STREAMS,
 } from './pieces.js';
+import { type ReadPosition, readPositionIn } from './read-position.js';
 import { PieceFile } from './reader.js';
 import { markUnreplayable } from './unreplayable.js';
 
@@ -50,6 +52,11 @@ const MEASURE_EVERY_BYTES = 1_048_576;
 /** Beyond the reserve, below which the host refuses new work. */
 const MARGIN_BYTES = 8 * 1_048_576;
 
+/** How much of that margin may be used for what a program has written before it was made to wait. */
+const OVERDRAFT_BYTES = 3 * 1_048_576;
+/** A step's command notes its position with the first output that it sees. With `--json` it never does. */
+const READER_WITHIN_MS = 5_000;
+
 interface Kept {
   readonly piece: Piece;
   readonly isValue?: boolean;
@@ -74,6 +81,8 @@ export class OutputWriter {
   /** Bytes that were removed at the reserve and are not used again yet. Some file systems show them as free only later. */
   #reusableBytes = 0;
   #isValueCut = false;
+  #reader: ReadPosition | undefined;
+  #fullSince: number | undefined;
 
   constructor(
     private readonly outputDir: string,
@@ -98,6 +107,13 @@ export class OutputWriter {
       // Somebody has removed the folder.
       if (code === 'ENOENT') this.#run = undefined;
     }
+  }
+
+  /** Whether more output would cost a step's reader some that it has not passed on yet. */
+  mustWait(): boolean {
+    if (this.#spareBytes >= 0 || this.#run === undefined) return false;
+    const oldest = this.#oldestValue(this.#run.run);
+    return this.#reusableBytes < MEASURE_EVERY_BYTES && oldest !== undefined && this.#isUnread(oldest, this.#run.run);
   }
 
   /** Makes a step's standard output survive a power cut. A failure becomes the {@link problem}. */
@@ -171,18 +187,33 @@ export class OutputWriter {
     this.#spareBytes = diskSpaceSync(this.#folder).freeBytes - this.limits.hostReserveBytes - MARGIN_BYTES;
     if (this.#spareBytes >= 0) this.#reusableBytes = 0;
     else {
-      while (this.#reusableBytes < MEASURE_EVERY_BYTES) this.#reusableBytes += this.#removeOldestValue(run);
+      while (this.#reusableBytes < MEASURE_EVERY_BYTES) {
+        const oldest = this.#oldestValue(run);
+        if (oldest === undefined) throw noSpace();
+        if (this.#reusableBytes > -OVERDRAFT_BYTES && this.#isUnread(oldest, run)) break;
+        this.#removeAtReserve(oldest, run);
+      }
       this.#reusableBytes -= MEASURE_EVERY_BYTES;
     }
     this.#unmeasured = 0;
   }
 
-  /** Removes a piece of a step's earlier run, or else the oldest of its value. @returns its size @throws if there is none */
-  #removeOldestValue(run: number): number {
-    const isSpare = ({ piece, isValue }: Kept): boolean =>
-      piece.run === run ? isValue === true && piece !== this.#kept.at(-1)?.piece : true;
-    const spare = this.limits.maxValueBytes === undefined ? undefined : this.#kept.find(isSpare);
-    if (spare === undefined) throw noSpace();
+  /** A piece of a step's earlier run, or else the oldest of its value, unless that is being written. */
+  #oldestValue(run: number): Kept | undefined {
+    if (this.limits.maxValueBytes === undefined) return undefined;
+    return this.#kept.find((kept) => kept.piece.run !== run || (kept.isValue === true && kept !== this.#kept.at(-1)));
+  }
+
+  #isUnread({ piece, bytes }: Kept, run: number): boolean {
+    if (piece.run !== run) return false;
+    this.#reader = readPositionIn(this.#folder) ?? this.#reader;
+    this.#fullSince ??= performance.now();
+    if (this.#reader === undefined) return performance.now() - this.#fullSince < READER_WITHIN_MS;
+    const readBytes = this.#reader.run === run ? this.#reader.offset : 0;
+    return readBytes < piece.offset + bytes && isProcessAlive(this.#reader.pid);
+  }
+
+  #removeAtReserve(spare: Kept, run: number): void {
     this.#kept.splice(this.#kept.indexOf(spare), 1);
     removePiece(this.#folder, spare.piece, run);
     if (spare.piece.run === run) {
@@ -190,7 +221,7 @@ export class OutputWriter {
       this.problem ??= this.#fullDisk();
       this.#cutValue();
     }
-    return spare.bytes;
+    this.#reusableBytes += spare.bytes;
   }
 
   /** @returns the size of the next piece */

@@ -12,9 +12,14 @@ import { StderrLog } from './stderr-log.js';
 const FAILURE_TAIL_BYTES = 1_280;
 const LINE_FEED = 10;
 
+export interface CapturedJob extends TaskContext {
+  /** Whether its program must wait, because the disk is full and the reader of the step's output is behind. */
+  readonly mustWait?: () => boolean;
+}
+
 export class Capture {
   /** The job with a log whose warnings and errors also appear in its output. */
-  readonly job: TaskContext;
+  readonly job: CapturedJob;
   readonly #stdout: HeadBuffer;
   readonly #stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
@@ -41,7 +46,8 @@ export class Capture {
       this.#files?.write('stderr', Buffer.from(`${isInLine ? '\n' : ''}reelhost: ${redactLine(message)}\n`));
     };
     const log = { info: job.log.info, warn: copied('warn'), error: copied('error') };
-    this.job = Object.create(job, { log: { value: log } });
+    const mustWait = (): boolean => this.#files?.mustWait() === true;
+    this.job = Object.create(job, { log: { value: log }, mustWait: { value: mustWait } });
   }
 
   /** The last line of standard error, or of merged output, that is not blank. */

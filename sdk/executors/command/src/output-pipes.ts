@@ -15,6 +15,7 @@ import { socketPair } from './socket-pair.js';
 
 /** A process that escaped the tree may keep a pipe open. */
 const DRAIN_MS = 1_500;
+const WAIT_POLL_MS = 10;
 /** Linux's flag for a descriptor that only names a file. It is neither a reader nor a writer of the FIFO. */
 const O_PATH = 0o10000000;
 
@@ -26,29 +27,35 @@ export interface OutputPipe {
 }
 
 type Reader = (chunk: Buffer) => void;
+/** While it returns true, no more is read, so the program blocks once its pipe is full. */
+type MustWait = (() => boolean) | undefined;
 
 export class PipePool {
   /** FIFOs that no process has open. */
   readonly #free: number[] = [];
 
   /** One pipe for each reader. A single reader is for both streams. None where Node's two sockets have to do. */
-  async open(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
-    const fifos = process.platform === 'linux' ? await this.#openFifos(readers, warn) : [];
+  async open(readers: readonly Reader[], warn: (problem: string) => void, mustWait?: MustWait): Promise<OutputPipe[]> {
+    const fifos = process.platform === 'linux' ? await this.#openFifos(readers, warn, mustWait) : [];
     const [reader] = readers;
     if (fifos.length > 0 || reader === undefined || readers.length > 1) return fifos;
     try {
-      return [await sharedSocket(reader)];
+      return [await sharedSocket(reader, mustWait)];
     } catch (error) {
       warn(`standard output and error may be out of order: ${(error as Error).message}`);
       return [];
     }
   }
 
-  async #openFifos(readers: readonly Reader[], warn: (problem: string) => void): Promise<OutputPipe[]> {
+  async #openFifos(
+    readers: readonly Reader[],
+    warn: (problem: string) => void,
+    mustWait: MustWait,
+  ): Promise<OutputPipe[]> {
     const pipes: OutputPipe[] = [];
     try {
       while (this.#free.length < readers.length) this.#free.push(...(await makeFifos(readers.length)));
-      for (const reader of readers) pipes.push(this.#connect(this.#free.pop() as number, reader));
+      for (const reader of readers) pipes.push(this.#connect(this.#free.pop() as number, reader, mustWait));
       return pipes;
     } catch (error) {
       warn(`the program cannot open /dev/stdout or /dev/stderr by name: ${(error as Error).message}`);
@@ -57,9 +64,9 @@ export class PipePool {
     }
   }
 
-  #connect(fifo: number, reader: Reader): OutputPipe {
+  #connect(fifo: number, reader: Reader, mustWait: MustWait): OutputPipe {
     const [fd, descriptor] = openEnds(fifo);
-    const drain = readInto(new Socket({ fd, readable: true, writable: false }), reader);
+    const drain = readInto(new Socket({ fd, readable: true, writable: false }), reader, mustWait);
     return {
       descriptor,
       close: async (): Promise<boolean> => {
@@ -74,9 +81,9 @@ export class PipePool {
   }
 }
 
-async function sharedSocket(reader: Reader): Promise<OutputPipe> {
+async function sharedSocket(reader: Reader, mustWait: MustWait): Promise<OutputPipe> {
   const [ours, theirs] = await socketPair();
-  const drain = readInto(ours, reader);
+  const drain = readInto(ours, reader, mustWait);
   return {
     descriptor: theirs.on('error', () => undefined),
     close(): Promise<boolean> {
@@ -87,10 +94,18 @@ async function sharedSocket(reader: Reader): Promise<OutputPipe> {
 }
 
 /** Returns a function that waits for the end of the stream, for DRAIN_MS at most, and tells whether it came. */
-function readInto(stream: Socket, reader: Reader): () => Promise<boolean> {
-  stream.on('data', reader);
+function readInto(stream: Socket, reader: Reader, mustWait: MustWait): () => Promise<boolean> {
+  let hasEnded = false;
+  const pace = (): void => {
+    if (hasEnded || mustWait?.() !== true) return void stream.resume();
+    stream.pause();
+    setTimeout(pace, WAIT_POLL_MS);
+  };
+  stream.on('data', reader).on('data', pace);
   const closed = new Promise((resolve) => stream.once('close', resolve).on('error', resolve));
   return async () => {
+    hasEnded = true;
+    stream.resume();
     // After a stall timers fire before reads, so allow one more read.
     const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
     await closed;

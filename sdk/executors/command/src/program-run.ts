@@ -5,6 +5,7 @@ import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/sessio
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import type { CapturedJob } from './capture.js';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
@@ -33,7 +34,7 @@ const MAX_NAMES_SHOWN = 10;
 /** With `mergeOutput`, `onStderr` gets both streams. */
 export async function runProgram(
   host: CommandHost,
-  job: TaskContext,
+  job: CapturedJob,
   progress: TaskContext['progress'],
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
@@ -55,7 +56,7 @@ export async function runProgram(
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
   // Only one pipe keeps the order in which the program wrote to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
-  const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn);
+  const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn, job.mustWait);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
     onStderr,
