@@ -5,9 +5,9 @@ import { SharedHost } from '../../tests/shared-host.js';
 
 const [FIRST, SECOND] = ['a', 'b'].map((digit) => `schedule-${digit.repeat(32)}`);
 
-function declare(h, orderId, declaration_id = 's') {
+function declare(h, orderId, declaration_id = 's', more = {}) {
   const args = { 'reelhost.command': orderId };
-  return h.ask('schedule', { task: 't', every: { seconds: 60 }, declaration_id, overlap: 'allow', args });
+  return h.ask('schedule', { task: 't', every: { seconds: 60 }, declaration_id, overlap: 'allow', args, ...more });
 }
 
 function scheduled() {
@@ -64,4 +64,37 @@ test('the order goes when its schedule is replaced or cancelled, and nothing fir
   h.crash();
   h.pass(120_000);
   expect(h.copiedOrders).toHaveLength(copies);
+});
+
+test.each([
+  ['a year ahead', 365 * 86_400_000],
+  ['a year behind', -365 * 86_400_000],
+  ['an hour behind', -3_600_000],
+])('a command that is repeated while the clock is %s fires when it would have fired anyway', (_, errorMs) => {
+  const firings = (isRepeated) => {
+    const h = scheduled();
+    h.pass(1);
+    h.pass(10_000, 10_000 + errorMs);
+    h.claims.add(SECOND);
+    if (isRepeated) declare(h, SECOND, 's', { keep_times: true });
+    const counts = [h.copiedOrders.length];
+    h.pass(10_000, 10_000 - errorMs);
+    for (let round = 0; round < 30; round++) {
+      if (round === 15) h.crash();
+      h.pass(10_000);
+      counts.push(h.copiedOrders.length);
+    }
+    return { counts, lastOrder: h.copiedOrders.at(-1)[0], closed: h.closedOrders };
+  };
+  const { counts } = firings(false);
+  expect(firings(true)).toEqual({ counts, lastOrder: SECOND, closed: [FIRST] });
+});
+
+test('another interval starts anew, although the times were to be kept', () => {
+  const h = scheduled();
+  h.pass(5_000);
+  h.claims.add(SECOND);
+  expect(declare(h, SECOND, 's', { keep_times: true, every: { seconds: 90 } }).type).toBe('scheduled');
+  h.pass(5_000);
+  expect(h.copiedOrders.map(([order]) => order)).toEqual([FIRST, SECOND]);
 });

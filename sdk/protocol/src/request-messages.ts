@@ -135,6 +135,8 @@ export interface Schedule extends Base<'schedule'> {
   readonly catch_up: 'latest' | 'all';
   readonly delay_ms?: number;
   readonly start_at?: number;
+  /** If it replaces a schedule with the same interval or cron times, that one's next firing stays. */
+  readonly keep_times?: boolean;
   readonly declaration_id?: string;
   readonly options: EnqueueOptions;
 }

@@ -168,6 +168,9 @@ function readTiming(
     }
     request.start_at = startAt;
   }
+  const keepTimes = field('keep_times') ?? false;
+  if (typeof keepTimes !== 'boolean') return 'keep_times must be a boolean';
+  if (keepTimes) request.keep_times = true;
   const declarationId = field('declaration_id');
   if (declarationId !== null) {
     if (!isBoundedText(declarationId, maxIdBytes))

@@ -74,6 +74,8 @@ export interface ScheduleRequest extends JobTerms {
   readonly delayMs?: number | undefined;
   /** UTC milliseconds; not together with `delayMs`. */
   readonly startAt?: number | undefined;
+  /** If this replaces a schedule with the same interval or cron times, its next firing stays. A broker before 0.7.0 ignores it. */
+  readonly keepTimes?: boolean | undefined;
   readonly declarationId?: string | undefined;
   readonly retries?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -145,6 +147,7 @@ export function scheduleFields(request: ScheduleRequest): MessageFields {
     catch_up: catchUp,
     delay: delayMs === undefined ? undefined : delayMs / 1000,
     start_at: startAt,
+    keep_times: request.keepTimes,
     declaration_id: declarationId,
     options: { retries, timeout_ms: finite(timeoutMs), queue, ...termFields(request) },
   };

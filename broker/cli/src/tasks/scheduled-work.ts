@@ -105,18 +105,22 @@ function scheduledCommand(
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
     await requireDemands(client, request, undefined, env.templates);
-    const startAt = before && keptStart(withCommand(before, requireStateDir(client)), argv, declaration);
-    await withOrder(client, order, (submit) => submit(() => client.schedule({ ...request, startAt }), orderId));
+    const times = before && keptTimes(client, before, argv, declaration);
+    await withOrder(client, order, (submit) => submit(() => client.schedule({ ...request, ...times }), orderId));
   };
   return { name: basename(argv[0] ?? ''), declare };
 }
 
-/** For the broker each new order is a new schedule, whose interval would fire at once. A repeated command keeps its time. */
-function keptStart(
-  { command, cwd, everyMs, nextAt }: ReturnType<typeof withCommand>,
+/** For the broker each new order is a new schedule, whose interval would fire at once. A repeated command keeps its times. */
+function keptTimes(
+  client: BrokerClient,
+  before: ScheduleEntry,
   argv: readonly string[],
   declaration: Declaration,
-): number | undefined {
-  const isRepeated = command === commandLine(argv) && cwd === process.cwd() && everyMs === declaration.everyMs;
-  return isRepeated && nextAt !== null ? Date.parse(nextAt) : undefined;
+): Pick<Declaration, 'keepTimes' | 'startAt'> {
+  const { command, cwd, everyMs, nextAt } = withCommand(before, requireStateDir(client));
+  if (command !== commandLine(argv) || cwd !== process.cwd()) return {};
+  if (!isOlderThan(client.terms.brokerVersion, '0.7')) return { keepTimes: true };
+  // An earlier broker can only be told a start, which is right unless the clock is wrong.
+  return everyMs === declaration.everyMs && nextAt !== null ? { startAt: Date.parse(nextAt) } : {};
 }

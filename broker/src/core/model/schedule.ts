@@ -58,6 +58,11 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
   return JSON.stringify(parts(a)) === JSON.stringify(parts(b));
 }
 
+/** Whether both name the same interval, or the same cron times. */
+export function sameTimes(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
+  return a.cron === b.cron && a.everyMs === b.everyMs && (a.zone ?? a.offsetMinutes) === (b.zone ?? b.offsetMinutes);
+}
+
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
   // Journals of earlier releases lack these options, and a new declaration would fire an `every` at once.

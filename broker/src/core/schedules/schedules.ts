@@ -19,7 +19,7 @@ import { withTaskRetries } from '../jobs/task-retries.js';
 import { findJob } from '../lookup.js';
 import { definitionOf } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule } from '../model/schedule.js';
+import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule, sameTimes } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
@@ -67,6 +67,10 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   // Anybody can read the id in the list of schedules, and could run the owner's command at other times.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
+  if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
+    replaceWork(core, known, definition);
+    return answer(core, peer, 'scheduled', request.request_id, known);
+  }
   if (known !== undefined) retire(core, known);
   core.endedSchedules.delete(id);
   const schedule = new Schedule(id, definition);
@@ -80,6 +84,19 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   core.records.schedules.add(schedule);
   planSchedule(core, schedule);
   answer(core, peer, 'scheduled', request.request_id, schedule);
+}
+
+/** Changes what a schedule runs. Its recorded times and its timer stay, so the state of the clock does not matter. */
+function replaceWork(core: Core, schedule: Schedule, definition: ScheduleDefinition): void {
+  const { args, startsAtOnce } = schedule.definition;
+  if (args !== definition.args) closeOrder(core, schedule);
+  schedule.definition = { ...definition, startsAtOnce };
+  schedule.revision++;
+  core.records.schedules.add(schedule);
+  // A firing that waits for a job is decided again, because `overlap` may have changed.
+  if (!recentJobIds(schedule).some((id) => core.queuedFirings.has(id))) return;
+  cancelFiring(core, schedule);
+  fireIn(core, schedule, 0);
 }
 
 function scheduleOf(request: Declared): ScheduleDefinition {
@@ -210,9 +227,13 @@ export function clockSetBack(core: Core): void {
 
 /** Ends a definition that is cancelled or replaced. */
 function retire(core: Core, schedule: Schedule): void {
+  closeOrder(core, schedule);
+  cancelFiring(core, schedule);
+}
+
+function closeOrder(core: Core, schedule: Schedule): void {
   const orderId = scheduleOrderId(schedule.definition.args);
   if (orderId !== undefined) core.effects.push({ kind: 'closeOrder', jobId: orderId });
-  cancelFiring(core, schedule);
 }
 
 /** Cancels the planned firing, also one that waits for a job. */
