@@ -80,7 +80,7 @@ test('1,000 ops write at most twelve times the bytes of 100', async () => {
     return bucket.bytes;
   };
   expect(await bytesOf(1_000)).toBeLessThanOrEqual(12 * (await bytesOf(100)));
-}, 60_000);
+});
 
 describe.each([
   ['a store that lists', { lists: true, absentStatus: 404 }],
