@@ -15,7 +15,7 @@ interface Plan {
   readonly task: string;
   readonly options: Record<string, unknown>;
   readonly stages: Plan[][];
-  /** Its parent goes on if it fails. */
+  /** Its parent goes on if it fails, as it always does if its task is `work`. */
   readonly isOptional: boolean;
 }
 
@@ -57,6 +57,8 @@ export class RandomScripts {
   readonly #succeeded = new Set<string>();
   /** Failed steps that their parent has gone past. No job around them has failed since. */
   readonly #passed = new Set<string>();
+  /** The roots that were cancelled just after they had gone past a failure. */
+  readonly #interrupted = new Set<string>();
 
   /** Unless `mayDeadlock`, the plans contain no cycle, and so no step may fail as `deadlock`. */
   constructor(
@@ -159,9 +161,18 @@ export class RandomScripts {
       return this.#report(executor, run, 'failed');
     if (needed.some(({ state }) => state !== 'completed')) return;
     if (needed.length > 0) for (const path of run.failed) this.#passed.add(path);
+    // Chance alone hardly ever interrupts a script at this point.
+    const root = this.#roots[Number.parseInt(run.plan.path, 10)];
+    if (needed.length > 0 && run.failed.length > 0 && !this.#interrupted.has(root)) {
+      this.#interrupted.add(root);
+      host.ask('cancel', { job_id: root });
+      run.awaited = [];
+      return;
+    }
     run.failed.push(...steps.filter(isIgnored).map(({ args }) => args.path));
     const stage = run.stages.shift();
-    if (stage === undefined) return this.#report(executor, run, 'succeeded');
+    const isDoomed = run.plan.isOptional && run.plan.task === 'work';
+    if (stage === undefined) return this.#report(executor, run, isDoomed ? 'failed' : 'succeeded');
     for (const { task, path, options } of stage) {
       const step = path.split('/').at(-2);
       host.send(host.producer, 'enqueue', { task, args: { path }, options: { ...options, parent: run.id, step } });
