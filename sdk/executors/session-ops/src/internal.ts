@@ -1,5 +1,10 @@
 /** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
+export { familyOf, INSTALLERS, sandboxAdvice } from './sandbox/advice.js';
+export * from './sandbox/bubblewrap.js';
+export * from './sandbox/call-filter.js';
+export * from './sandbox/call-numbers.js';
+export * from './sandbox/system-paths.js';
 export { unpin } from './session/unpin.js';
 export { readWhole, writeWhole } from './session/whole-file.js';

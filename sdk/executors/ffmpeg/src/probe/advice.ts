@@ -1,15 +1,7 @@
 /** The commands that give this host a usable ffmpeg or sandbox. `root` precedes every path, for tests. */
-import { existsSync, readFileSync } from 'node:fs';
-import { systemFolders } from '@reelhost/daemon/internal';
+import { familyOf, INSTALLERS } from '@reelhost/session-ops/internal';
 
-/** By the IDs of os-release(5). */
-const INSTALLERS: Readonly<Record<string, string>> = {
-  debian: 'sudo apt install',
-  fedora: 'sudo dnf install',
-  arch: 'sudo pacman -S',
-  alpine: 'sudo apk add',
-};
-const APPARMOR_PROFILE = 'bwrap-userns-restrict';
+export { sandboxAdvice } from '@reelhost/session-ops/internal';
 
 /** How to get a full ffmpeg. Homebrew's `ffmpeg` lacks libass, and Fedora's `ffmpeg-free` lacks x264 and x265. */
 export function installHint(platform: NodeJS.Platform = process.platform, root = ''): string {
@@ -21,54 +13,4 @@ export function installHint(platform: NodeJS.Platform = process.platform, root =
   if (family === 'fedora')
     return 'enable RPM Fusion, then install its ffmpeg with "sudo dnf install --allowerasing ffmpeg"';
   return `install it with "${INSTALLERS[family]} ffmpeg"`;
-}
-
-/** Names what stands in the way of a sandbox. */
-export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root = ''): string {
-  if (platform === 'darwin') return 'the macOS sandbox is untested; please report the output of "reelhost doctor"';
-  if (platform !== 'linux') return 'there is no sandbox for this system';
-  const has = (path: string): boolean => existsSync(root + path);
-  // A container sees the sysctls of its host, but its own profile forbids user namespaces.
-  if (has('/.dockerenv') || has('/run/.containerenv') || has('/run/secrets/kubernetes.io')) {
-    return 'in a container use Landlock: util-linux 2.41 or newer in the image, and Linux 5.13 or newer with Landlock enabled';
-  }
-  const sysctl = (name: string): string => textOf(`${root}/proc/sys/${name.replace('.', '/')}`).trim();
-  const steps: string[] = [];
-  if (!systemFolders().some((folder) => has(`${folder}/bwrap`))) {
-    const installer = INSTALLERS[familyOf(root) ?? ''];
-    steps.push(`install bubblewrap${installer === undefined ? '' : ` ("${installer} bubblewrap")`}`);
-  }
-  for (const [name, value] of [
-    ['kernel.unprivileged_userns_clone', 1],
-    ['user.max_user_namespaces', 16_384],
-  ] as const) {
-    if (sysctl(name) === '0')
-      steps.push(`allow user namespaces ("sudo sysctl -w ${name}=${value}", and the same in /etc/sysctl.d)`);
-  }
-  if (sysctl('kernel.apparmor_restrict_unprivileged_userns') === '1') {
-    const profile = `/etc/apparmor.d/${APPARMOR_PROFILE}`;
-    const copy = `sudo apt install apparmor-profiles && sudo cp /usr/share/apparmor/extra-profiles/${APPARMOR_PROFILE} /etc/apparmor.d/ && `;
-    steps.push(
-      `load the AppArmor profile that allows bubblewrap ("${has(profile) ? '' : copy}sudo apparmor_parser -r ${profile}")`,
-    );
-  }
-  return (
-    steps.join(', then ') ||
-    'make "bwrap --unshare-all --ro-bind / / true" work for this user, or install util-linux 2.41 or newer for Landlock'
-  );
-}
-
-function familyOf(root: string): string | undefined {
-  const lines = textOf(`${root}/etc/os-release`)
-    .split('\n')
-    .filter((line) => /^ID(?:_LIKE)?=/.test(line));
-  return lines.flatMap((line) => line.split(/[="' ]/)).find((id) => Object.hasOwn(INSTALLERS, id));
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
 }

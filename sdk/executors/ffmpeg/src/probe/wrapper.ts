@@ -9,9 +9,9 @@
 import { closeSync, existsSync, openSync, readFileSync, readlinkSync, readSync, realpathSync, statSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize } from 'node:path';
 import { processTable } from '@reelhost/daemon/platform';
+import { LIBRARY_FOLDERS } from '@reelhost/session-ops/internal';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { MARKER_VARIABLE } from '@reelhost/session-ops/process/marker';
-import { LIBRARY_FOLDERS } from '../sandbox/system-paths.js';
 
 export type Tool = 'ffmpeg' | 'ffprobe';
 

@@ -8,9 +8,9 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from '@reelhost/session-ops/internal';
 import type { DriverCall, ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { type FilterOptions, socketFilter } from './seccomp.js';
-import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from './system-paths.js';
 
 /** The rights of Linux 5.13. They are named, because plain `fs` asks for all that setpriv knows, and an older kernel refuses. */
 const FIRST_RIGHTS = [

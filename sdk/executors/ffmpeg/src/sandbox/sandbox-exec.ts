@@ -8,8 +8,8 @@
  * This profile has never run on a Mac.
  */
 import { realpathSync } from 'node:fs';
+import { librariesOf } from '@reelhost/session-ops/internal';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
-import { librariesOf } from './system-paths.js';
 
 /** Where the program lies on every macOS that has it. */
 export const SANDBOX_EXEC = '/usr/bin/sandbox-exec';

@@ -1,27 +1,22 @@
 /**
- * The kernel's system call filter (seccomp) for programs in bubblewrap and Landlock. It refuses every socket that
+ * The kernel's system call filter (seccomp) for ffmpeg in bubblewrap and Landlock. It refuses every socket that
  * could reach a peer, also those that io_uring would make, access to other processes of the user, and changes of modes,
  * owners and attributes, which Landlock does not cover. An ACL is an extended attribute, and setting one changes the mode.
  * It also refuses memory that belongs to no process, because no bound of an op counts it, and the keys of the user.
- *
- * A filter is classic BPF, eight bytes an instruction. It is made here, so no binary has to be shipped. A refused call
- * returns an error. A call of a foreign architecture ends the process, because its numbers mean other things.
  */
-import { ARCHITECTURES, type Architecture, type RefusedCall } from './call-numbers.js';
+import {
+  type Architecture,
+  BPF,
+  callFilter,
+  type Instruction,
+  type RefusedCall,
+  refusals,
+} from '@reelhost/session-ops/internal';
 import type { DriverCall, ShownDevices } from './sandbox.js';
 
-const LOAD = 0x20;
-const JUMP_IF_EQUAL = 0x15;
-const JUMP_IF_AT_LEAST = 0x35;
-const AND = 0x54;
-const RETURN = 0x06;
+const { ALLOW, AND, ARGUMENTS_AT, ERRNO, JUMP_IF_AT_LEAST, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
 
-/** Places in the kernel's `struct seccomp_data`. */
-const NUMBER_AT = 0;
-const ARCHITECTURE_AT = 4;
-const ARGUMENTS_AT = 16;
-
-/** The same on all architectures below. */
+/** The same on all known architectures. */
 const O_ACCMODE = 3;
 const O_TRUNC = 0o1000;
 const OPENAT2 = 437;
@@ -34,16 +29,9 @@ const SOCK_SEQPACKET = 5;
 const INTEL_KEY = 0x4400_5658;
 const MAX_INTEL_SEGMENT_BYTES = 1024 * 1024;
 
-const ALLOW = 0x7fff_0000;
-const KILL_PROCESS = 0x8000_0000;
-const EACCES = 13;
 const ENOENT = 2;
-const REFUSE = 0x0005_0000 | EACCES;
 /** CUDA looks for its optional MPS daemon, and carries on after this answer. */
-const NO_SUCH_PEER = 0x0005_0000 | ENOENT;
-
-/** x86-64 has a second set of numbers (x32) from here on; no program we run uses it. */
-const X32_FROM = 0x4000_0000;
+const NO_SUCH_PEER = ERRNO | ENOENT;
 
 /** How a filter differs from the default. */
 export interface FilterOptions {
@@ -64,28 +52,22 @@ const DRIVER_CALLS: Readonly<Record<DriverCall, readonly RefusedCall[]>> = {
  * Undefined where the calls of the architecture are not known here.
  */
 export function socketFilter(architecture: string, options: FilterOptions = {}): Uint8Array | undefined {
-  const known = ARCHITECTURES[architecture];
-  if (known === undefined) return undefined;
-  const program: Instruction[] = [
-    [LOAD, 0, 0, ARCHITECTURE_AT],
-    [JUMP_IF_EQUAL, 1, 0, known.audit],
-    [RETURN, 0, 0, KILL_PROCESS],
-    [LOAD, 0, 0, NUMBER_AT],
-  ];
-  if (architecture === 'x64') program.push([JUMP_IF_AT_LEAST, 0, 1, X32_FROM], [RETURN, 0, 0, REFUSE]);
+  return callFilter(architecture, (known) => rulesOf(known, options));
+}
+
+function rulesOf(known: Architecture, options: FilterOptions): Instruction[] {
   const { devices } = options;
   const granted =
     devices === undefined ? [] : ['memfd_create', ...(devices.calls ?? []).flatMap((call) => DRIVER_CALLS[call])];
   const refused = Object.entries(known.numbers).flatMap(([name, number]) => (granted.includes(name) ? [] : [number]));
   // The flags of openat2 lie behind a pointer, which a filter cannot follow.
   if (options.guardsTruncation) refused.push(known.truncate, OPENAT2);
-  for (const number of refused) program.push([JUMP_IF_EQUAL, 0, 1, number], [RETURN, 0, 0, REFUSE]);
+  const program = refusals(refused);
   program.push([JUMP_IF_EQUAL, 0, 1, known.connect], [RETURN, 0, 0, NO_SUCH_PEER]);
   program.push(...connectedUnixOnly(known.socketpair), ...connectedUnixOnly(known.numbers.socket));
   program.push(...intelSegmentOnly(known.numbers.shmget));
   if (options.guardsTruncation) program.push(...known.opens.flatMap(truncatingOpen));
-  program.push([RETURN, 0, 0, ALLOW]);
-  return encoded(program);
+  return program;
 }
 
 /**
@@ -132,18 +114,4 @@ function truncatingOpen([number, flagsArgument]: Architecture['opens'][number]):
     [RETURN, 0, 0, REFUSE],
     [RETURN, 0, 0, ALLOW],
   ];
-}
-
-/** Operation, how many to skip when true, when false, operand: the kernel's `struct sock_filter`. */
-type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, operand: number];
-
-function encoded(program: readonly Instruction[]): Uint8Array {
-  const bytes = new DataView(new ArrayBuffer(program.length * 8));
-  for (const [index, [code, ifTrue, ifFalse, operand]] of program.entries()) {
-    bytes.setUint16(index * 8, code, true);
-    bytes.setUint8(index * 8 + 2, ifTrue);
-    bytes.setUint8(index * 8 + 3, ifFalse);
-    bytes.setUint32(index * 8 + 4, operand >>> 0, true);
-  }
-  return new Uint8Array(bytes.buffer);
 }

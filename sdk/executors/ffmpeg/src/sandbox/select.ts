@@ -3,9 +3,8 @@
  * close the network come first. The log names each mechanism that failed, and why.
  */
 import { existsSync } from 'node:fs';
-import { release } from 'node:os';
-import { systemFolders, systemProgram } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
+import { bubblewrapOptions, sandboxProgram } from '@reelhost/session-ops/internal';
 import { sandboxAdvice } from '../probe/advice.js';
 import type { ProbeMemory } from '../probe/probe-memory.js';
 import { probeOutput } from '../probe/programs.js';
@@ -106,23 +105,13 @@ export function candidates(parts: SelectionParts): Candidate[] {
 }
 
 async function makeBubblewrap(parts: SelectionParts): Promise<Sandbox | string> {
-  const program = find('bwrap');
+  const program = sandboxProgram('bwrap');
   if (program === undefined) return 'bwrap is not installed';
-  const help = await helpOf(program, parts);
-  return bubblewrap(program, parts.readable, {
-    disableUserns: help.includes('--disable-userns'),
-    processes: countsPerNamespace() ? parts.processes : undefined,
-  });
-}
-
-/** Linux 5.14 and later count processes per user namespace. Before, all processes of the user would count. */
-function countsPerNamespace(): boolean {
-  const [major = 0, minor = 0] = release().split('.').map(Number);
-  return major > 5 || (major === 5 && minor >= 14);
+  return bubblewrap(program, parts.readable, bubblewrapOptions(await helpOf(program, parts), parts.processes));
 }
 
 async function makeLandlock(parts: SelectionParts, kind: NetworkGuard['kind']): Promise<Sandbox | string> {
-  const setpriv = find('setpriv');
+  const setpriv = sandboxProgram('setpriv');
   if (setpriv === undefined) return 'setpriv is not installed';
   const help = await helpOf(setpriv, parts);
   if (!help.includes('--landlock-access')) return 'setpriv is older than util-linux 2.41';
@@ -157,7 +146,7 @@ async function networkGuard(
       return filterFile === undefined ? `the system calls of ${process.arch} are not known here` : { kind, filterFile };
     }
     case 'namespace': {
-      const unshare = find('unshare');
+      const unshare = sandboxProgram('unshare');
       return unshare === undefined ? 'unshare is not installed' : { kind, unshare };
     }
     case 'nothing':
@@ -168,15 +157,6 @@ async function networkGuard(
 async function helpOf(program: string, parts: SelectionParts): Promise<string> {
   const ask = () => probeOutput(program, ['--help'], { marker: parts.nextMarker() }).catch(() => undefined);
   return (await (parts.memory?.recall('help', [program], ask) ?? ask())) ?? '';
-}
-
-/**
- * System folders only: a sandbox found on an odd PATH is no sandbox. REELHOST_SANDBOX_PATH adds a folder, for tests and
- * odd systems.
- */
-function find(name: string): string | undefined {
-  const extra = process.env['REELHOST_SANDBOX_PATH'];
-  return systemProgram(name, [...(extra ? [extra] : []), ...systemFolders()]);
 }
 
 function hint(): string {

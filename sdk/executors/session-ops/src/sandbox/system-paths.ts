@@ -1,4 +1,4 @@
-/** The parts of the system that ffmpeg may read. The sandboxes share these lists, so that it behaves alike in each. */
+/** The parts of the system that every confined program may read. The mechanisms share these lists, so that it behaves alike in each. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 

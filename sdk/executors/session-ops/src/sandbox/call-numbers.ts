@@ -1,4 +1,4 @@
-/** The numbers of the system calls that seccomp.ts filters, for each architecture. */
+/** The numbers of the system calls that the profiles filter, for each architecture. */
 
 /** What a filter refuses: calls by name. */
 export type RefusedCall =

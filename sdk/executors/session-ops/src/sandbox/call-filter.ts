@@ -1,0 +1,72 @@
+/**
+ * Builds a system call filter (seccomp) from the rules of a profile.
+ *
+ * A filter is classic BPF, eight bytes an instruction. It is made here, so no binary has to be shipped. A refused call
+ * returns an error. A call of a foreign architecture ends the process, because its numbers mean other things.
+ */
+import { ARCHITECTURES, type Architecture } from './call-numbers.js';
+
+/** Operation, how many to skip when true, when false, operand: the kernel's `struct sock_filter`. */
+export type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, operand: number];
+
+const ERRNO = 0x0005_0000;
+const EACCES = 13;
+
+/** The operations and answers of a rule. `ARGUMENTS_AT` is a place in the kernel's `struct seccomp_data`. */
+export const BPF = {
+  LOAD: 0x20,
+  JUMP_IF_EQUAL: 0x15,
+  JUMP_IF_AT_LEAST: 0x35,
+  AND: 0x54,
+  RETURN: 0x06,
+  ARGUMENTS_AT: 16,
+  ALLOW: 0x7fff_0000,
+  ERRNO,
+  REFUSE: ERRNO | EACCES,
+} as const;
+
+const { ALLOW, JUMP_IF_AT_LEAST, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
+const NUMBER_AT = 0;
+const ARCHITECTURE_AT = 4;
+const KILL_PROCESS = 0x8000_0000;
+/** x86-64 has a second set of numbers (x32) from here on; no program we run uses it. */
+const X32_FROM = 0x4000_0000;
+
+/**
+ * The bytes of a filter for `architecture` (Node's `process.arch`), or undefined if its calls are not known here. The
+ * rules start with the call's number loaded. A call that passes them all is allowed.
+ */
+export function callFilter(
+  architecture: string,
+  rules: (known: Architecture) => readonly Instruction[],
+): Uint8Array | undefined {
+  const known = ARCHITECTURES[architecture];
+  if (known === undefined) return undefined;
+  const program: Instruction[] = [
+    [LOAD, 0, 0, ARCHITECTURE_AT],
+    [JUMP_IF_EQUAL, 1, 0, known.audit],
+    [RETURN, 0, 0, KILL_PROCESS],
+    [LOAD, 0, 0, NUMBER_AT],
+  ];
+  if (architecture === 'x64') program.push([JUMP_IF_AT_LEAST, 0, 1, X32_FROM], [RETURN, 0, 0, REFUSE]);
+  return encoded([...program, ...rules(known), [RETURN, 0, 0, ALLOW]]);
+}
+
+/** Rules that refuse these calls, whatever their arguments are. */
+export function refusals(numbers: readonly number[]): Instruction[] {
+  return numbers.flatMap((number): Instruction[] => [
+    [JUMP_IF_EQUAL, 0, 1, number],
+    [RETURN, 0, 0, REFUSE],
+  ]);
+}
+
+function encoded(program: readonly Instruction[]): Uint8Array {
+  const bytes = new DataView(new ArrayBuffer(program.length * 8));
+  for (const [index, [code, ifTrue, ifFalse, operand]] of program.entries()) {
+    bytes.setUint16(index * 8, code, true);
+    bytes.setUint8(index * 8 + 2, ifTrue);
+    bytes.setUint8(index * 8 + 3, ifFalse);
+    bytes.setUint32(index * 8 + 4, operand >>> 0, true);
+  }
+  return new Uint8Array(bytes.buffer);
+}
