@@ -37,6 +37,7 @@ export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
 export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';
 export { flushFile, flushFolder, ignoreNotFlushable } from './platform/flush.js';
+export { proportionalMemory } from './platform/memory.js';
 export { NICE, niced } from './platform/nice.js';
 export { lookUpPeer, peerLookupProblem } from './platform/peer-user.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';

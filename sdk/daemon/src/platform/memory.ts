@@ -11,21 +11,60 @@ export function hostMemoryBytes(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
 }
 
+/** What processes hold. Mapped files are left out, because the kernel can drop them at any time. */
+export interface MemoryUse {
+  /** Anonymous memory, also in swap. */
+  readonly privateBytes: number;
+  /** Shared mappings, and mapped files of a tmpfs. */
+  readonly sharedBytes: number;
+}
+
 /**
- * The resident memory of these processes together. Linux leaves out mapped files, which are shared and can be dropped
- * at any time. ps(1) cannot tell them apart.
+ * An upper bound for the memory of these processes together: a page counts for each process that has it. Linux leaves
+ * out mapped files. ps(1) cannot tell them apart.
  */
 export function processMemoryBytes(pids: readonly number[]): number {
-  const sizes = process.platform === 'linux' ? pids.map(anonymousKib) : ps(['rss'], pids).map(([rss]) => Number(rss));
-  return sizes.reduce((sum, size) => sum + size, 0) * KIB;
+  if (process.platform !== 'linux') return ps(['rss'], pids).reduce((sum, [rss]) => sum + Number(rss), 0) * KIB;
+  return pids.map(residentUse).reduce((sum, use) => sum + use.privateBytes + use.sharedBytes, 0);
+}
+
+/** Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow. */
+export function proportionalMemory(pids: readonly number[]): MemoryUse {
+  if (process.platform !== 'linux') return { privateBytes: processMemoryBytes(pids), sharedBytes: 0 };
+  const uses = pids.map(proportionalUse);
+  return {
+    privateBytes: uses.reduce((sum, use) => sum + use.privateBytes, 0),
+    sharedBytes: uses.reduce((sum, use) => sum + use.sharedBytes, 0),
+  };
 }
 
 /** `statm` would count pages, whose size depends on the kernel. Emulated kernels may lack `RssAnon`. */
-function anonymousKib(pid: number): number {
+function residentUse(pid: number): MemoryUse {
+  const bytesOf = sizesIn(`/proc/${pid}/status`);
+  return {
+    privateBytes: (bytesOf('RssAnon') ?? bytesOf('VmRSS') ?? 0) + (bytesOf('VmSwap') ?? 0),
+    sharedBytes: bytesOf('RssShmem') ?? 0,
+  };
+}
+
+/** A process can close this file to us, and kernels before 5.3 lack its fields. Then the upper bound counts. */
+function proportionalUse(pid: number): MemoryUse {
+  const bytesOf = sizesIn(`/proc/${pid}/smaps_rollup`);
+  const anonymous = bytesOf('Pss_Anon');
+  if (anonymous === undefined) return residentUse(pid);
+  return { privateBytes: anonymous + (bytesOf('SwapPss') ?? 0), sharedBytes: bytesOf('Pss_Shmem') ?? 0 };
+}
+
+/** Reads lines such as `RssAnon: 12 kB`. A process that has ended has none. */
+function sizesIn(file: string): (field: string) => number | undefined {
+  let text = '';
   try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1');
-    return Number((/\nRssAnon:\s+(\d+)/.exec(status) ?? /\nVmRSS:\s+(\d+)/.exec(status))?.[1] ?? 0);
+    text = readFileSync(file, 'latin1');
   } catch {
-    return 0; // It has ended.
+    // Every field is then missing.
   }
+  return (field) => {
+    const kib = new RegExp(`\\n${field}:\\s+(\\d+)`).exec(text)?.[1];
+    return kib === undefined ? undefined : Number(kib) * KIB;
+  };
 }

@@ -83,6 +83,21 @@ describe('a program of an op', () => {
     expect(commandLines().filter((line) => line.includes(token))).toEqual([]);
   });
 
+  const python = (code) =>
+    `require('child_process').spawn('python3', ['-c', ${JSON.stringify(code)}]).on('exit', process.exit)`;
+  const within = (mib) => new ResourceWatch({ memoryBytes: mib * MIB, tasks: 1_000, allMemoryBytes: mib * MIB });
+
+  it.runIf(requires('python'))('is stopped when its shared mappings take too much memory', async () => {
+    const code =
+      'import mmap, time\nm = mmap.mmap(-1, 640 << 20)\nfor _ in range(640): m.write(b"x" * (1 << 20))\ntime.sleep(5)';
+    expect(await outcomeOf(python(code), { resources: within(256) })).toMatchObject({ code: 'memory_limit' });
+  });
+
+  it.runIf(requires('python'))('is charged once for the pages that its forks share', async () => {
+    const code = 'import os, time\nheld = b"x" * (100 << 20)\nos.fork()\nos.fork()\ntime.sleep(2)\nos._exit(7)';
+    expect(await outcomeOf(python(code), { resources: within(256) })).toBe(7);
+  });
+
   it('is stopped when it starts too many processes', async () => {
     const bomb =
       "for (let n = 0; n < 2_000; n++) require('child_process').spawn('sleep', ['20'], { detached: true, stdio: 'ignore' })";

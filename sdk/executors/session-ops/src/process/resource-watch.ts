@@ -3,10 +3,11 @@
  * process, or per user; this watch counts per op, with all processes that a program started, and over all ops of the
  * host. It also keeps every new process at the priority of the host. Threads are counted on Linux only.
  */
-import { hostMemoryBytes, processMark, processMemoryBytes, processTable } from '@reelhost/daemon/platform';
+import { hostMemoryBytes, processMark, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { lastPid } from './leftovers.js';
 import { markedProcesses } from './marker.js';
+import { MemoryGauge } from './memory-gauge.js';
 import { startedBefore } from './older-processes.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
 
@@ -16,6 +17,12 @@ export interface ResourceBounds {
   /** Processes and threads. */
   readonly tasks: number;
   readonly allMemoryBytes: number;
+}
+
+/** The bounds of one program, where they are not those of the watch. Either may be infinite. */
+export interface ProgramLimits extends Pick<ResourceBounds, 'memoryBytes' | 'tasks'> {
+  /** The size of its files that lie in memory. */
+  readonly fileBytes?: () => number;
 }
 
 /** Which bound was crossed, and by how much. */
@@ -40,6 +47,8 @@ const FULL_SCAN_EVERY = 240;
 interface Watched {
   readonly tree: ProcessTree;
   readonly priority: Priority | 'normal';
+  readonly limits: ProgramLimits;
+  readonly gauge: MemoryGauge;
   /** As of the last scan. */
   members: readonly number[];
   threads: number;
@@ -66,8 +75,17 @@ export class ResourceWatch {
     tree: ProcessTree,
     onBreach: (breach: ResourceBreach) => void,
     priority: Watched['priority'] = this.priority,
+    limits: ProgramLimits = this.bounds,
   ): () => void {
-    const watched = { tree, priority, onBreach, members: [], threads: 0 };
+    const watched = {
+      tree,
+      priority,
+      limits,
+      gauge: new MemoryGauge(limits.fileBytes),
+      onBreach,
+      members: [],
+      threads: 0,
+    };
     this.#watched.add(watched);
     this.#unrelated.clear();
     this.#lastPids = [0, 0];
@@ -121,19 +139,30 @@ export class ResourceWatch {
   }
 
   #enforce(): void {
-    const { memoryBytes, tasks, allMemoryBytes } = this.bounds;
-    let all = 0;
-    let largest: { watched: Watched; memory: number } | undefined;
     for (const watched of [...this.#watched]) {
-      const { members, threads } = watched;
-      const memory = processMemoryBytes(members);
-      all += memory;
-      if (memory > (largest?.memory ?? 0)) largest = { watched, memory };
-      if (threads > tasks) this.#report(watched, { bound: 'tasks', used: threads, allowed: tasks });
-      else if (memory > memoryBytes) this.#report(watched, { bound: 'memory', used: memory, allowed: memoryBytes });
+      const { members, threads, limits, gauge } = watched;
+      gauge.poll(members);
+      if (threads > limits.tasks) this.#report(watched, { bound: 'tasks', used: threads, allowed: limits.tasks });
+      else if (gauge.atMost > limits.memoryBytes) {
+        const used = gauge.confirm(limits.memoryBytes);
+        if (used > limits.memoryBytes) this.#report(watched, { bound: 'memory', used, allowed: limits.memoryBytes });
+      }
     }
-    if (all > allMemoryBytes && largest !== undefined)
-      this.#report(largest.watched, { bound: 'memory', used: all, allowed: allMemoryBytes });
+    this.#enforceTotal();
+  }
+
+  /** Ends the largest of the programs that have a memory limit, if they need too much together. */
+  #enforceTotal(): void {
+    const limited = [...this.#watched].filter(({ limits }) => Number.isFinite(limits.memoryBytes));
+    const raised = limited.flatMap(({ limits }) => (limits === this.bounds ? [] : limits.memoryBytes));
+    const allowed = Math.max(this.bounds.allMemoryBytes, ...raised);
+    if (limited.reduce((sum, { gauge }) => sum + gauge.atMost, 0) <= allowed) return;
+    const recent = limited.reduce((sum, { gauge }) => sum + gauge.confirm(Number.POSITIVE_INFINITY), 0);
+    if (recent <= allowed) return;
+    const sizes = limited.map(({ gauge }) => gauge.confirm(0));
+    const used = sizes.reduce((sum, size) => sum + size, 0);
+    const largest = limited[sizes.indexOf(Math.max(...sizes))];
+    if (used > allowed && largest !== undefined) this.#report(largest, { bound: 'memory', used, allowed });
   }
 
   #report(watched: Watched, breach: ResourceBreach): void {

@@ -1,0 +1,41 @@
+/**
+ * Measures the memory of one process tree. The cheap figure counts a shared page once for each process, so it only shows
+ * that a tree is within a limit. A breach needs the exact figure, which takes long for a large tree.
+ */
+import { proportionalMemory } from '@reelhost/daemon/internal';
+import { processMemoryBytes } from '@reelhost/daemon/platform';
+
+/** An exact figure is reused for this many times as long as it took, so that measuring stays a small part of the work. */
+const REUSE_FACTOR = 10;
+/** A write to a page that a fork shares takes memory without changing the cheap figure. */
+const MAX_REUSE_MS = 2_000;
+
+export class MemoryGauge {
+  /** The cheap figure of the last poll, in bytes. */
+  atMost = 0;
+  #members: readonly number[] = [];
+  #exact: { readonly bytes: number; readonly atMost: number; readonly until: number } | undefined;
+
+  /** @param fileBytes the size of the tree's files that lie in memory */
+  constructor(private readonly fileBytes: () => number = () => 0) {}
+
+  poll(members: readonly number[]): void {
+    this.#members = members;
+    this.atMost = processMemoryBytes(members) + this.fileBytes();
+  }
+
+  /** The tree's memory in bytes. A figure above `limitBytes` is always measured anew; a lower one may be an estimate. */
+  confirm(limitBytes: number): number {
+    const startedAt = performance.now();
+    if (this.#exact !== undefined && startedAt < this.#exact.until) {
+      const estimate = this.#exact.bytes + Math.max(0, this.atMost - this.#exact.atMost);
+      if (estimate <= limitBytes) return estimate;
+    }
+    const { privateBytes, sharedBytes } = proportionalMemory(this.#members);
+    // A mapped file of /dev/shm is in both figures.
+    const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
+    const now = performance.now();
+    this.#exact = { bytes, atMost: this.atMost, until: now + Math.min(MAX_REUSE_MS, (now - startedAt) * REUSE_FACTOR) };
+    return bytes;
+  }
+}
