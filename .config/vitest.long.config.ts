@@ -4,7 +4,7 @@ import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
 /** Files that take about a minute or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
-  linuxes packed-install chunk-recipe real-media remotion workflow demo parity inputs grammar workspace-session large-transfers
+  linuxes packed-install chunk-recipe real-media remotion task-sandbox workflow demo parity inputs grammar workspace-session large-transfers
   fleet-day fleet-guide fleet-round fleet-tasks real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
   hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
   power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project`

@@ -16,6 +16,7 @@ import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
 import { expandHome, type HostPaths } from './paths.js';
 import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
+import { grantProblems } from './task-sandbox.js';
 import { asMeant } from './typed-text.js';
 import type { ProcessConfig, WatchConfig } from './work-tables.js';
 
@@ -95,7 +96,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       ca_file: ca_file === undefined ? stored.caFile : absolute(ca_file),
     };
   };
-  return {
+  const config: UpConfig = {
     ...rest,
     file,
     stateDir: state_dir === undefined ? places.stateDir : absolute(state_dir),
@@ -122,6 +123,9 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     executor: executor.map((block) => ({ ...placed(block), command: block.command?.map(withHome) })),
     task: task.map((block) => ({ ...placed(block), ...gatewayFiles(block) })),
   };
+  const refused = grantProblems(config);
+  if (refused.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${refused.join('\n  ')}`);
+  return config;
 }
 
 /** @throws CommandError badConfig for blocks with a gateway for which this host has no token */
@@ -152,7 +156,7 @@ function describe(issue: z.core.$ZodIssue): string {
     .map((key, at) => (typeof key === 'number' ? `[${key}]` : `${at === 0 ? '' : '.'}${String(key)}`))
     .join('');
   if (issue.code === 'unrecognized_keys') {
-    const known = keysOf(issue.path[0]);
+    const known = issue.path.at(-1) === 'sandbox' ? ['read'] : keysOf(issue.path[0]);
     return issue.keys
       .map((key) => {
         const meant = nearest(key, known);

@@ -19,6 +19,9 @@ const PROGRAM_KEYS = [
   'outputs',
   'max_stdout_bytes',
   'cpu_priority',
+  'sandbox',
+  'max_memory_gib',
+  'max_processes',
   'offer',
 ] as const;
 /** As a gateway or a sender generates it. */
@@ -138,7 +141,7 @@ export function checkOffers({ broker, bridge, task, executor }: OfferingHost, co
     const refuse = (message: string): void => context.addIssue({ code: 'custom', path, message });
     bytes += Buffer.byteLength(JSON.stringify(allowed));
     if (bridge?.enabled === true && bridge.platform_url !== undefined)
-      refuse('needs a reelhost gateway, because the program has no sandbox; this host works for ReelBolt');
+      refuse('needs a reelhost gateway, whose senders you choose; this host works for ReelBolt');
     else if (!broker.enabled) refuse('needs broker.enabled = true');
     else if (path[0] === 'executor' && task.some((block) => block.name === name))
       refuse(`${name} is also the name of a [[task]]`);

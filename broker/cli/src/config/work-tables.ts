@@ -19,6 +19,13 @@ const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
 const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
 
+const SANDBOX = 'must be true, false or a table such as { read = ["~/.cache/whisper"] }';
+const NO_SANDBOX =
+  'an [[executor]] cannot be confined: through its socket it could queue an unconfined task and read the result; use a [[task]]';
+const MEMORY = 'must be a number of GiB above 0, such as 0.5';
+
+const Sandbox = z.union([z.boolean(), z.strictObject({ read: z.array(Argument.min(1)).default([]) })], SANDBOX);
+
 const Uses = z.unknown().transform((value, context): ResourceCounts => {
   const counts = readUses(value);
   if (typeof counts !== 'string') return counts;
@@ -66,6 +73,7 @@ export const Executor = z
     offer_args: OfferArgs.optional(),
     /** The offered tasks may run twice, although the executor does not declare that. */
     idempotent: z.boolean().optional(),
+    sandbox: z.never(NO_SANDBOX).optional(),
     ...Process.shape,
   })
   .superRefine((block, context) => {
@@ -103,6 +111,16 @@ export const Task = z
     /** The variables that `submit --env` may set, beside those of `pass_env`. */
     allow_env: z.array(Variable).default([]),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
+    /** Unset differs from false only for `doctor`, which then may suggest it. */
+    sandbox: Sandbox.optional(),
+    /** Of a job's whole process tree. */
+    max_memory_gib: z
+      .number(MEMORY)
+      .positive(MEMORY)
+      .lt(2 ** 20, MEMORY)
+      .optional(),
+    /** Its processes and threads. */
+    max_processes: z.int().min(1).max(4_194_304).optional(),
     /** The host's gateway may run it. */
     offer: z.boolean('must be true or false, without quotes').optional(),
     offer_args: OfferArgs.optional(),

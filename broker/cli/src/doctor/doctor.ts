@@ -27,6 +27,7 @@ import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-che
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 import { checkOffers } from './offer-checks.js';
+import { checkTaskSandboxes } from './sandbox-checks.js';
 import { checkSenders } from './sender-checks.js';
 import { checkSharedSocket } from './shared-socket-check.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
@@ -65,6 +66,7 @@ export async function doctor(
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
     ...offers,
+    ...(await checkTaskSandboxes(config)),
     ...(await checkSenders(config, places.config)),
     ...(await checkModel(config, host.bridge)),
     ...bencher,

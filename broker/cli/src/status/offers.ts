@@ -35,7 +35,7 @@ export function offerWarnings(offers: readonly OfferStatus[]): (Trouble & { read
 }
 
 /** For example `task ocr (lang: eng, deu), without a sandbox`. */
-export function describeOffer({ task, args }: Omit<OfferState, 'problem'>): string {
+export function describeOffer({ task, args, sandbox }: Omit<OfferState, 'problem'>): string {
   const choices = Object.entries(args).map(([name, values]) => `${name}: ${values.join(', ')}`);
-  return `task ${task}${choices.length === 0 ? '' : ` (${choices.join('; ')})`}, without a sandbox`;
+  return `task ${task}${choices.length === 0 ? '' : ` (${choices.join('; ')})`}, ${sandbox ? 'in' : 'without'} a sandbox`;
 }

@@ -21,6 +21,7 @@ import { digestOf } from '../config/config-source.js';
 import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../config/part.js';
+import { sandboxOf } from '../config/task-sandbox.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
 
@@ -101,6 +102,7 @@ export function offersOf(config: UpConfig): Offer[] {
     executors,
     args: block.offer_args ?? {},
     isIdempotent: block.idempotent === true,
+    ...(block.sandbox && { sandbox: true }),
   });
   const namesOf = (wanted: ExecutorConfig): string[] =>
     processesOf(config).flatMap(({ block, name }) => (block === wanted ? brokerName(name) : []));
@@ -242,6 +244,7 @@ export function ownArgs({ name, args, gpu }: UpConfig['executor'][number], { bri
 
 function planTask(block: TaskConfig, host: Host): PartPlan {
   const base = planProcess(block, `task:${block.name}`, host);
+  const sandbox = sandboxOf(block, host.config);
   // Only their names, because a value may hold a secret.
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
   // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
@@ -266,6 +269,9 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
       ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
       ...flag('--stdin', block.stdin),
+      ...flag('--sandbox', sandbox && JSON.stringify(sandbox)),
+      ...flag('--max-memory-gib', block.max_memory_gib),
+      ...flag('--max-processes', block.max_processes),
       ...flag('--fill-env', filled.join(',') || undefined),
       '--',
       ...block.command,

@@ -10,9 +10,11 @@ export interface Offer {
   readonly args: Readonly<Record<string, readonly OfferedValue[]>>;
   /** The configuration says so. Otherwise the executor must declare it. */
   readonly isIdempotent: boolean;
+  /** Set if the task runs in a sandbox. */
+  readonly sandbox?: true | undefined;
 }
 
-export interface OfferState extends Pick<Offer, 'task' | 'args'> {
+export interface OfferState extends Pick<Offer, 'task' | 'args' | 'sandbox'> {
   /** Why the gateway does not get it now. */
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
@@ -25,7 +27,12 @@ interface Server {
 
 /** Which offers the executors in this registry can fulfil. One on standby counts. */
 export function offerStates(offers: readonly Offer[], runtimes: readonly Server[]): OfferState[] {
-  return offers.map((offer) => ({ task: offer.task, args: offer.args, problem: problemOf(offer, runtimes) }));
+  return offers.map((offer) => ({
+    task: offer.task,
+    args: offer.args,
+    ...(offer.sandbox && { sandbox: true as const }),
+    problem: problemOf(offer, runtimes),
+  }));
 }
 
 function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly Server[]): OfferState['problem'] {

@@ -11,10 +11,13 @@ import {
   type TaskDefinition,
   TaskError,
 } from '@reelhost/sdk';
+import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { Capture } from './capture.js';
-import { type CommandTemplate, launchOf } from './launch.js';
+import { type CommandTemplate, type Launch, launchOf } from './launch.js';
+import { runLimited, type TaskHost } from './limited-run.js';
 import { flushRun } from './output-flush.js';
-import { type CommandHost, runProgram } from './program-run.js';
+import { runProgram } from './program-run.js';
+import type { JobSandbox } from './sandbox/job-sandbox.js';
 import { ScriptPool } from './script-pool.js';
 import { NO_DIRECTORY } from './start-command.js';
 
@@ -22,6 +25,16 @@ export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
   readonly maxStdoutBytes: number;
   readonly idempotent: boolean;
+  /** Always set with a sandbox. */
+  readonly limits: ProgramLimits | undefined;
+}
+
+interface JobRun {
+  readonly task: CommandTask;
+  readonly host: TaskHost;
+  readonly scripts: ScriptPool;
+  readonly capture: Capture;
+  readonly launch: Launch;
 }
 
 const START_PROBLEMS: Readonly<Record<string, string>> = {
@@ -30,7 +43,7 @@ const START_PROBLEMS: Readonly<Record<string, string>> = {
   E2BIG: 'the arguments are too long; pass large values in a file',
 };
 
-export function commandTask(task: CommandTask, host: CommandHost): TaskDefinition {
+export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
   const placeholders = placeholdersOf(task.templates);
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
@@ -56,15 +69,27 @@ export function commandTask(task: CommandTask, host: CommandHost): TaskDefinitio
   };
 }
 
-async function runJob(
-  task: CommandTask,
-  host: CommandHost,
-  scripts: ScriptPool,
-  given: TaskContext,
-): Promise<JsonObject> {
+async function runJob(task: CommandTask, host: TaskHost, scripts: ScriptPool, given: TaskContext): Promise<JsonObject> {
   const capture = new Capture(task.maxStdoutBytes, given);
   const { job } = capture;
   const launch = await launchOf(task, host.env, job);
+  const run = { task, host, scripts, capture, launch };
+  if (task.sandbox === undefined) return runLaunched(run, undefined);
+  // Imported on use: each job forks this process, in a time that grows with its memory.
+  const { JobSandbox } = await import('./sandbox/job-sandbox.js');
+  const limits = task.limits ?? host.resources.bounds;
+  const sandbox = new JobSandbox({ ...task, sandbox: task.sandbox }, limits, launch, job, scripts.run);
+  try {
+    if (!(await sandbox.prepare(host))) throw startError(launch, NO_DIRECTORY);
+    return await runLaunched({ ...run, task: { ...task, limits } }, sandbox);
+  } finally {
+    await sandbox.close();
+  }
+}
+
+async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promise<JsonObject> {
+  const { task, host, scripts, capture, launch } = run;
+  const { job } = capture;
   const name = basename(launch.program);
   let isHeld = false;
   const progress = (report: ProgressReport): void => {
@@ -72,40 +97,51 @@ async function runJob(
     job.progress(report);
   };
   const isChanged = watchChanges();
-  const outcome = await runProgram(host, job, progress, launch, {
-    onStdout: (chunk) => capture.stdout(chunk),
-    onStderr(chunk) {
+  const readers = {
+    onStdout: (chunk: Buffer): void => capture.stdout(chunk),
+    onStderr(chunk: Buffer): void {
       if (launch.mergeOutput === true) capture.merged(chunk);
       else capture.stderr(chunk);
       // Output that was still in the pipe must not restart the clock of a suspended job.
       if (!isHeld) progress(progressOf(name, capture.latestLine));
     },
-  });
-  capture.end();
-  if (outcome.kind === 'not_started') {
-    const unstarted = { details: { notStarted: true } };
-    if (outcome.code === NO_DIRECTORY)
-      throw new TaskError(
-        'command_failed',
-        `${name} cannot start: its working directory ${launch.cwd} is not accessible`,
-        unstarted,
-      );
-    const problem = START_PROBLEMS[outcome.code] ?? outcome.code;
-    throw new TaskError('command_failed', `${launch.program} cannot start: ${problem}`, unstarted);
-  }
+  };
+  const { limits } = task;
+  const running =
+    limits === undefined
+      ? runProgram(host, job, progress, launch, readers)
+      : runLimited(host, job, progress, launch, readers, { limits, sandbox });
+  const outcome = await running.finally(() => capture.end());
+  if (outcome.kind === 'not_started') throw startError(launch, outcome.code);
   // A program may answer SIGTERM with exit code 0, although its work is incomplete.
   if (outcome.stopped !== null) throw job.signal.reason;
-  const { exitCode, signal, warnings } = outcome;
+  const { exitCode, signal } = outcome;
   if (exitCode === 0) {
     await capture.flush();
-    await flushRun({ ...launch, isChanged }, job, scripts);
+    if (sandbox === undefined) await flushRun({ ...launch, isChanged }, job, scripts);
+    const losses = (await sandbox?.deliver()) ?? [];
+    for (const loss of losses) job.log.warn(loss);
+    const warnings = [...outcome.warnings, ...losses];
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
   const { latestLine } = capture;
-  throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}`, {
-    details: { exitCode, ...(signal !== null && { signal }), ...capture.tails() },
+  const tails = capture.tails();
+  const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
+  // Unlike a warning, this reaches neither the job's output nor its sender.
+  if (hint !== undefined) job.log.info(hint);
+  const where = sandbox === undefined ? '' : ' (it ran in a sandbox)';
+  throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}`, {
+    details: { exitCode, ...(signal !== null && { signal }), ...tails },
   });
+}
+
+function startError({ program, cwd }: Launch, code: string): TaskError {
+  const message =
+    code === NO_DIRECTORY
+      ? `${basename(program)} cannot start: its working directory ${cwd} is not accessible`
+      : `${program} cannot start: ${START_PROBLEMS[code] ?? code}`;
+  return new TaskError('command_failed', message, { details: { notStarted: true } });
 }
 
 function progressOf(stage: string, line: string): ProgressReport {

@@ -6,11 +6,13 @@ import {
   type OrderedCommand,
   runScript,
   stateDirOf,
+  type TaskSandbox,
   TWO_INPUTS,
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
+import { pathOf } from './job-paths.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 
 export interface CommandTemplate {
@@ -27,6 +29,13 @@ export interface CommandTemplate {
   /** Templates of variables, by name. */
   readonly variables: Readonly<Record<string, string>>;
   readonly stdin: AfterPlaceholder | undefined;
+  readonly sandbox: TaskSandbox | undefined;
+}
+
+/** The absolute paths that a job's values open to its sandbox. */
+export interface JobFiles {
+  readonly inputs?: readonly string[];
+  readonly out?: string | undefined;
 }
 
 export interface Launch {
@@ -45,10 +54,14 @@ export interface Launch {
   readonly words: readonly string[];
   /** Absolute paths. Undefined if none are declared. */
   readonly outputs: readonly string[] | undefined;
+  /** Only for a task with a sandbox. */
+  readonly files?: JobFiles;
 }
 
 type Program = Omit<Launch, 'env' | 'stdin'>;
 
+/** The arguments whose values a sandboxed program may read. */
+const INPUT_NAMES: readonly string[] = ['file'];
 const OWN_UMASK = process.umask();
 
 /** @throws TaskError `invalid_args`, `no_order` */
@@ -87,13 +100,23 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const { program, templates } = task;
   const cwd = task.workingDir ?? job.cwd ?? task.startDir;
   const ofJob = await jobValues([...templates, ...(task.outputs ?? [])], job);
-  const values = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
+  const given = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
+  const paths = task.sandbox === undefined ? {} : sandboxPaths(templates, given, job.cwd ?? cwd);
+  const values = { ...given, ...paths };
   const argv = fillArguments(templates, values, job.cwd ?? cwd);
   const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
   // The broker has applied its own umask, but this process may have a stricter one.
   const umask = job.isForeign && job.umask !== undefined ? job.umask | OWN_UMASK : job.umask;
-  return { program, argv, cwd, umask, words, outputs };
+  const files = { inputs: INPUT_NAMES.flatMap((name) => paths[name] ?? []), out: paths['out'] };
+  return { program, argv, cwd, umask, words, outputs, files };
+}
+
+/** The inputs and `out` as absolute paths, if the command has their placeholders. */
+function sandboxPaths(templates: readonly string[], values: Values, directory: string): Record<string, string> {
+  const used = placeholdersOf(templates);
+  const names = [...INPUT_NAMES, 'out'].filter((name) => used.includes(name) && Object.hasOwn(values, name));
+  return Object.fromEntries(names.map((name) => [name, pathOf(name, values[name], directory)]));
 }
 
 /** Nothing is filled in. */

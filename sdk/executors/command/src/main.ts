@@ -1,6 +1,7 @@
 /** `reelhost executor command`: serves one program as a task, or under `reelhost up` all tasks of the host. */
 import { getPriority, setPriority } from 'node:os';
 import type { Logger } from '@reelhost/daemon';
+import type { CheckResult } from '@reelhost/daemon/host-check';
 import { FLEET_FLAGS, SHARED_FLAG } from '@reelhost/daemon/internal';
 import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
@@ -26,6 +27,15 @@ export async function run(argv: readonly string[]): Promise<number> {
     logLevel: ({ options }) => options['log-level'],
     serve: serveAlone,
   });
+}
+
+/** The check of `reelhost doctor` for a task with a sandbox. It is not part of the compatibility promise. */
+export async function checkSandbox(
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>,
+  cwd: string | undefined,
+): Promise<CheckResult | undefined> {
+  return (await import('./sandbox/host-checks.js')).checkSandbox(argv, env, cwd);
 }
 
 async function serveAlone(invocation: Invocation, log: Logger): Promise<void> {

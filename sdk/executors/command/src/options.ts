@@ -1,6 +1,6 @@
 /** The command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
 import { homedir } from 'node:os';
-import { resolve } from 'node:path';
+import { isAbsolute, resolve } from 'node:path';
 import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
 import {
   type AfterPlaceholder,
@@ -8,6 +8,7 @@ import {
   programProblem,
   readStdinPlaceholder,
   STDIN_RULE,
+  type TaskSandbox,
 } from '@reelhost/daemon/internal';
 import {
   anyText,
@@ -22,12 +23,16 @@ import {
 } from '@reelhost/session-ops/options';
 import { parseValues, type Values } from './arguments.js';
 import type { CommandTask } from './command-task.js';
+import { limitsOf } from './job-limits.js';
 
 /** Fits into a result even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
 
 /** The longest timeout of a job: 100 years. */
 const MAX_TIMEOUT_SEC = 3_153_600_000;
+
+/** The most that Linux allows. */
+const MAX_PROCESSES = 4_194_304;
 
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', read: anyText },
@@ -54,6 +59,13 @@ const OPTIONS = {
   },
   stdin: { value: 'PLACEHOLDER', help: 'standard input from dependencies, such as {after.stdout}', read: readStdin },
   'fill-env': { value: 'NAMES', help: 'variables whose {uses.…} and {after.…} are filled', read: anyText },
+  sandbox: {
+    value: 'JSON',
+    help: 'confine the program: true, or {"read": [absolute paths], "variables": [names]}',
+    read: readSandbox,
+  },
+  'max-memory-gib': { value: 'N', help: "limit for the memory of a job's processes", read: positiveNumber },
+  'max-processes': { value: 'N', help: "limit for a job's processes and threads", read: wholeNumber(1, MAX_PROCESSES) },
   priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
   socket: SESSION_OPTIONS.socket,
   'state-dir': SESSION_OPTIONS['state-dir'],
@@ -95,6 +107,9 @@ export function readInvocation(
   if (stray !== undefined) throw new UsageError(`defaults has "${stray}", but the command has no {${stray}}`);
   const [program = '', ...templates] = command;
   const workingDir = folder === undefined ? undefined : resolve(folder);
+  const ofHost = { home: homedir(), state: options['state-dir'], socket: options.socket };
+  const sandbox = options.sandbox && { ...options.sandbox, places: options.sandbox.places ?? ofHost };
+  if (isOrdered && sandbox !== undefined) throw new UsageError('--sandbox needs a command');
   const task: CommandTask = {
     program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
     templates,
@@ -107,6 +122,8 @@ export function readInvocation(
     outputs: options.outputs,
     variables: Object.fromEntries(options['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
     stdin: options.stdin,
+    sandbox,
+    limits: limitsOf(options['max-memory-gib'], options['max-processes'], sandbox !== undefined),
   };
   if (!flags.includes('--check')) return { name, task, options };
   const fault = isOrdered ? null : programProblem(task.program, env['PATH'], workingDir);
@@ -124,6 +141,22 @@ function readOutputs(json: string): string[] {
   const paths: unknown = json.trimStart().startsWith('[') ? JSON.parse(json) : undefined;
   if (Array.isArray(paths) && paths.every((path) => typeof path === 'string')) return paths;
   throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
+}
+
+/** `up` adds `places` and `secrets`. */
+function readSandbox(json: string): Omit<TaskSandbox, 'places'> & Partial<TaskSandbox> {
+  const isObject = json.trimStart().startsWith('{');
+  const { read = [], variables = [], secrets = [], places, ...unknown } = isObject ? JSON.parse(json) : {};
+  const isList = (list: unknown): boolean => Array.isArray(list) && list.every((each) => typeof each === 'string');
+  const isValid = [read, variables, secrets].every(isList) && Object.keys(unknown).length === 0;
+  if ((isObject || json === 'true') && isValid && [...read, ...secrets].every((path) => isAbsolute(path)))
+    return { read, variables, secrets, places };
+  throw new UsageError('must be true, or an object such as {"read": ["/opt/models"]}');
+}
+
+function positiveNumber(text: string): number {
+  if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);
+  throw new UsageError('must be a number above 0, such as 0.5');
 }
 
 function readStdin(text: string): AfterPlaceholder {

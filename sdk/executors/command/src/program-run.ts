@@ -31,17 +31,23 @@ const KILL_AFTER_STOPPING_MS = 2_000;
 const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
 
-/** With `mergeOutput`, `onStderr` gets both streams. */
+/** Undefined for the normal priority. */
+export function priorityOf(host: CommandHost, job: TaskContext): Priority | undefined {
+  const wanted = job.stepRules?.cpu_priority ?? host.priority;
+  return wanted === 'normal' ? undefined : wanted;
+}
+
+/** With `mergeOutput`, `onStderr` gets both streams. `run` may add limits and a sandbox to the request. */
 export async function runProgram(
   host: CommandHost,
   job: CapturedJob,
   progress: TaskContext['progress'],
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
+  run: typeof runChild = runChild,
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
-  const wanted = job.stepRules?.cpu_priority ?? host.priority;
-  const priority = wanted === 'normal' ? undefined : wanted;
+  const priority = priorityOf(host, job);
   const start = await startCommand(launch, priority, job.signal);
   if (start === undefined) return { kind: 'not_started', code: NO_DIRECTORY, message: '', warnings: [] };
   const { program, argv, isNiced } = start;
@@ -95,7 +101,7 @@ export async function runProgram(
       });
     },
   };
-  const outcome = await runChild(request, host.guardian);
+  const outcome = await run(request, host.guardian);
   release?.();
   await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);

@@ -5,11 +5,12 @@ import { ownVersion } from '@reelhost/daemon/own-version';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
+import { ResourceWatch, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { commandTask } from './command-task.js';
+import type { TaskHost } from './limited-run.js';
 import type { Invocation } from './options.js';
 import { PipePool } from './output-pipes.js';
-import type { CommandHost } from './program-run.js';
 
 /** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
@@ -27,6 +28,7 @@ export class TaskProcess {
   readonly #guardian = createGuardian(this.#owner, true);
   readonly #nextMarker = markerSequence(this.#owner);
   readonly #pipes = new PipePool();
+  readonly #resources = new ResourceWatch(resourceBounds());
   readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;
   /** By state directory. */
   readonly #holds = new Map<string | undefined, { readonly hold: WorkHold; close(): void }>();
@@ -53,12 +55,14 @@ export class TaskProcess {
         .then(() => programProblem(task.program, env['PATH'], task.workingDir))
         .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
         .catch(() => undefined);
-    const host: CommandHost = {
+    const host: TaskHost = {
       env,
       priority: options.priority,
       hold: this.#holdOf(options['state-dir']),
       guardian: this.#guardian,
       pipes: this.#pipes,
+      resources: this.#resources,
+      socket: options.socket,
       nextMarker: this.#nextMarker,
     };
     const executor = createExecutor({

@@ -5,6 +5,7 @@ export { familyOf, INSTALLERS, sandboxAdvice } from './sandbox/advice.js';
 export * from './sandbox/bubblewrap.js';
 export * from './sandbox/call-filter.js';
 export * from './sandbox/call-numbers.js';
+export { SANDBOX_FDS } from './sandbox/sandbox-link.js';
 export * from './sandbox/system-paths.js';
 export { unpin } from './session/unpin.js';
 export { readWhole, writeWhole } from './session/whole-file.js';

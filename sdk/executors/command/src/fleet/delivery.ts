@@ -4,8 +4,9 @@
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync, type Stats } from 'node:fs';
-import { access, chmod, constants, lstat, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import { access, chmod, constants, lstat, readdir, realpath, rename, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
@@ -45,20 +46,25 @@ export class Delivery {
     this.#folder = await realpath(this.#folder);
     await access(`${this.#folder}/.`, constants.W_OK);
     const left = (await entryAt(this.#hidden))?.isDirectory() ? await readdir(this.#hidden).catch(() => []) : [];
-    for (const name of left)
-      if (!name.startsWith(PROCESS_ID)) await rm(`${this.#hidden}/${name}`, { recursive: true, force: true });
+    for (const name of left) if (!name.startsWith(PROCESS_ID)) await removeTree(`${this.#hidden}/${name}`);
     await this.discard();
+  }
+
+  /** Makes the empty folder in which the outputs wait, and returns its path. @throws TaskError `output_blocked` */
+  async open(): Promise<string> {
+    await this.discard();
+    if ((await entryAt(this.#hidden))?.isSymbolicLink())
+      throw new TaskError('output_blocked', `the outputs cannot wait in ${this.#hidden}: it is a link`);
+    // Synchronous, so that another job with the same `out` cannot remove the parent in between.
+    mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
+    return this.#partial;
   }
 
   /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws */
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
-    await this.discard();
-    if ((await entryAt(this.#hidden))?.isSymbolicLink())
-      throw new TaskError('output_blocked', `the outputs cannot wait in ${this.#hidden}: it is a link`);
-    // Synchronous, so that another job with the same `out` cannot remove the parent in between.
-    mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
+    await this.open();
     const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
       if (file === undefined) makeFolder(to);
       else if ((await session.publish(file.path, to)).bytes !== file.bytes)
@@ -87,7 +93,7 @@ export class Delivery {
   }
 
   async discard(): Promise<void> {
-    await rm(this.#partial, { recursive: true, force: true });
+    await removeTree(this.#partial);
     try {
       rmdirSync(this.#hidden);
     } catch {

@@ -1,15 +1,14 @@
 /** Prepares what an offered task has written for `publish`. It follows no link, so nothing else of this host is sent. */
-import { isUtf8 } from 'node:buffer';
 import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushTree, MAX_DEPTH, outputDirOf, readOutput, stateDirOf } from '@reelhost/daemon/internal';
-import { type JobOutcome, redactLine, type TaskContext, TaskError } from '@reelhost/sdk';
+import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { fieldsOf, MAX_OUTPUTS, type Output, type TaskReply } from './task-op.js';
+import { shortList, sortOutputs } from './output-rule.js';
+import { fieldsOf, type Output, type TaskReply } from './task-op.js';
 
 const STDERR_TAIL_BYTES = 16_384;
-const MAX_IGNORED = 20;
 
 export interface RunPlace {
   readonly sessionDir: string;
@@ -26,35 +25,17 @@ export async function collectOutputs(
   { sessionDir, home, outDir, cwd }: RunPlace,
   out: string | undefined,
 ): Promise<Pick<TaskReply, 'outputs' | 'ignored'>> {
-  const entries: TreeEntry[] = [];
-  const bounds = { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH };
-  await walkTree(outDir, bounds, (entry) => void entries.push(entry));
+  const written = await sortOutputs(outDir, out);
   const outputs: Output[] = [];
-  const ignored: string[] = [];
-  for (const { path, stats } of entries.sort((a, b) => (a.path < b.path ? -1 : 1))) {
-    const bytes = Buffer.from(path, 'latin1');
-    const name = bytes.toString();
-    if (out === undefined || !name.startsWith(out)) {
-      if (!name.includes('/')) ignored.push(name);
-    } else if (!stats.isFile() && !stats.isDirectory()) {
-      ignored.push(name);
-    } else {
-      if (!isUtf8(bytes))
-        throw new TaskError('invalid_output', `the name of the output ${JSON.stringify(name)} is not UTF-8`);
-      if (outputs.length === MAX_OUTPUTS)
-        throw new TaskError(
-          'output_too_large',
-          `the task has more than ${MAX_OUTPUTS} outputs; let it write an archive`,
-        );
-      const file = stats.isFile() && { path: `${home}/${outputs.length}`, bytes: stats.size };
-      if (file) await rename(join(outDir, name), join(sessionDir, file.path));
-      outputs.push({ suffix: name.slice(out.length), ...(file && { file }) });
-    }
+  for (const { name, stats } of written.outputs) {
+    const file = stats.isFile() && { path: `${home}/${outputs.length}`, bytes: stats.size };
+    if (file) await rename(join(outDir, name), join(sessionDir, file.path));
+    outputs.push({ suffix: name.slice(out?.length), ...(file && { file }) });
   }
+  const ignored = written.others.map(({ name }) => name);
   // A program may have removed its working directory.
   for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
-  const more = ignored.splice(MAX_IGNORED).length;
-  return { outputs, ignored: more === 0 ? ignored : [...ignored, `and ${more} more`] };
+  return { outputs, ignored: shortList(ignored) };
 }
 
 /** The end of the task's standard error, and its standard output if the outcome has only a part of it. */

@@ -129,9 +129,9 @@ function endOf(outcome: JobOutcome): Partial<TaskReply> {
   const { type, message, retryable, details } = outcome.error;
   const { exitCode, notStarted } = fieldsOf(details);
   if (outcome.state === 'cancelled') throw new TaskError('handed_back', "the host's owner has cancelled the task");
-  if (notStarted === true) throw new TaskError('program_unavailable', message);
   if (type.endsWith('_unavailable') || ['deadlock', 'disk_full', 'executor_lost', 'flush_failed'].includes(type))
     throw new TaskError(type, message, { retryable: true });
+  if (notStarted === true) throw new TaskError('program_unavailable', message);
   return {
     exitCode: Number(exitCode) || 1,
     stderrTail: message,

@@ -3,11 +3,12 @@
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
 import { access, constants, stat } from 'node:fs/promises';
-import { basename, isAbsolute } from 'node:path';
+import { basename } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { type Engine, EngineError, type MediaSession, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
+import { pathOf } from '../job-paths.js';
 import { Delivery } from './delivery.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, inputName, plainName, TaskReply } from './task-op.js';
@@ -72,8 +73,8 @@ async function sendAndDeliver(
   if (job.isForeign || job.sessionId !== undefined)
     throw new TaskError('owner_only', "only the host's owner can send its files to a gateway", { final: true });
   const { file: givenFile, out: givenOut, ...values } = { ...task.defaults, ...args };
-  const file = pathOf('file', givenFile, job);
-  const out = givenOut === undefined ? undefined : pathOf('out', givenOut, job);
+  const file = pathOf('file', givenFile, job.cwd);
+  const out = givenOut === undefined ? undefined : pathOf('out', givenOut, job.cwd);
   await requireFile(file);
   const request = { file: inputName(basename(file)), out: out && plainName(basename(out)), values };
   const delivery = out === undefined ? undefined : new Delivery(out, file, job);
@@ -87,18 +88,6 @@ async function sendAndDeliver(
   } finally {
     await delivery?.discard().catch(() => undefined);
   }
-}
-
-function pathOf(name: string, value: unknown, { cwd = process.cwd() }: TaskContext): string {
-  const text = typeof value === 'string' || typeof value === 'number' ? String(value) : '';
-  if (text.includes('\0') || /(?:^|\/)\.{0,2}$/.test(text)) {
-    const example = name === 'file' ? 'file=scans/a.png' : 'out=done/a';
-    throw new TaskError('invalid_args', `args.${name} must be a path that ends with a name, such as ${example}`, {
-      final: true,
-    });
-  }
-  // Not normalized: `link/..` keeps its meaning.
-  return isAbsolute(text) ? text : `${cwd}/${text}`;
 }
 
 async function requireFile(file: string): Promise<void> {

@@ -12,8 +12,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
-import type { Readable, Writable } from 'node:stream';
+import type { Duplex, Readable, Writable } from 'node:stream';
 import { awakeClock } from '@reelhost/daemon/internal';
+import { isTakenDown, SANDBOX_FDS, type SandboxLink, sandboxStdio } from '../sandbox/sandbox-link.js';
 import type { Guardian } from './guardian.js';
 import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
@@ -63,6 +64,8 @@ export interface ChildRequest {
   killAfterMs?: number;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
   leftovers?: LeftoverGrace;
+  /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
+  sandbox?: SandboxLink;
 }
 
 /** Why a run was stopped before its own end. */
@@ -94,7 +97,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const startedAt = awakeClock.now();
   if (request.signal?.aborted) return endedEarly('aborted');
 
-  const { leftovers } = request;
+  const { leftovers, sandbox } = request;
   const forksBefore = leftovers === undefined ? Number.NaN : countForks();
   let child: ReturnType<typeof launch>;
   const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
@@ -109,7 +112,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const { pid } = child;
   if (pid === undefined) return notStarted(await failure);
 
-  const tree: ProcessTree = { leader: pid, marker: request.marker, isTrusted: leftovers !== undefined };
+  const isTrusted = leftovers !== undefined && sandbox === undefined;
+  const tree: ProcessTree = { leader: pid, marker: request.marker, isTrusted };
   guardian?.watch(pid, request.marker);
   const onProgress = request.stdio?.onProgress;
   const pipes = [
@@ -141,10 +145,15 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     child.once('exit', (code, signal) => resolve({ code, signal }));
   });
   request.onStarted?.(pid, stop, tree);
+  const sockets = sandbox === undefined ? [] : [SANDBOX_FDS.info, SANDBOX_FDS.channel].map((fd) => socketAt(child, fd));
+  if (sockets[0] && sockets[1]) sandbox?.attend(sockets[0], sockets[1], tree);
   if (request.signal?.aborted) stop('aborted');
 
   const { code, signal } = await exit;
-  const isClear = leftovers !== undefined && hasLeftNothing(tree, forksBefore);
+  // A sandbox that still waits for its start ends with them.
+  for (const socket of sockets) socket.destroy();
+  const isClear =
+    leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
   // A stop still applies, so what is left has until its SIGKILL to write its last output.
   const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(tree, leftovers);
   exited = true;
@@ -201,6 +210,10 @@ function launch(request: ChildRequest): ChildProcess {
     while (stdio.length < PROGRESS_FD) stdio.push('ignore');
     stdio[PROGRESS_FD] = 'pipe';
   }
+  if (request.sandbox) {
+    while (stdio.length < SANDBOX_FDS.info) stdio.push('ignore');
+    stdio.push(...sandboxStdio(request.sandbox));
+  }
   const child = spawn(request.program, request.argv, {
     cwd: request.cwd,
     env: { ...request.env, [MARKER_VARIABLE]: request.marker },
@@ -215,6 +228,10 @@ function launch(request: ChildRequest): ChildProcess {
     pipe?.on('error', () => undefined).end(bytes);
   }
   return child;
+}
+
+function socketAt(child: ChildProcess, fd: number): Duplex {
+  return (child.stdio.at(fd) as Duplex).on('error', () => undefined);
 }
 
 function notStarted(error: unknown): ChildOutcome {

@@ -29,6 +29,8 @@ export interface ProcessTree {
   seen?: Map<number, string>;
   /** A trusted program may start a host on demand, which is its child but serves others too. */
   isTrusted?: boolean;
+  /** The first process of its sandbox. All others descend from it, whatever they do to their environment. */
+  init?: { readonly pid: number; readonly start: string };
   /** It has got SIGTERM. Its handler must run, so it is not suspended again. */
   isTerminating?: boolean;
   /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
@@ -45,7 +47,8 @@ export function treeMembers(
 ): number[] {
   if (!isProcOurs()) return [];
   tree.seen ??= new Map();
-  const { seen, leader } = tree;
+  const { seen, leader, init } = tree;
+  if (init !== undefined) seen.set(init.pid, init.start);
   const members = new Set(marked.filter(({ marker }) => marker.startsWith(tree.marker)).map(({ pid }) => pid));
   const children = new Map<number, number[]>();
   for (const [pid, { parent, group, start }] of table) {

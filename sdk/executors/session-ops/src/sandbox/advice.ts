@@ -11,13 +11,14 @@ export const INSTALLERS: Readonly<Record<string, string>> = {
 };
 const APPARMOR_PROFILE = 'bwrap-userns-restrict';
 
-/** Names what stands in the way of a sandbox. */
-export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root = ''): string {
+/** Names what stands in the way of a sandbox. `hasLandlock`: whether the profile can use that mechanism too. */
+export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root = '', hasLandlock = true): string {
   if (platform === 'darwin') return 'the macOS sandbox is untested; please report the output of "reelhost doctor"';
   if (platform !== 'linux') return 'there is no sandbox for this system';
   const has = (path: string): boolean => existsSync(root + path);
   // A container sees the sysctls of its host, but its own profile forbids user namespaces.
-  if (has('/.dockerenv') || has('/run/.containerenv') || has('/run/secrets/kubernetes.io')) {
+  const isContainer = has('/.dockerenv') || has('/run/.containerenv') || has('/run/secrets/kubernetes.io');
+  if (isContainer && hasLandlock) {
     return 'in a container use Landlock: util-linux 2.41 or newer in the image, and Linux 5.13 or newer with Landlock enabled';
   }
   const sysctl = (name: string): string => textOf(`${root}/proc/sys/${name.replace('.', '/')}`).trim();
@@ -40,9 +41,10 @@ export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root
       `load the AppArmor profile that allows bubblewrap ("${has(profile) ? '' : copy}sudo apparmor_parser -r ${profile}")`,
     );
   }
+  const otherwise = hasLandlock ? ', or install util-linux 2.41 or newer for Landlock' : '';
+  const inside = isContainer ? '; a container must allow user namespaces and a new /proc for that' : '';
   return (
-    steps.join(', then ') ||
-    'make "bwrap --unshare-all --ro-bind / / true" work for this user, or install util-linux 2.41 or newer for Landlock'
+    steps.join(', then ') || `make "bwrap --unshare-all --ro-bind / / true" work for this user${otherwise}${inside}`
   );
 }
 

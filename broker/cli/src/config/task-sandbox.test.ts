@@ -1,0 +1,61 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { planExecutors } from '../up/executor-plan.js';
+import { checkConfig } from './config.js';
+
+const root = realpathSync(mkdtempSync(join(tmpdir(), 'sandbox-keys-')));
+mkdirSync(join(root, 'config'));
+symlinkSync(homedir(), join(root, 'config/to-home'));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const places = {
+  mode: 'user',
+  config: `${root}/config/config.toml`,
+  stateDir: `${root}/state`,
+  socket: `${root}/run/s`,
+};
+const task = (keys: string) => `[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\n${keys}\n`;
+const flagsOf = (keys: string) => planExecutors(checkConfig(task(keys), places), 'info', {})[0].args;
+
+test.each([
+  [task('sandbox = { read = ["~"] }'), /task\[0\]\.sandbox\.read: .* contains the home/],
+  [task('sandbox = { read = ["/"] }'), /contains the home/],
+  [task('sandbox = { read = ["to-home"] }'), /contains the home/],
+  [task('sandbox = true\nworking_dir = "."'), /task\[0\]\.working_dir: .* contains reelhost's configuration/],
+  [task('sandbox = { read = ["../state"] }'), /contains reelhost's state/],
+  [task('sandbox = { read = ["../state/orders"] }'), /is a part of reelhost's state/],
+  [task('sandbox = { read = ["../run"] }'), /contains reelhost's socket/],
+  [task('sandbox = { read = ["/dev/dri"] }'), /processes or devices/],
+  [task('sandbox = "true"'), /sandbox: must be true, false or a table/],
+  [task('sandbox = { write = ["out"] }'), /sandbox\.write: unknown key/],
+  [task('max_memory_gib = 0'), /max_memory_gib: must be a number of GiB above 0/],
+  [
+    '[[executor]]\nname = "own"\ncommand = ["x"]\nsandbox = true',
+    /executor\[0\]\.sandbox: .*could queue an unconfined task/,
+  ],
+  [
+    '[[task]]\nname = "t"\ngateway = "https://g"\ntoken_file = "t"\nsandbox = true',
+    /sandbox: does not apply to a task with gateway/,
+  ],
+])('refuses %j', (text, message) => {
+  expect(() => checkConfig(text, places)).toThrow(message);
+});
+
+test('a task without the keys, or with sandbox = false, may run anywhere and gets no further flag', () => {
+  expect(flagsOf('working_dir = "~"').join(' ')).not.toMatch(/--sandbox|--max-(?:memory|processes)/);
+  expect(flagsOf('sandbox = false\nworking_dir = "~"')).toEqual(flagsOf('working_dir = "~"'));
+});
+
+test('the executor gets absolute paths, and the names of the variables without their values', () => {
+  const flags = flagsOf(
+    'sandbox = { read = ["~/models", "tools"] }\nenv = { A = "canary" }\npass_env = ["B"]\nallow_env = ["C"]',
+  );
+  expect(JSON.parse(flags[flags.indexOf('--sandbox') + 1])).toMatchObject({
+    read: [`${homedir()}/models`, `${root}/config/tools`],
+    variables: ['A', 'B', 'C'],
+    secrets: expect.arrayContaining(['/etc/reelhost']),
+  });
+  expect(flags.join(' ')).not.toContain('canary');
+});

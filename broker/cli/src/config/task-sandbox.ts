@@ -1,0 +1,86 @@
+/** The key `sandbox` of a `[[task]]`: what it may grant, and what the task's executor is told. docs/reference/task-sandbox.md */
+import { realpathSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/internal';
+import { expandHome } from './paths.js';
+import type { TaskConfig } from './work-tables.js';
+
+/** It is below `/etc`, which every sandbox shows. */
+const SYSTEM_CONFIG_FOLDER = '/etc/reelhost';
+
+/** The parts of a configuration that a sandbox must know. Its paths are absolute. */
+interface SandboxHost {
+  readonly file: string;
+  readonly source?: { readonly file: string };
+  readonly stateDir: string;
+  readonly socket: string;
+  readonly task: readonly TaskConfig[];
+  readonly watch: readonly { readonly token_file?: string | undefined }[];
+  readonly bridge?: Files<'device_key' | 'pool_credential_file'> | undefined;
+  readonly bencher?: Files<'key_file'> | undefined;
+  readonly model?: Files<'api_key_file'> | undefined;
+}
+
+type Files<Key extends string> = { readonly [Each in Key]?: string | undefined };
+
+/** Undefined for a task without a sandbox. */
+export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | undefined {
+  if (!block.sandbox) return undefined;
+  const { bridge, bencher, model } = host;
+  const folder = dirname(fileOf(host));
+  const secrets = [
+    SYSTEM_CONFIG_FOLDER,
+    basename(folder) === 'reelhost' ? folder : undefined,
+    join(folder, 'senders'),
+    // The executors' own sockets lie beside the main one.
+    dirname(host.socket),
+    bridge?.device_key,
+    bridge?.pool_credential_file,
+    bencher?.key_file,
+    model?.api_key_file,
+    ...[...host.task, ...host.watch].map(({ token_file }) => token_file),
+  ];
+  return {
+    read: readPaths(block, host),
+    variables: [...new Set([...Object.keys(block.env), ...block.pass_env, ...block.allow_env])],
+    places: placesOf(host),
+    secrets: [...new Set(secrets.filter((path) => path !== undefined))],
+  };
+}
+
+/** One line for each `read` or `working_dir` that would show what a sandbox must hide. */
+export function grantProblems(host: SandboxHost): string[] {
+  return host.task.flatMap((block, at) => {
+    if (!block.sandbox) return [];
+    const grants = readPaths(block, host).map((path) => ({ key: 'sandbox.read', path }));
+    if (block.working_dir !== undefined) grants.push({ key: 'working_dir', path: block.working_dir });
+    const given = placesOf(host);
+    const places = Object.fromEntries(Object.entries(given).map(([name, path]) => [name, real(path)]));
+    return grants.flatMap(({ key, path }) => {
+      const problem = grantProblem(real(path), { ...given, ...places });
+      return problem === undefined ? [] : `task[${at}].${key}: ${problem}`;
+    });
+  });
+}
+
+function readPaths({ sandbox }: TaskConfig, host: SandboxHost): string[] {
+  return typeof sandbox === 'object' ? sandbox.read.map((path) => expandHome(path, dirname(fileOf(host)))) : [];
+}
+
+function placesOf(host: SandboxHost): Record<keyof HostPlaces, string> {
+  return { home: homedir(), configuration: fileOf(host), state: host.stateDir, socket: host.socket };
+}
+
+function fileOf(host: SandboxHost): string {
+  return (host.source ?? host).file;
+}
+
+/** Resolves the links in as much of the path as exists. */
+function real(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return dirname(path) === path ? path : `${real(dirname(path)).replace(/\/$/, '')}/${basename(path)}`;
+  }
+}

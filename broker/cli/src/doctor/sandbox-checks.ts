@@ -1,0 +1,32 @@
+/** Tries the sandbox of each task that has one, and suggests one where strangers may choose a task's input. */
+import { type CheckResult, warn } from '@reelhost/daemon/host-check';
+import type { UpConfig } from '../config/config.js';
+import type { TaskConfig } from '../config/work-tables.js';
+import { planExecutors } from '../up/executor-plan.js';
+
+/** The words before the flags of a task's executor: the command's file, `executor` and `command`. */
+const LEADING_WORDS = 3;
+
+export async function checkTaskSandboxes(config: UpConfig | undefined): Promise<CheckResult[]> {
+  if (config === undefined) return [];
+  const results: CheckResult[] = [];
+  for (const block of config.task) {
+    const result = block.sandbox ? await trySandbox(block, config) : suggestSandbox(block, config);
+    if (result !== undefined) results.push(result);
+  }
+  return results;
+}
+
+async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<CheckResult | undefined> {
+  const plan = planExecutors(config, config.log_level, process.env).find((part) => part.name === `task ${name}`);
+  const { checkSandbox } = await import('@reelhost/executor-command/main');
+  return plan && checkSandbox(plan.args.slice(LEADING_WORDS), plan.env, plan.workingDir);
+}
+
+function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
+  const isWatched = watch.some(({ task }) => task === name);
+  if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;
+  const source = offer === true ? 'files that senders choose' : 'the files of a watched folder';
+  const fix = 'add sandbox = true to its [[task]], or sandbox = false if you trust those files';
+  return warn('task_sandbox', `task ${name} runs as you, unconfined, on ${source}`, fix);
+}

@@ -1,0 +1,42 @@
+/** The sandbox of a `[[task]]`, as `up` passes it on, and the paths that it may never show. docs/reference/task-sandbox.md */
+
+/** All paths are absolute. */
+export interface TaskSandbox {
+  /** Further files and folders that a job may read. */
+  readonly read: readonly string[];
+  /** The names of the variables that the configuration gives to the task. */
+  readonly variables: readonly string[];
+  /** Where the host keeps its own things. */
+  readonly places: HostPlaces;
+  /** Files with keys and tokens, and their folders. They stay hidden inside a folder that is shown. */
+  readonly secrets: readonly string[];
+}
+
+export interface HostPlaces {
+  readonly home: string;
+  readonly configuration?: string | undefined;
+  readonly state?: string | undefined;
+  readonly socket?: string | undefined;
+}
+
+/** Whether `path` is `folder` or lies below it. Both are normalized. */
+export function isWithin(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(folder === '/' ? folder : `${folder}/`);
+}
+
+/** Whether a path names processes or devices, of which a sandbox has its own. */
+export function isKernelPath(path: string): boolean {
+  return isWithin(path, '/proc') || (isWithin(path, '/dev') && !path.startsWith('/dev/shm/'));
+}
+
+/** Why `read` or `working_dir` must not be this path; undefined if it may. Resolve the links in all paths first. */
+export function grantProblem(path: string, { home, ...own }: HostPlaces): string | undefined {
+  const fix = 'name only the folder that the program needs';
+  if (isWithin(home, path)) return `${path} contains the home folder, which a sandbox hides; ${fix}`;
+  for (const [what, place] of Object.entries(own)) {
+    if (place === undefined) continue;
+    if (isWithin(place, path)) return `${path} contains reelhost's ${what} (${place}), which a sandbox hides; ${fix}`;
+    if (isWithin(path, place)) return `${path} is a part of reelhost's ${what}, which a sandbox hides; ${fix}`;
+  }
+  return isKernelPath(path) ? `${path} belongs to the host's processes or devices, which a sandbox hides` : undefined;
+}

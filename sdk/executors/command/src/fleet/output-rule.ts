@@ -1,0 +1,52 @@
+/** What counts as a task's output, on a fleet and in a sandbox: the files and folders whose paths begin with `out`. */
+import { isUtf8 } from 'node:buffer';
+import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { MAX_DEPTH } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import { MAX_OUTPUTS } from './task-op.js';
+
+const MAX_NAMES_SHOWN = 20;
+
+export interface Written extends TreeEntry {
+  /** Its path from the folder, as UTF-8. */
+  readonly name: string;
+}
+
+/**
+ * Lists a folder by name, and follows no link. `others` has only the top of a folder that does not match.
+ * @throws TaskError `invalid_output`, `output_too_large`
+ */
+export async function sortOutputs(
+  folder: string,
+  out: string | undefined,
+): Promise<{ outputs: Written[]; others: Written[] }> {
+  const entries: TreeEntry[] = [];
+  await walkTree(folder, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, (entry) => void entries.push(entry));
+  const outputs: Written[] = [];
+  const others: Written[] = [];
+  for (const entry of entries.sort((a, b) => (a.path < b.path ? -1 : 1))) {
+    const bytes = Buffer.from(entry.path, 'latin1');
+    const name = bytes.toString();
+    if (out === undefined || !name.startsWith(out)) {
+      if (!name.includes('/')) others.push({ ...entry, name });
+    } else if (!entry.stats.isFile() && !entry.stats.isDirectory()) {
+      others.push({ ...entry, name });
+    } else {
+      if (!isUtf8(bytes))
+        throw new TaskError('invalid_output', `the name of the output ${JSON.stringify(name)} is not UTF-8`);
+      if (outputs.length === MAX_OUTPUTS)
+        throw new TaskError(
+          'output_too_large',
+          `the task has more than ${MAX_OUTPUTS} outputs; let it write an archive`,
+        );
+      outputs.push({ ...entry, name });
+    }
+  }
+  return { outputs, others };
+}
+
+/** The first names, and the number of the others. */
+export function shortList(names: readonly string[]): string[] {
+  const more = names.length - MAX_NAMES_SHOWN;
+  return more > 0 ? [...names.slice(0, MAX_NAMES_SHOWN), `and ${more} more`] : [...names];
+}

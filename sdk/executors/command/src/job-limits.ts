@@ -1,0 +1,34 @@
+/** `max_memory_gib` and `max_processes`: the limits of a job's whole process tree. */
+import { TaskError } from '@reelhost/sdk';
+import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
+
+const GIB = 1024 ** 3;
+
+/** Undefined if the task has no limit. In a sandbox, each has the default that ffmpeg has. */
+export function limitsOf(
+  memoryGib: number | undefined,
+  processes: number | undefined,
+  isSandboxed: boolean,
+): ProgramLimits | undefined {
+  if (memoryGib === undefined && processes === undefined && !isSandboxed) return undefined;
+  const none = { memoryBytes: Number.POSITIVE_INFINITY, tasks: Number.POSITIVE_INFINITY };
+  const { memoryBytes, tasks } = isSandboxed ? resourceBounds() : none;
+  return { memoryBytes: memoryGib === undefined ? memoryBytes : Math.ceil(memoryGib * GIB), tasks: processes ?? tasks };
+}
+
+export function limitError(name: string, { bound, used, allowed }: ResourceBreach, limits: ProgramLimits): TaskError {
+  if (bound === 'tasks') {
+    const problem = `${name} had ${used} processes and threads, but the limit is ${allowed}`;
+    return new TaskError('process_limit', `${problem}; use fewer, or raise the task's max_processes`);
+  }
+  const sizes = `${inGib(used)} of memory, but the limit is ${inGib(allowed)}`;
+  const message =
+    allowed === limits.memoryBytes
+      ? `${name} needed ${sizes}; raise the task's max_memory_gib`
+      : `${name} was the largest of the tasks that together needed ${sizes}; lower their concurrency or max_memory_gib`;
+  return new TaskError('memory_limit', message);
+}
+
+function inGib(bytes: number): string {
+  return `${Number((bytes / GIB).toPrecision(3))} GiB`;
+}

@@ -1,0 +1,43 @@
+/** What `reelhost doctor` says about a sandboxed task. It builds the task's real sandbox, but does not start its program. */
+import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
+import { runScript } from '@reelhost/daemon/internal';
+import { runChild } from '@reelhost/session-ops/process/child';
+import { ownerMarker } from '@reelhost/session-ops/process/marker';
+import { readInvocation } from '../options.js';
+import { JobSandbox } from './job-sandbox.js';
+import { SandboxUnavailable } from './mechanism.js';
+
+const CODE = 'task_sandbox';
+const TIMEOUT_MS = 20_000;
+
+/** `argv`, `env` and `cwd` are those of the task's executor. Undefined for a task without a sandbox, or with wrong flags. */
+export async function checkSandbox(
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>,
+  cwd: string | undefined,
+): Promise<CheckResult | undefined> {
+  const invocation = await (async () => readInvocation(argv, env, cwd))().catch(() => 'check' as const);
+  if (typeof invocation === 'string') return undefined;
+  const { name, task } = invocation;
+  if (task.sandbox === undefined || task.limits === undefined) return undefined;
+  const job = { jobId: '', task: name, signal: AbortSignal.timeout(TIMEOUT_MS) };
+  const launch = { cwd: '/', env, outputs: undefined };
+  const sandbox = new JobSandbox({ ...task, sandbox: task.sandbox }, task.limits, launch, job, runScript);
+  try {
+    await sandbox.prepare({ env });
+    let stderr = '';
+    const onStderr = (chunk: Buffer): void => {
+      stderr += chunk.toString();
+    };
+    const request = sandbox.wrap(['/bin/sh', '-c', ':'], () => undefined);
+    await runChild({ ...request, marker: ownerMarker(), signal: job.signal, onStderr });
+    sandbox.requireBuilt(stderr);
+    return pass(CODE, `task ${name} runs in bubblewrap`);
+  } catch (error) {
+    if (error instanceof SandboxUnavailable) return fail(CODE, `task ${name}: ${error.problem}`, error.fix);
+    if (!job.signal.aborted) throw error;
+    return fail(CODE, `task ${name}: its paths did not answer in ${TIMEOUT_MS / 1_000} s`, 'check their mounts');
+  } finally {
+    await sandbox.close();
+  }
+}

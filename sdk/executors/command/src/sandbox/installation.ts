@@ -1,0 +1,102 @@
+/**
+ * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. Where one of them lies in
+ * `PREFIX/bin`, that prefix's programs, libraries and data belong to it, which covers venvs, conda and nvm.
+ */
+import { access, constants, open, readdir } from 'node:fs/promises';
+import { basename, dirname, isAbsolute } from 'node:path';
+import { isWithin } from '@reelhost/daemon/internal';
+import { type Route, routeOf, routesOf } from './route.js';
+
+const PREFIX_PARTS = /^(?:bin|lib.*|share|pyvenv\.cfg)$/;
+const HEAD_BYTES = 4_096;
+/** Their launchers need a daemon, or a sandbox of their own. */
+const PACKAGES = {
+  Snap: { path: /^(?:\/var\/lib\/snapd)?\/snap\/|^\/usr\/bin\/snap$/, script: /^\s*exec \/snap\/bin\//m },
+  Flatpak: { path: /\/flatpak\/exports\/bin\/|^\/usr\/bin\/flatpak$/, script: /^\s*exec (?:\S*\/)?flatpak run /m },
+};
+
+export interface Installation {
+  /** The files and folders to show. Empty if the program was not found. */
+  readonly routes: readonly Route[];
+  /** Set if the program cannot run in a sandbox because of how it is packaged. */
+  readonly packaging: string | undefined;
+}
+
+/** @param path the value of `PATH` @param home without links */
+export async function installationOf(program: string, path: string, home: string): Promise<Installation> {
+  const routes: Route[] = [];
+  let packaging: string | undefined;
+  const prefixes = new Set<string>();
+  // A set also visits what is added while it is walked.
+  const programs = new Set([program]);
+  for (const name of programs) {
+    const route = await find(name, path);
+    if (route === undefined) continue;
+    routes.push(route);
+    const places = [...route.links.map((link) => link.path), route.real];
+    const script = await scriptIn(route.real);
+    packaging ??= packagingOf(places, script);
+    for (const interpreter of interpretersOf(script)) programs.add(interpreter);
+    for (const folder of places.map((place) => dirname(place))) {
+      const prefix = dirname(folder);
+      if (basename(folder) !== 'bin' || prefixes.has(prefix)) continue;
+      prefixes.add(prefix);
+      const parts = await partsOf(prefix, home);
+      routes.push(...parts);
+      // Where a venv's path is long or has a space, pip's launchers are shell scripts that start its Python.
+      if (parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`)) programs.add(`${folder}/python`);
+    }
+  }
+  return { routes, packaging };
+}
+
+/** A relative folder of `PATH` is left out, so that a submitter's directory never decides what is shown. */
+async function find(program: string, path: string): Promise<Route | undefined> {
+  const candidates = program.includes('/') ? [program] : path.split(':').map((folder) => `${folder || '.'}/${program}`);
+  for (const candidate of candidates.filter((each) => isAbsolute(each))) {
+    const isRunnable = await access(candidate, constants.X_OK).then(
+      () => true,
+      () => false,
+    );
+    // A program that is named by its path is shown anyway, so that its start fails for the true reason.
+    const route = isRunnable || candidate === program ? await routeOf(candidate) : undefined;
+    if (route?.stats.isFile()) return route;
+  }
+  return undefined;
+}
+
+/** The beginning of the file, if it is a script. */
+async function scriptIn(file: string): Promise<string> {
+  const handle = await open(file, 'r').catch(() => undefined);
+  if (handle === undefined) return '';
+  try {
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+    return buffer.toString('latin1', 0, 2) === '#!' ? buffer.toString('utf8', 0, bytesRead) : '';
+  } finally {
+    await handle.close();
+  }
+}
+
+function packagingOf(places: readonly string[], script: string): string | undefined {
+  return Object.entries(PACKAGES).find(
+    ([, signs]) => places.some((place) => signs.path.test(place)) || signs.script.test(script),
+  )?.[0];
+}
+
+/** `#!/usr/bin/env -S A=1 python3 -u` has two: `env` and `python3`. */
+function interpretersOf(script: string): string[] {
+  const [interpreter, ...words] = /^#!(.*)/.exec(script)?.[1]?.trim().split(/\s+/) ?? [];
+  if (interpreter === undefined) return [];
+  if (basename(interpreter) !== 'env') return [interpreter];
+  const program = words.find((word, at) => !/^-|=/.test(word) && !/^-[uC]$/.test(words[at - 1] ?? ''));
+  return program === undefined ? [interpreter] : [interpreter, program];
+}
+
+/** The home is no prefix, and `~/.local/share` holds keyrings and mail. `/usr` is shown anyway. */
+async function partsOf(prefix: string, home: string): Promise<Route[]> {
+  if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];
+  const names = (await readdir(prefix).catch(() => [])).filter((name) => PREFIX_PARTS.test(name));
+  const personal = [home, (await routeOf(`${home}/.local/share`))?.real ?? home];
+  const parts = await routesOf(names.map((name) => `${prefix}/${name}`));
+  return parts.filter(({ real }) => !personal.some((folder) => isWithin(folder, real)));
+}

@@ -1,0 +1,22 @@
+/** Asks the broker where a job comes from. Only a job whose input has a link in its path needs that. */
+import { BrokerClient, type TaskContext } from '@reelhost/sdk';
+import { fieldsOf } from '../fleet/task-op.js';
+
+/** Whether a watch has submitted the job, or a job of which it is a step. @throws if the broker cannot say */
+export async function isFromWatch(
+  socketPath: string | undefined,
+  { jobId }: Pick<TaskContext, 'jobId'>,
+): Promise<boolean> {
+  const client = await BrokerClient.connect({ socketPath });
+  try {
+    for (let id: unknown = jobId; typeof id === 'string'; ) {
+      const { submitter, parent } = fieldsOf((await client.inspect('job', { id })).data);
+      // A broker that records no submitter leaves the question open.
+      if (submitter === 'watch' || submitter === undefined) return true;
+      id = parent;
+    }
+    return false;
+  } finally {
+    await client.close();
+  }
+}

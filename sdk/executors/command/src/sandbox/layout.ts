@@ -1,0 +1,76 @@
+/**
+ * The file system of one sandbox, as options for bubblewrap. Everything keeps its path: a mount goes to the real path,
+ * and the links that lead there are made again. The root is empty, so only what is added here exists.
+ */
+import { dirname } from 'node:path';
+import { isWithin } from '@reelhost/daemon/internal';
+import type { Route } from './route.js';
+
+/** `shown` is a part of the host, read-only. The others cover it: with a writable folder, or with nothing. */
+export type MountKind = 'shown' | 'memory' | 'standIn' | 'mask';
+
+export interface Mount {
+  readonly path: string;
+  readonly kind: MountKind;
+  readonly words: readonly string[];
+  /** It is mounted from an open file, so it is needed even inside a folder that is shown. */
+  readonly isPinned?: boolean;
+}
+
+export class Layout {
+  readonly #mounts = new Map<string, Mount>();
+  /** The options that make links and empty folders, by path. */
+  readonly #entries = new Map<string, readonly string[]>();
+
+  /** Replaces an earlier mount at the same path. */
+  mount(mount: Mount): void {
+    this.#mounts.set(mount.path, mount);
+  }
+
+  /** Shows a file or folder of the host, read-only. */
+  show(route: Route): void {
+    this.lead(route);
+    this.mount({ path: route.real, kind: 'shown', words: ['--ro-bind', route.real, route.real] });
+  }
+
+  /** Makes the path of the route lead to its end, but puts nothing there. */
+  lead({ links, detours }: Pick<Route, 'links' | 'detours'>): void {
+    for (const { path, target } of links) this.#entries.set(path, ['--symlink', target, path]);
+    for (const path of detours) this.addFolder(path);
+  }
+
+  addFolder(path: string): void {
+    if (path !== '/') this.#entries.set(path, ['--dir', path]);
+  }
+
+  /** The innermost mount that holds this real path. */
+  mountOf(path: string): Mount | undefined {
+    for (let at = path; at !== '/'; at = dirname(at)) {
+      const mount = this.#mounts.get(at);
+      if (mount !== undefined) return mount;
+    }
+    return undefined;
+  }
+
+  /** The paths below a folder that only exist to hold mounts and links. */
+  scaffoldIn(folder: string): Set<string> {
+    const paths = new Set<string>();
+    for (const path of [...this.#mounts.keys(), ...this.#entries.keys()])
+      for (let at = path; at !== folder && isWithin(at, folder); at = dirname(at)) paths.add(at);
+    return paths;
+  }
+
+  get memoryFolders(): string[] {
+    return [...this.#mounts.values()].filter(({ kind }) => kind === 'memory').map(({ path }) => path);
+  }
+
+  /** Outer mounts come first. What a shown folder holds already is left out, because nothing can be made in it. */
+  words(): string[] {
+    const isShown = (path: string): boolean => this.mountOf(path)?.kind === 'shown';
+    const mounts = [...this.#mounts.values()]
+      .filter(({ path, kind, isPinned }) => kind !== 'shown' || isPinned === true || !isShown(dirname(path)))
+      .sort((a, b) => a.path.length - b.path.length);
+    const entries = [...this.#entries].filter(([path]) => !isShown(path) && !this.#mounts.has(path));
+    return [...mounts.flatMap(({ words }) => words), ...entries.flatMap(([, words]) => words)];
+  }
+}

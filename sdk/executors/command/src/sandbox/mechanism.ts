@@ -1,0 +1,60 @@
+/** Finds bubblewrap. Tasks have no second mechanism, and never run without this one. */
+import { execFile } from 'node:child_process';
+import { TaskError } from '@reelhost/sdk';
+import {
+  type BubblewrapOptions,
+  bubblewrapOptions,
+  sandboxAdvice,
+  sandboxProgram,
+} from '@reelhost/session-ops/internal';
+
+const HELP_WITHIN_MS = 10_000;
+
+export interface Mechanism {
+  readonly bwrap: string;
+  readonly options: BubblewrapOptions;
+}
+
+/** The host's fault and not the job's, so a fleet moves the job. */
+export class SandboxUnavailable extends TaskError {
+  constructor(
+    readonly problem: string,
+    readonly fix: string,
+  ) {
+    super('sandbox_unavailable', `${problem}; ${fix}`, { retryable: true, details: { notStarted: true } });
+  }
+}
+
+/** By the program's path. Only a usable one is remembered, so a repair needs no restart. */
+const helps = new Map<string, string>();
+
+/** @throws SandboxUnavailable */
+export async function findMechanism(env: NodeJS.ProcessEnv, processes: number): Promise<Mechanism> {
+  if (process.platform !== 'linux') {
+    const fix = 'run the task on Linux, or set sandbox = false if you trust all its inputs';
+    throw new SandboxUnavailable("a task's sandbox needs bubblewrap, which this system does not have", fix);
+  }
+  const bwrap = sandboxProgram('bwrap', env);
+  if (bwrap === undefined) throw brokenSandbox('bwrap is not installed');
+  const help = helps.get(bwrap) ?? (await helpOf(bwrap));
+  // Without it, a file could be swapped for a link between our check and the mount.
+  if (!help.includes('--ro-bind-fd')) {
+    const fix = "install your distribution's security updates, or bubblewrap 0.10 or newer";
+    throw new SandboxUnavailable(`the task's sandbox cannot start: ${bwrap} lacks --ro-bind-fd`, fix);
+  }
+  helps.set(bwrap, help);
+  return { bwrap, options: bubblewrapOptions(help, processes) };
+}
+
+export function brokenSandbox(reason: string): SandboxUnavailable {
+  return new SandboxUnavailable(`the task's sandbox cannot start: ${reason}`, sandboxAdvice('linux', '', false));
+}
+
+function helpOf(bwrap: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    execFile(bwrap, ['--help'], { cwd: '/', env: {}, timeout: HELP_WITHIN_MS }, (error, stdout, stderr) => {
+      if (error === null) resolve(stdout);
+      else reject(brokenSandbox(stderr.trim() || `${bwrap} --help has failed (${error.code ?? error.signal})`));
+    });
+  });
+}

@@ -1,0 +1,70 @@
+/**
+ * The choices that make the sandbox one for tasks: the system that is shown, the variables and the call filter.
+ *
+ * Unlike ffmpeg's profile it has no `--die-with-parent`, which would kill the `xz` of `> >(xz > out.xz)` when the program
+ * exits. Its filter allows signals, modes and sockets, because the namespaces keep those inside.
+ */
+import {
+  BPF,
+  callFilter,
+  type Instruction,
+  type RefusedCall,
+  refusals,
+  STORES,
+  SYSTEM_DATA,
+} from '@reelhost/session-ops/internal';
+
+/** Any of them may be missing. Java and Chromium need all of `/etc`, and ImageMagick keeps its security policy there. */
+export const SYSTEM: readonly string[] = [
+  ...['/usr', '/etc', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'],
+  ...STORES,
+  '/run/current-system/sw',
+  '/var/cache/fontconfig',
+  ...SYSTEM_DATA.filter((path) => path.startsWith('/sys/')),
+];
+
+/** What every program gets. A proxy's address may hold a password, and other variables name things that are hidden. */
+const COMMON_VARIABLES = /^(?:PATH|HOME|USER|LANG|LC_\w+|TZ|PYTHONUNBUFFERED|REELHOST_JOB_ID|REELHOST_USES_\w+)$/;
+
+const REFUSED_CALLS: readonly RefusedCall[] = [
+  'io_uring_setup',
+  'ptrace',
+  'process_vm_readv',
+  'process_vm_writev',
+  'pidfd_getfd',
+  'add_key',
+  'request_key',
+  'keyctl',
+];
+/** Unix, IPv4, IPv6 and netlink, which a network namespace separates. It does not separate others, such as vsock. */
+const SOCKET_FAMILIES = [1, 2, 10, 16];
+
+/** @param named the variables that the configuration names */
+export function sandboxVariables(
+  env: Readonly<Record<string, string>>,
+  named: readonly string[],
+): Record<string, string> {
+  const kept = Object.entries(env).filter(([name]) => COMMON_VARIABLES.test(name) || named.includes(name));
+  return { TMPDIR: '/tmp', ...Object.fromEntries(kept) };
+}
+
+/** Undefined where the calls of the architecture are not known. */
+export function taskFilter(architecture: string): Uint8Array | undefined {
+  return callFilter(architecture, ({ numbers, socketpair }) => [
+    ...refusals(REFUSED_CALLS.flatMap((call) => numbers[call] ?? [])),
+    ...usualFamiliesOnly(numbers.socket),
+    ...usualFamiliesOnly(socketpair),
+  ]);
+}
+
+function usualFamiliesOnly(call: number): Instruction[] {
+  const { ALLOW, ARGUMENTS_AT, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
+  const count = SOCKET_FAMILIES.length;
+  return [
+    [JUMP_IF_EQUAL, 0, count + 3, call],
+    [LOAD, 0, 0, ARGUMENTS_AT],
+    ...SOCKET_FAMILIES.map((family, at): Instruction => [JUMP_IF_EQUAL, count - at, 0, family]),
+    [RETURN, 0, 0, REFUSE],
+    [RETURN, 0, 0, ALLOW],
+  ];
+}

@@ -1,0 +1,59 @@
+/** Follows a path as the kernel does, and notes what a sandbox must have so that the same path works inside. */
+import type { Stats } from 'node:fs';
+import { lstat, readlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isKernelPath } from '@reelhost/daemon/internal';
+
+/** As in Linux. */
+const MAX_LINKS = 40;
+
+export interface Link {
+  readonly path: string;
+  readonly target: string;
+}
+
+export interface Route {
+  /** Where the path ends. It has no link. */
+  readonly real: string;
+  readonly stats: Stats;
+  /** The links on the way, in their order. */
+  readonly links: readonly Link[];
+  /** The folders that the path enters and leaves again with `..`. */
+  readonly detours: readonly string[];
+}
+
+/**
+ * Undefined if the absolute path leads nowhere. A path through `/proc` or `/dev` leads nowhere too: `/dev/stdout` would
+ * end at this process's own log.
+ */
+export async function routeOf(path: string): Promise<Route | undefined> {
+  const links: Link[] = [];
+  const detours: string[] = [];
+  const names = path.split('/');
+  let real = '/';
+  let stats: Stats | undefined;
+  try {
+    for (let name = names.shift(); name !== undefined; name = names.shift()) {
+      if (name === '' || name === '.') continue;
+      if (name === '..') detours.push(real);
+      const next = join(real, name);
+      if (isKernelPath(next) && next !== '/dev' && next !== '/dev/shm') return undefined;
+      stats = await lstat(next);
+      if (stats.isSymbolicLink()) {
+        const target = await readlink(next);
+        if (links.push({ path: next, target }) > MAX_LINKS) return undefined;
+        names.unshift(...target.split('/'));
+        real = target.startsWith('/') ? '/' : dirname(next);
+        stats = undefined;
+      } else real = next;
+    }
+    return { real, stats: stats ?? (await lstat(real)), links, detours };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The routes of those paths that lead somewhere. */
+export async function routesOf(paths: readonly string[]): Promise<Route[]> {
+  return (await Promise.all(paths.map(routeOf))).filter((route) => route !== undefined);
+}

@@ -1,0 +1,94 @@
+/**
+ * Talks to a sandbox as it starts. A short script inside reports that the sandbox is built, and waits. This process then
+ * opens the folders in memory, and lets the program start. So a failure of bubblewrap is never taken for one of the
+ * program, whatever that prints, and those folders can be measured and listed even after the sandbox has ended.
+ */
+import { closeSync, constants, openSync, readdirSync, statfsSync } from 'node:fs';
+import type { Duplex } from 'node:stream';
+import { processMark } from '@reelhost/daemon/platform';
+import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
+import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
+
+const { info: INFO, channel: CHANNEL } = SANDBOX_FDS;
+
+/** The words before the program. Its arguments are never part of the script's text. */
+export const PRELUDE: readonly string[] = [
+  '/bin/sh',
+  '-c',
+  `echo >&${CHANNEL} && read -r REELHOST_START <&${CHANNEL} && exec "$@" ${CHANNEL}>&-`,
+  'sh',
+];
+
+/** The options that make bubblewrap name the sandbox's first process. */
+export const INFO_WORDS: readonly string[] = ['--info-fd', String(INFO)];
+
+export class SandboxStart {
+  /** Whether the sandbox was built, so that all later output is the program's. */
+  isBuilt = false;
+  readonly #folders = new Map<string, number>();
+
+  /**
+   * @param measured the mounts in memory
+   * @param listed folders in those mounts
+   */
+  constructor(
+    private readonly measured: readonly string[],
+    private readonly listed: readonly string[],
+  ) {}
+
+  /** `onBuilt` is called last before the program starts. It returns false if the program must not start. */
+  attend(info: Duplex, channel: Duplex, tree: ProcessTree, onBuilt: (pid: number) => boolean): void {
+    let text = '';
+    let isWaiting = false;
+    const advance = (): void => {
+      const pid = Number(/"child-pid": (\d+)\D/.exec(text)?.[1]);
+      if (!isWaiting || Number.isNaN(pid) || this.isBuilt) return;
+      this.isBuilt = true;
+      const start = processMark(pid);
+      if (start !== null) tree.init = { pid, start };
+      for (const path of new Set([...this.measured, ...this.listed])) this.#open(pid, path);
+      channel.end(onBuilt(pid) ? '\n' : '');
+    };
+    info.on('data', (chunk: Buffer) => {
+      text += chunk.toString('latin1');
+      advance();
+    });
+    channel.once('data', () => {
+      isWaiting = true;
+      advance();
+    });
+  }
+
+  /** The size of all files in memory. */
+  fileBytes(): number {
+    return this.measured.reduce((sum, path) => {
+      const fd = this.#folders.get(path);
+      if (fd === undefined) return sum;
+      const { blocks, bfree, bsize } = statfsSync(`/proc/self/fd/${fd}`);
+      return sum + (blocks - bfree) * bsize;
+    }, 0);
+  }
+
+  /** The names in one of the listed folders. */
+  namesIn(path: string): string[] {
+    try {
+      return readdirSync(`/proc/self/fd/${this.#folders.get(path)}`);
+    } catch {
+      return []; // The program has removed it, or closed it to its owner.
+    }
+  }
+
+  /** Frees the memory of the sandbox's files. */
+  close(): void {
+    for (const fd of this.#folders.values()) closeSync(fd);
+    this.#folders.clear();
+  }
+
+  #open(pid: number, path: string): void {
+    try {
+      this.#folders.set(path, openSync(`/proc/${pid}/root${path}`, constants.O_RDONLY | constants.O_DIRECTORY));
+    } catch {
+      // The sandbox was killed meanwhile, or a setuid bubblewrap keeps its root closed. The folder's own bound remains.
+    }
+  }
+}

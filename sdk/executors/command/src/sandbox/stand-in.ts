@@ -1,0 +1,44 @@
+/**
+ * Prepares what a program has written to the stand-in for its move into the real folder. Call it only when the
+ * sandbox's processes are gone, so that no folder can turn into a link meanwhile.
+ */
+import { chmod, rmdir, unlink } from 'node:fs/promises';
+import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
+import { MAX_DEPTH } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import { sortOutputs } from '../fleet/output-rule.js';
+
+const SET_ID_BITS = 0o6000;
+
+export interface Pruned {
+  readonly hasOutputs: boolean;
+  /** The names of what was written besides. */
+  readonly ignored: readonly string[];
+}
+
+/**
+ * Leaves only the outputs in `standIn`.
+ * @param scaffold the paths, relative to it, that were made to hold mounts and links
+ * @throws TaskError `invalid_output`, `output_too_large`
+ */
+export async function prune(standIn: string, out: string, scaffold: ReadonlySet<string>): Promise<Pruned> {
+  const pathOf = ({ path }: TreeEntry): Buffer =>
+    Buffer.concat([Buffer.from(`${standIn}/`), Buffer.from(path, 'latin1')]);
+  const made: TreeEntry[] = [];
+  const broken = await walkTree(standIn, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, (entry) => {
+    if (scaffold.has(Buffer.from(entry.path, 'latin1').toString())) made.push(entry);
+  });
+  if (broken !== undefined) throw new TaskError('invalid_output', `the outputs are over ${MAX_DEPTH} folders deep`);
+  // Inner ones go first. A folder stays if the program has written into it.
+  for (const entry of made.reverse()) {
+    if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(() => undefined);
+    else if (entry.stats.isSymbolicLink() || entry.stats.size === 0) await unlink(pathOf(entry));
+  }
+  const { outputs, others } = await sortOutputs(standIn, out);
+  for (const entry of others) await removeTree(pathOf(entry));
+  // Another user who ran such a file would get the owner's rights.
+  for (const entry of outputs)
+    if (entry.stats.isFile() && (entry.stats.mode & SET_ID_BITS) !== 0)
+      await chmod(pathOf(entry), entry.stats.mode & 0o777);
+  return { hasOutputs: outputs.length > 0, ignored: others.map(({ name }) => name) };
+}

@@ -1,0 +1,103 @@
+/**
+ * What every job of a task sees: the system, empty folders in memory, the program, and what the owner has named.
+ * It is found anew for each job, because programs are upgraded and links change. A job's values have no say here.
+ */
+import { dirname, isAbsolute } from 'node:path';
+import { parseArgument } from '@reelhost/daemon/command-task';
+import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/internal';
+import type { CommandTemplate } from '../launch.js';
+import { installationOf } from './installation.js';
+import { Layout } from './layout.js';
+import { SandboxUnavailable } from './mechanism.js';
+import { SYSTEM } from './profile.js';
+import { type Route, routeOf, routesOf } from './route.js';
+
+const MAX_PATH_LENGTH = 4_095;
+
+export type SandboxedTask = Pick<CommandTemplate, 'program' | 'templates' | 'workingDir'> & {
+  readonly sandbox: TaskSandbox;
+};
+
+/** The options of bubblewrap for an empty, writable and bounded folder. */
+export type MemoryFolder = (path: string) => string[];
+
+/** The paths that the task's own settings name. Any may be on a mount that hangs. */
+export function ownersPaths(task: SandboxedTask): string[] {
+  return [...grantsOf(task).map(([, path]) => path), ...namedPaths(task)];
+}
+
+/** @param env the variables inside the sandbox @throws SandboxUnavailable */
+export async function taskView(
+  task: SandboxedTask,
+  env: Readonly<Record<string, string>>,
+  memoryFolder: MemoryFolder,
+): Promise<Layout> {
+  const places = await realPlaces(task.sandbox.places);
+  const [system, grants, named, installation, secrets] = await Promise.all([
+    routesOf(SYSTEM),
+    Promise.all(grantsOf(task).map(([key, path]) => grantedRoute(key, path, places))),
+    routesOf(namedPaths(task)),
+    installationOf(task.program, env['PATH'] ?? '', places.home),
+    routesOf(
+      [places.configuration, places.state, places.socket, ...task.sandbox.secrets].flatMap((path) => path ?? []),
+    ),
+  ]);
+  if (installation.packaging !== undefined) {
+    const problem = `${task.program} is a ${installation.packaging}, which cannot start inside a sandbox`;
+    throw new SandboxUnavailable(problem, 'install it from another source, or set sandbox = false');
+  }
+  const layout = new Layout();
+  for (const path of new Set(['/tmp', '/dev/shm', env['HOME'] ?? '', env['TMPDIR'] ?? ''])) {
+    if (!isAbsolute(path)) continue;
+    const route = await routeOf(path);
+    const real = route?.real ?? path;
+    if (route !== undefined) layout.lead(route);
+    if (real !== '/') layout.mount({ path: real, kind: 'memory', words: memoryFolder(real) });
+  }
+  const files = named.filter(({ stats }) => stats.isFile());
+  for (const route of [...system, ...installation.routes, ...grants, ...files]) if (route) layout.show(route);
+  for (const route of secrets.sort((a, b) => a.real.length - b.real.length)) mask(layout, route, memoryFolder);
+  return layout;
+}
+
+function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: string, path: string])[] {
+  const read = sandbox.read.map((path) => ['sandbox.read', path] as const);
+  return workingDir === undefined ? read : [...read, ['working_dir', workingDir]];
+}
+
+/** A missing `working_dir` fails later, as it does without a sandbox. */
+async function grantedRoute(key: string, path: string, places: HostPlaces): Promise<Route | undefined> {
+  const route = await routeOf(path);
+  // The configuration was checked, but a link may have changed since.
+  const problem = grantProblem(route?.real ?? path, places);
+  if (problem !== undefined) throw new SandboxUnavailable(`${key}: ${problem}`, 'then run: reelhost reload');
+  if (route !== undefined || key === 'working_dir') return route;
+  throw new SandboxUnavailable(
+    `${key}: ${path} does not exist or cannot be reached`,
+    'create it, or remove it from the list',
+  );
+}
+
+/** The words without a placeholder, also after `--option=`. A relative one counts only from `working_dir`. */
+function namedPaths({ templates, workingDir }: SandboxedTask): string[] {
+  const words = templates.map(parseArgument).filter((parts) => parts.every((part) => typeof part === 'string'));
+  return words
+    .map((parts) => parts.join('').replace(/^[\w.-]+=(?=\/)|^-[\w.-]+=/, ''))
+    .filter((word) => word.length <= MAX_PATH_LENGTH && !word.includes('\n'))
+    .flatMap((word) => (isAbsolute(word) ? word : workingDir === undefined ? [] : `${workingDir}/${word}`));
+}
+
+async function realPlaces(places: HostPlaces): Promise<HostPlaces> {
+  const real = Object.entries(places).map(async ([name, path]) => [
+    name,
+    path && ((await routeOf(path))?.real ?? path),
+  ]);
+  return Object.fromEntries(await Promise.all(real));
+}
+
+/** A system-wide host keeps its configuration and keys in `/etc`, which is shown. */
+function mask(layout: Layout, { real: path, stats }: Route, memoryFolder: MemoryFolder): void {
+  if (layout.mountOf(dirname(path))?.kind !== 'shown' || layout.mountOf(path)?.path === path) return;
+  if (stats.isDirectory()) layout.mount({ path, kind: 'memory', words: memoryFolder(path) });
+  else layout.mount({ path, kind: 'mask', words: ['--ro-bind', '/dev/null', path] });
+}
